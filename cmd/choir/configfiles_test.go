@@ -10,7 +10,9 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/coordinatorfile"
 	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/fedavg"
@@ -23,10 +25,10 @@ import (
 
 // every configuration file that the program reads, by its struct.
 var configFiles = map[string]any{
-	"coordinator": coordinatorFile{}, "node": nodeFile{}, "job": jobfile.File{},
+	"coordinator": coordinatorfile.File{}, "node": localnode.File{}, "job": jobfile.File{},
 	"schema":  data.Schema{},
 	"column":  data.Column{},
-	"context": client.ContextFile{}, "node.yaml": nodeContext{},
+	"context": client.ContextFile{}, "node.yaml": localnode.ContextFile{},
 	"experiment": simulate.Experiment{}, "data": dataset.DataSettings{},
 	"partition": partition.Settings{}, "fleet": simulate.FleetSettings{},
 	"architecture": model.Architecture{}, "layer": model.LayerSpec{}, "local": fedavg.LocalSettings{},
@@ -100,8 +102,8 @@ func TestDeployedFilesAreRead(t *testing.T) {
 		glob string
 		read func(path string) error
 	}{
-		{"c*.yaml", func(p string) error { _, err := readCoordinator(p); return err }},
-		{"n*.yaml", func(p string) error { _, err := readNode(p); return err }},
+		{"c*.yaml", func(p string) error { _, err := coordinatorfile.Read(p); return err }},
+		{"n*.yaml", func(p string) error { _, err := localnode.ReadConfig(p); return err }},
 		{"job.yaml", func(p string) error {
 			_, err := jobfile.Read(p, jobfile.Overrides{}, io.Discard)
 			return err

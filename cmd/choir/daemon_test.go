@@ -11,7 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/cmd/choir/internal/coordinatorfile"
 	"choir.example/cmd/choir/internal/daemon"
+	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/setting"
 )
 
@@ -21,14 +23,14 @@ func TestReloadOnSIGHUP(t *testing.T) {
 	if err := os.WriteFile(path, []byte("name: n1\ndir: n1\nlevel: error\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	old, err := readNode(path)
+	old, err := localnode.ReadConfig(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	old.Level = "info"
 	said, level := make(told, 10), &slog.LevelVar{}
 	daemon.ReloadOnHangup(t.Context(), slog.New(slog.NewTextHandler(said, nil)), level, old,
-		func() (any, error) { return readNode(path) })
+		func() (any, error) { return localnode.ReadConfig(path) })
 	if err := syscall.Kill(os.Getpid(), syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}
@@ -73,12 +75,12 @@ func TestErrorsNameFileAndLine(t *testing.T) {
 		"coordinator config: Voters is 0":       setting.Errorf("Voters", " is 0"),
 		"coordinator config: something else":    errors.New("something else"),
 	} {
-		if got := daemon.InFile(path, coordinatorFile{},
+		if got := daemon.InFile(path, coordinatorfile.File{},
 			fmt.Errorf("coordinator config: %w", said)).Error(); got != want {
 			t.Errorf("%q becomes %q, want %q", said, got, want)
 		}
 	}
-	if daemon.InFile(path, coordinatorFile{}, nil) != nil {
+	if daemon.InFile(path, coordinatorfile.File{}, nil) != nil {
 		t.Error("no error becomes one")
 	}
 }
@@ -99,16 +101,16 @@ func TestNamesFromTheEnvironment(t *testing.T) {
 	path := written(t, "c1.yaml", "name: c1\ncluster: shop\ndir: c1\n")
 	t.Setenv("CHOIR_NAME", "c2")
 	t.Setenv("CHOIR_ADDRESS", "c2.example:7101")
-	c, err := readCoordinator(path)
+	c, err := coordinatorfile.Read(path)
 	if err != nil || c.Name != "c2" || c.Address != "c2.example:7101" {
 		t.Errorf("a coordinator %q at %q: %v", c.Name, c.Address, err)
 	}
-	n, err := readNode(written(t, "n1.yaml", "dir: n1\n"))
+	n, err := localnode.ReadConfig(written(t, "n1.yaml", "dir: n1\n"))
 	if err != nil || n.Name != "c2" {
 		t.Errorf("a node %q: %v", n.Name, err)
 	}
 	t.Setenv("CHOIR_ADDRESS", "c2.example")
-	if _, err := readCoordinator(path); err == nil ||
+	if _, err := coordinatorfile.Read(path); err == nil ||
 		!strings.HasPrefix(err.Error(), "CHOIR_ADDRESS: address is c2.example") {
 		t.Errorf("an address without a port: %v", err)
 	}

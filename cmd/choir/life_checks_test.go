@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/view"
 	"choir.example/node"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
@@ -87,8 +88,10 @@ type lifeRelease struct {
 }
 
 func (r lifeRelease) isPublished() bool { return len(r.Variants) > 0 && r.Variants[0].Published }
-func (r lifeRelease) isLive() bool      { return r.isPublished() && !r.Deleted }
-func (r lifeRelease) digest() string    { return r.Variants[0].Digest }
+
+func (r lifeRelease) isLive() bool { return r.isPublished() && !r.Deleted }
+
+func (r lifeRelease) digest() string { return r.Variants[0].Digest }
 
 func newLifeModel() lifeModel {
 	var values []string
@@ -150,7 +153,7 @@ func (l *life) settle() {
 func (l *life) listJobs() (busy bool) {
 	var list struct{ Jobs []lifeJobState }
 	c := new(commandLine).Job.List
-	c.listFlags = l.flags()
+	c.ListFlags = l.flags()
 	l.read(&list, c.Run)
 	old := l.states
 	l.states = map[string]lifeJobState{}
@@ -173,7 +176,7 @@ func (l *life) listJobs() (busy bool) {
 func (l *life) listReleases() {
 	var list struct{ Releases []lifeRelease }
 	c := new(commandLine).Model.List
-	c.listFlags = l.flags()
+	c.ListFlags = l.flags()
 	l.read(&list, c.Run)
 	if len(list.Releases) < len(l.releases) {
 		l.failf(rulePrinted, "%d of %d releases are left", len(list.Releases), len(l.releases))
@@ -262,11 +265,11 @@ func (l *life) checkServing() {
 	var list struct {
 		Nodes []struct {
 			Name, State, Trouble string
-			Releases             []uptakeView
+			Releases             []view.Delivery
 		}
 	}
 	c := new(commandLine).Cluster.Nodes
-	c.listFlags = l.flags()
+	c.ListFlags = l.flags()
 	l.read(&list, c.Run)
 	newest, first := l.last(lifeRelease.isLive), 0
 	stable := l.last(func(r lifeRelease) bool { return r.isLive() && r.Canary == nil })
@@ -276,7 +279,7 @@ func (l *life) checkServing() {
 		stable = lifeRelease{}
 	}
 	for i, s := range l.shops {
-		told := append(list.Nodes[i].Releases, uptakeView{Version: new(uint64(0))})[0]
+		told := append(list.Nodes[i].Releases, view.Delivery{Version: new(uint64(0))})[0]
 		if told.Due < stable.Version || told.Due > newest.Version {
 			l.failf(ruleServes, "release %d is meant for %s, want %d to %d", told.Due, s.name,
 				stable.Version, newest.Version)
@@ -297,7 +300,7 @@ func (l *life) checkServing() {
 	}
 }
 
-func (l *life) checkShop(s *lifeShop, told uptakeView) {
+func (l *life) checkShop(s *lifeShop, told view.Delivery) {
 	served := l.serving(s)
 	r, compares := l.release(served.Version), len(s.validation) >= 100
 	switch {

@@ -78,7 +78,7 @@ func (l *life) outstanding(order uint64) string {
 		Outstanding []struct{ Node, Outcome string }
 	}
 	c := new(commandLine).Privacy.Erasures
-	c.listFlags = l.flags()
+	c.ListFlags = l.flags()
 	l.read(&all, c.Run)
 	var texts []string
 	for _, e := range all {

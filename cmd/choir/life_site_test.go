@@ -23,13 +23,14 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/coordinatorfile"
+	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/coordinator"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/node"
 	"choir.example/node/store"
 	"choir.example/simulate/federation"
-
 	"google.golang.org/grpc/test/bufconn"
 )
 
@@ -171,8 +172,9 @@ func (l *life) read(into any, run func(context.Context, *cli.Terminal) error) {
 	l.must(json.Unmarshal(out.Bytes(), into))
 }
 
-func (l *life) flags() listFlags {
-	return listFlags{client.ContextFlag{Context: l.path("ops")}, cli.OutputFlag{Output: "json"}}
+func (l *life) flags() client.ListFlags {
+	return client.ListFlags{ContextFlag: client.ContextFlag{Context: l.path("ops")},
+		OutputFlag: cli.OutputFlag{Output: "json"}}
 }
 
 // daemon runs f until the returned function is called, or the life ends.
@@ -253,13 +255,13 @@ func (l *life) enrol(cfg node.Config, deps node.Deps) {
 
 // startCoordinator is choir coordinator on the network in memory. furnish may be nil.
 func (l *life) startCoordinator(furnish func(context.Context, coordinator.Config, coordinator.Deps) error) {
-	file, err := readCoordinator(l.path("c.yaml"))
+	file, err := coordinatorfile.Read(l.path("c.yaml"))
 	l.must(err)
 	deps := coordinator.Deps{Log: l.log(file.Name), Dial: l.network.Dialer(file.Name), Now: time.Now,
 		Rand: cryptorand.Reader}
 	l.stopCoordinator = l.daemon(func(ctx context.Context) (err error) {
 		if furnish != nil {
-			err = furnish(ctx, file.config(), deps)
+			err = furnish(ctx, file.Config(), deps)
 		}
 		if err == nil {
 			deps.Listener, err = l.network.Relisten(file.Name, file.Address)
@@ -267,7 +269,7 @@ func (l *life) startCoordinator(furnish func(context.Context, coordinator.Config
 		if err != nil {
 			return err
 		}
-		c, err := coordinator.New(file.config(), deps)
+		c, err := coordinator.New(file.Config(), deps)
 		if err != nil {
 			return err
 		}
@@ -284,9 +286,9 @@ func (l *life) token(role string) string {
 
 // switchOn is choir node without sockets. A shop that knows no address any more gets a token.
 func (l *life) switchOn(s *lifeShop) {
-	file, err := readNode(l.path(s.name + ".yaml"))
+	file, err := localnode.ReadConfig(l.path(s.name + ".yaml"))
 	l.must(err)
-	cfg := file.config()
+	cfg := file.Config()
 	cfg.Control, cfg.Alone, s.port = false, false, bufconn.Listen(16<<10)
 	deps := node.Deps{Log: l.log(s.name), Dial: s.line.Over(l.network.Dialer(s.name)), Now: time.Now,
 		Rand: cryptorand.Reader, Listener: s.port}

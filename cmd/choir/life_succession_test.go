@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/node"
 )
 
@@ -15,9 +16,9 @@ func (l *life) succeedOldTill() bool {
 	if s == nil {
 		return false
 	}
-	file, err := readNode(l.write("old.yaml", "name: %[1]s\ndir: %[1]s\npolicy: {epsilon: 3}\n", old))
+	file, err := localnode.ReadConfig(l.write("old.yaml", "name: %[1]s\ndir: %[1]s\npolicy: {epsilon: 3}\n", old))
 	l.must(err)
-	l.enrol(file.config(), node.Deps{Log: l.log(old), Dial: l.network.Dialer(old),
+	l.enrol(file.Config(), node.Deps{Log: l.log(old), Dial: l.network.Dialer(old),
 		Now: time.Now, Rand: cryptorand.Reader})
 	l.write("till.yaml", "{name: till, unit: sale, label: y, columns: [{name: x, kind: numeric, max: 1},\n"+
 		"  {name: y, kind: boolean, required: true}]}\n")

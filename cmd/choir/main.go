@@ -14,6 +14,22 @@ import (
 	"syscall"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/commands/auditcmd"
+	"choir.example/cmd/choir/internal/commands/clustercmd"
+	"choir.example/cmd/choir/internal/commands/consolecmd"
+	"choir.example/cmd/choir/internal/commands/coordinatorcmd"
+	"choir.example/cmd/choir/internal/commands/credentialcmd"
+	"choir.example/cmd/choir/internal/commands/datacmd"
+	"choir.example/cmd/choir/internal/commands/democmd"
+	"choir.example/cmd/choir/internal/commands/jobcmd"
+	"choir.example/cmd/choir/internal/commands/modelcmd"
+	"choir.example/cmd/choir/internal/commands/nodecmd"
+	"choir.example/cmd/choir/internal/commands/predictcmd"
+	"choir.example/cmd/choir/internal/commands/privacycmd"
+	"choir.example/cmd/choir/internal/commands/simulatecmd"
+	"choir.example/cmd/choir/internal/commands/tokencmd"
+	"choir.example/cmd/choir/internal/commands/traincmd"
+	"choir.example/cmd/choir/internal/commands/trycmd"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/format/plaintext"
 	"choir.example/internal/platform/memory"
@@ -37,28 +53,29 @@ func durationFlag(ctx *kong.DecodeContext, target reflect.Value) error {
 	return err
 }
 
-// commandLine lists the commands. Each is in a file of its own.
+// commandLine lists the commands. Each group has a package in internal/commands, with a file for
+// each of its commands.
 type commandLine struct {
-	Demo        demoCommand        `cmd:"" help:"Run a whole federation on this machine."`
-	Try         tryCommand         `cmd:"" help:"Find out whether a federation pays for a file of rows."`
-	Coordinator coordinatorCommand `cmd:"" help:"Run a coordinator."`
-	Node        nodeCommand        `cmd:"" help:"Run an edge node, or show its status."`
-	Token       tokenCommand       `cmd:"" help:"Manage tokens that admit nodes and coordinators."`
-	Credential  credentialCommand  `cmd:"" help:"Manage credentials of operators, officers and auditors."`
-	Cluster     clusterCommand     `cmd:"" help:"Manage coordinators and nodes."`
-	Job         jobCommand         `cmd:"" help:"Submit training jobs and follow them."`
-	Train       trainCommand       `cmd:"" help:"Train a model in one place, without a federation."`
-	Simulate    simulateCommand    `cmd:"" help:"Run experiments with simulated federations."`
-	Model       modelCommand       `cmd:"" help:"Show, fetch and export released models."`
-	Data        dataCommand        `cmd:"" help:"Manage the private data of the node on this machine."`
-	Predict     predictCommand     `cmd:"" help:"Ask the node on this machine for a prediction."`
-	Feedback    feedbackCommand    `cmd:"" help:"Tell the node on this machine the true outcome of a prediction."`
-	Console     consoleCommand     `cmd:"" help:"Show the cluster in a browser."`
-	Privacy     privacyCommand     `cmd:"" help:"Plan and check differential privacy."`
-	Audit       auditCommand       `cmd:"" help:"Read and verify the audit log."`
-	Version     versionCommand     `cmd:"" help:"Print the version."`
-	Completion  completionCommand  `cmd:"" help:"Print a script for shell completion."`
-	Manual      manualCommand      `cmd:"" help:"Print the manual page, for man."`
+	Demo        democmd.Command            `cmd:"" help:"Run a whole federation on this machine."`
+	Try         trycmd.Command             `cmd:"" help:"Find out whether a federation pays for a file of rows."`
+	Coordinator coordinatorcmd.Command     `cmd:"" help:"Run a coordinator."`
+	Node        nodecmd.Command            `cmd:"" help:"Run an edge node, or show its status."`
+	Token       tokencmd.Command           `cmd:"" help:"Manage tokens that admit nodes and coordinators."`
+	Credential  credentialcmd.Command      `cmd:"" help:"Manage credentials of operators, officers and auditors."`
+	Cluster     clustercmd.Command         `cmd:"" help:"Manage coordinators and nodes."`
+	Job         jobcmd.Command             `cmd:"" help:"Submit training jobs and follow them."`
+	Train       traincmd.Command           `cmd:"" help:"Train a model in one place, without a federation."`
+	Simulate    simulatecmd.Command        `cmd:"" help:"Run experiments with simulated federations."`
+	Model       modelcmd.Command           `cmd:"" help:"Show, fetch and export released models."`
+	Data        datacmd.Command            `cmd:"" help:"Manage the private data of the node on this machine."`
+	Predict     predictcmd.Command         `cmd:"" help:"Ask the node on this machine for a prediction."`
+	Feedback    predictcmd.FeedbackCommand `cmd:"" help:"Tell the node on this machine the true outcome of a prediction."`
+	Console     consolecmd.Command         `cmd:"" help:"Show the cluster in a browser."`
+	Privacy     privacycmd.Command         `cmd:"" help:"Plan and check differential privacy."`
+	Audit       auditcmd.Command           `cmd:"" help:"Read and verify the audit log."`
+	Version     versionCommand             `cmd:"" help:"Print the version."`
+	Completion  completionCommand          `cmd:"" help:"Print a script for shell completion."`
+	Manual      manualCommand              `cmd:"" help:"Print the manual page, for man."`
 }
 
 // Exit codes.

@@ -15,7 +15,9 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/coordinatorfile"
 	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/fedavg"
 	"choir.example/model"
@@ -55,7 +57,7 @@ func TestReference(t *testing.T) {
 }
 
 // daemonDefaults reads files that have only the keys without a fixed default, and clears those.
-func daemonDefaults(t *testing.T) (nodeFile, coordinatorFile) {
+func daemonDefaults(t *testing.T) (localnode.File, coordinatorfile.File) {
 	t.Helper()
 	file := func(text string) string {
 		path := filepath.Join(t.TempDir(), "config.yaml")
@@ -64,11 +66,11 @@ func daemonDefaults(t *testing.T) (nodeFile, coordinatorFile) {
 		}
 		return path
 	}
-	n, err := readNode(file("name: n1\ndir: n1\n"))
+	n, err := localnode.ReadConfig(file("name: n1\ndir: n1\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := readCoordinator(file("name: c1\ndir: c1\naddress: 127.0.0.1:7101\n"))
+	c, err := coordinatorfile.Read(file("name: c1\ndir: c1\naddress: 127.0.0.1:7101\n"))
 	if err != nil {
 		t.Fatal(err)
 	}

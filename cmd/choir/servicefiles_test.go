@@ -5,6 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"choir.example/cmd/choir/internal/coordinatorfile"
+	"choir.example/cmd/choir/internal/localnode"
 )
 
 // unit returns the keys of a systemd unit. A repeated key has its last value.
@@ -65,12 +68,12 @@ func TestKubernetesWaitEnds(t *testing.T) {
 // lets them write.
 func TestServiceConfigurations(t *testing.T) {
 	t.Parallel()
-	coordinator, err := readCoordinator("../../deploy/systemd/coordinator.yaml")
+	coordinator, err := coordinatorfile.Read("../../deploy/systemd/coordinator.yaml")
 	if want := "/var/lib/" + unit(t, "choir-coordinator.service")["StateDirectory"]; err != nil ||
 		coordinator.Dir != want {
 		t.Errorf("the coordinator's directory is %s, want %s: %v", coordinator.Dir, want, err)
 	}
-	node, err := readNode("../../deploy/systemd/node.yaml")
+	node, err := localnode.ReadConfig("../../deploy/systemd/node.yaml")
 	if want := "/var/lib/" + unit(t, "choir-node.service")["StateDirectory"]; err != nil ||
 		node.Dir != want {
 		t.Errorf("the node's directory is %s, want %s: %v", node.Dir, want, err)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 )
@@ -280,7 +281,7 @@ func TestBackupWithoutALedgerCountsAsSpent(t *testing.T) {
 		m.train(2, "", shops(n1), n1)
 		var old bytes.Buffer
 		n1.stop()
-		h, done, err := nodeFlag{Config: m.path("n1.yaml")}.open(m.t.Context(), &cli.Terminal{Err: io.Discard})
+		h, done, err := localnode.Flag{Config: m.path("n1.yaml")}.OpenData(m.t.Context(), &cli.Terminal{Err: io.Discard})
 		m.must(err)
 		m.must(h.Backup(m.t.Context(), &old, seal.Lock{Passphrase: "many voices, one song", Work: 1}))
 		m.must(done())

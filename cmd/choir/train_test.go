@@ -1,17 +1,12 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
-	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
 	"testing"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/testutil/slow"
 )
 
@@ -109,20 +104,5 @@ loss: softmax
 		"2", "--optimiser", "adam", "--rate", "0.01", "--schedule", "cosine", "--clip", "1").Validation
 	if loss, ok := got["log_loss"]; !ok || loss > 1.85 {
 		t.Errorf("log loss %v", loss)
-	}
-}
-
-// Ctrl-C ends a training before its next step and leaves no file.
-func TestInterruptedTraining(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	c := &trainCommand{Data: "shoppers", Model: "logistic", Epochs: 1, Batch: 32,
-		Out: filepath.Join(t.TempDir(), "m.safetensors")}
-	err := c.Run(ctx, &cli.Terminal{Out: io.Discard, Err: io.Discard})
-	if err == nil || err.Error() != "interrupted; nothing was written" {
-		t.Error(err)
-	}
-	if _, err := os.Stat(c.Out); !errors.Is(err, fs.ErrNotExist) {
-		t.Error("there is a file")
 	}
 }

@@ -89,3 +89,8 @@ func WriteNew(path string, body []byte, force bool) error {
 	}
 	return seal.WriteFile(path, body)
 }
+
+func Exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}

@@ -94,3 +94,19 @@ func (u unavailable) Error() string {
 func (u unavailable) GRPCStatus() *status.Status { return status.New(codes.Unavailable, u.Error()) }
 
 func (u unavailable) Unwrap() []error { return u }
+
+// JobError adds a hint to a coordinator's error about a job.
+func JobError(name string, err error) error {
+	switch status.Code(err) {
+	case codes.NotFound:
+		return cli.WithHint(Explain(err), "choir job list shows the jobs")
+	case codes.AlreadyExists:
+		if rpc.Reason(err) == rpc.NameDeleted {
+			return cli.WithHint(Explain(err),
+				"choose another name; the key model keeps the name of its releases")
+		}
+		return cli.WithHint(Explain(err),
+			"choose another name, or train more rounds of the job that has ended: choir job continue "+name+" --rounds N")
+	}
+	return Explain(err)
+}

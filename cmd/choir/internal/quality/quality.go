@@ -115,3 +115,7 @@ func Better(a, b *choirv1.Figure) bool {
 	shown := func(f *choirv1.Figure) float64 { return math.Round(float64(f.Millionths) / 100) }
 	return shown(a) != shown(b) && shown(a) > shown(b) != a.Lower
 }
+
+// WorseThanMean warns of a model of a number whose R² is negative.
+const WorseThanMean = "warning: R² is below 0, so always answering the mean would be better; " +
+	"remove longTail from the label if it has it, or train longer"

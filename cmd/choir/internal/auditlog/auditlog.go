@@ -1,0 +1,77 @@
+// Package auditlog fetches a federation's audit log and verifies it, so that commands act only on
+// verified records.
+package auditlog
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/clock"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// FailedChecks names the checks that failed.
+func FailedChecks(r audit.Report) string {
+	var names []string
+	for _, c := range r.Checks {
+		if !c.OK {
+			names = append(names, c.Name)
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// Log is a coordinator's audit log, verified with the context's root.
+type Log struct {
+	Bundle  []byte
+	Records []audit.Record
+	Root    string // fingerprint
+	AsOf    string // its last day
+}
+
+// Fetch fetches the log. It is an error if the log does not verify.
+func Fetch(
+	ctx context.Context, t *cli.Terminal, c client.ContextFlag,
+) (*Log, error) {
+	f, err := c.Open(t)
+	if err != nil {
+		return nil, err
+	}
+	return FetchFrom(ctx, t, f)
+}
+
+func FetchFrom(
+	ctx context.Context, t *cli.Terminal, f *client.Federation,
+) (*Log, error) {
+	stream, err := f.Operators().GetBundle(ctx, &choirv1.BundleRequest{})
+	if err != nil {
+		return nil, client.Explain(err)
+	}
+	shown := cli.NewMeter(t.Err, "fetching the audit log")
+	b, err := client.ReadBlob(stream.Recv, shown.Bytes)
+	shown.Finish()
+	if err != nil {
+		return nil, err
+	}
+	f.LearnAddresses(ctx)
+	return Verify("the coordinator's audit log", b, f.Root)
+}
+
+// Verify verifies and decodes a bundle. name is for errors.
+func Verify(name string, b []byte, root string) (*Log, error) {
+	r := audit.Verify(b, root, clock.Now())
+	if !r.OK {
+		return nil, fmt.Errorf("%s does not verify: %s", name, FailedChecks(r))
+	}
+	bundle, err := audit.DecodeBundle(b)
+	if err != nil {
+		return nil, err
+	}
+	records, err := bundle.Decoded()
+	return &Log{b, records, root, r.AsOf.Format(time.DateOnly)}, err
+}

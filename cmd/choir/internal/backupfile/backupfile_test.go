@@ -1,0 +1,82 @@
+package backupfile
+
+import (
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"io"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/model/data"
+	"choir.example/node"
+	"choir.example/privacy/seal"
+)
+
+// Each error about a backup has its own hint, also in a directory whose name mentions recipients
+// and identities.
+func TestBackupHints(t *testing.T) {
+	store := func() *node.Store {
+		s, err := node.OpenStore(filepath.Join(t.TempDir(), "recipient-identity"), rand.Reader)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = s.Close() })
+		return s
+	}
+	lock, unlock := seal.Lock{Passphrase: "right", Work: 4}, seal.Unlock{Passphrase: "right"}
+	full, empty := store(), store()
+	schema, err := data.ParseSchema([]byte(`{"name":"toy","unit":"visit","label":"y","columns":[{"name":"x","kind":"numeric","max":9},{"name":"y","kind":"boolean"}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := full.SetSchema(schema); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := full.Import(t.Context(), strings.NewReader("x,y\n1,true\n"),
+		node.Source{Name: "a.csv"}); err != nil {
+		t.Fatal(err)
+	}
+	var whole, other bytes.Buffer
+	if err := full.Backup(t.Context(), &whole, lock, nil); err != nil {
+		t.Fatal(err)
+	}
+	w, err := seal.SealStream(&other, lock)
+	if err == nil {
+		_, err = io.WriteString(w, "something else, long enough")
+	}
+	if err := errors.Join(err, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	restore := func(s *node.Store, b []byte, unlock seal.Unlock) error {
+		_, err := s.Restore(t.Context(), bytes.NewReader(b), unlock, 0, nil)
+		return err
+	}
+	for name, c := range map[string]struct {
+		err  error
+		hint string
+	}{
+		"rows": {restore(full, whole.Bytes(), unlock), "delete the imports first"},
+		"wrong key": {restore(empty, whole.Bytes(), seal.Unlock{Passphrase: "wrong"}),
+			"name the right one"},
+		"cut":            {restore(empty, whole.Bytes()[:whole.Len()-1], unlock), "use another copy"},
+		"something else": {restore(empty, other.Bytes(), unlock), "choir data backup writes one"},
+		"no identity": {restore(empty, whole.Bytes(), seal.Unlock{Identities: "age1"}),
+			"an identity file has a line"},
+		"no schema": {empty.Backup(t.Context(), io.Discard, lock, nil),
+			"there is nothing to back up"},
+		"no recipient": {full.Backup(t.Context(), io.Discard, seal.Lock{Recipients: []string{"bob"}},
+			nil), "a recipient starts with age1"},
+		"something wrong": {errors.New("restore recipient-identity/store.db: input/output error"), ""},
+	} {
+		hint := ""
+		if cure := (*cli.Hinted)(nil); errors.As(Hint(c.err), &cure) {
+			hint = cure.Hint
+		}
+		if c.err == nil || !strings.HasPrefix(hint, c.hint) || (hint == "") != (c.hint == "") {
+			t.Errorf("%s: %v: hint %q, want %q", name, c.err, hint, c.hint)
+		}
+	}
+}

@@ -1,0 +1,93 @@
+package backupfile
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/format"
+	"choir.example/internal/platform/osfile"
+	"choir.example/privacy/seal"
+)
+
+// WriteFlags say where a backup is written and what opens it.
+type WriteFlags struct {
+	File       string   `arg:"" help:"The backup to write." type:"path"`
+	Recipient  []string `help:"An age recipient, age1…, who can open the backup. Repeat it for several." placeholder:"AGE1" xor:"lock"`
+	Passphrase string   `name:"passphrase-file" help:"File of mode 0600 with the backup's passphrase in its first line; - is standard input. Without this flag and --recipient you are asked." placeholder:"FILE" xor:"lock"`
+	Force      bool     `help:"Overwrite an existing file."`
+}
+
+// Lock returns what opens the backup. It is an error if the file exists.
+func (c *WriteFlags) Lock(t *cli.Terminal) (lock seal.Lock, err error) {
+	if err := cli.CheckNew(c.File, c.Force); err != nil {
+		return lock, err
+	}
+	lock = seal.Lock{Recipients: c.Recipient, Work: t.Work}
+	if len(c.Recipient) == 0 {
+		lock.Passphrase, err = cli.BackupPassphrase(t, c.Passphrase, true)
+	}
+	return lock, err
+}
+
+// Write writes the backup under another name until it is whole and reads back the same.
+func (c *WriteFlags) Write(t *cli.Terminal, o cli.OutputFlag, backup func(io.Writer) error) error {
+	f, err := osfile.CreateTemp(filepath.Dir(c.File), ".backup-")
+	if err != nil {
+		return cli.WithHint(fmt.Errorf("write backup: %w", err),
+			"choose a file in a directory that you may write to")
+	}
+	defer os.Remove(f.Name()) // nothing to remove once it is renamed
+	shown := cli.NewMeter(t.Err, "writing "+filepath.Base(c.File))
+	sum := sha256.New()
+	out := &countedWriter{w: io.MultiWriter(f, sum), shown: shown}
+	err = backup(out)
+	shown.Finish()
+	if err == nil {
+		err = f.Sync()
+	}
+	if err == nil {
+		err = readBack(f, sum.Sum(nil))
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		return Hint(err)
+	}
+	if err := osfile.Rename(f.Name(), c.File); err != nil {
+		return fmt.Errorf("write backup: %w", err)
+	}
+	return o.Tell(t, t.Out, map[string]any{"file": c.File, "bytes": out.n}, "%s: %s", c.File,
+		format.Bytes(out.n))
+}
+
+// readBack checks that a file has the SHA-256 of what was written to it.
+func readBack(f io.ReaderAt, want []byte) error {
+	sum := sha256.New()
+	if _, err := io.Copy(sum, io.NewSectionReader(f, 0, math.MaxInt64)); err != nil {
+		return fmt.Errorf("read the backup back: %w", err)
+	}
+	if !bytes.Equal(sum.Sum(nil), want) {
+		return cli.WithHint(errors.New("the file differs from the backup that was written to it"),
+			"write it to another disk")
+	}
+	return nil
+}
+
+// countedWriter tells a meter how much was written.
+type countedWriter struct {
+	w     io.Writer
+	shown *cli.Meter
+	n     uint64
+}
+
+func (c *countedWriter) Write(b []byte) (int, error) {
+	n, err := c.w.Write(b)
+	c.n += uint64(n)
+	c.shown.Bytes(c.n, 0)
+	return n, err
+}

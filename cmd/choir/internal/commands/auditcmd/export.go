@@ -1,0 +1,46 @@
+package auditcmd
+
+import (
+	"context"
+	"fmt"
+
+	"choir.example/cmd/choir/internal/auditlog"
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+)
+
+// exportCommand is `choir audit export`.
+type exportCommand struct {
+	client.ContextFlag
+	cli.OutputFlag
+	File  string `arg:"" help:"The bundle to write." type:"path"`
+	Force bool   `help:"Overwrite an existing file."`
+}
+
+// Help is the text of --help.
+func (exportCommand) Help() string {
+	return `Writes the audit log, signed by a majority of the coordinators, for choir audit verify to check
+offline.
+
+Example: choir audit export run.bundle`
+}
+
+// Run exports the log.
+func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	log, err := auditlog.Fetch(ctx, t, c.ContextFlag)
+	if err != nil {
+		return err
+	}
+	if err := cli.WriteNew(c.File, log.Bundle, c.Force); err != nil {
+		return err
+	}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, map[string]any{"file": c.File, "records": len(log.Records),
+			"bytes": len(log.Bundle), "root": log.Root})
+	}
+	_, err = fmt.Fprintf(t.Out,
+		"%s: %d records, %d bytes; check it with choir audit verify %s --root %s\n", c.File,
+		len(log.Records),
+		len(log.Bundle), c.File, log.Root)
+	return err
+}

@@ -1,0 +1,76 @@
+package auditcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"choir.example/cmd/choir/internal/auditreport"
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/format"
+)
+
+// reportCommand is `choir audit report`.
+type reportCommand struct {
+	logSource
+	cli.OutputFlag
+	From  string `help:"First day in UTC, such as 2026-01-01. Default: the founding." placeholder:"DAY"`
+	To    string `help:"Last day in UTC. Default: the end of the log." placeholder:"DAY"`
+	Out   string `help:"The page to write. Default: privacy-report.html, and none with -o json." placeholder:"FILE" type:"path"`
+	Force bool   `help:"Overwrite an existing file."`
+}
+
+// Help is the text of --help.
+func (reportCommand) Help() string {
+	return `Verifies the audit log and writes one HTML page: jobs, purposes, who approved them,
+who took part, epsilon by round, node and period, erasures, recalls, withdrawals, incidents, and
+what was deleted. The page has at most 1 MB, and says where it is shortened. -o json prints all.
+
+Example: choir audit report --from 2026-01-01 --to 2026-03-31 --out q1.html`
+}
+
+// Run writes the report.
+func (c *reportCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	if err := checkDays(c.From, c.To); err != nil {
+		return err
+	}
+	log, err := c.log(ctx, t)
+	if err != nil {
+		return err
+	}
+	r := auditreport.New(log.Records, c.From, c.To)
+	r.Root, r.AsOf, r.AsOfBasis = log.Root, log.AsOf, auditreport.SignersClaim
+	path := cmp.Or(c.Out, "privacy-report.html")
+	if c.Out != "" || !c.JSON() {
+		page, err := r.HTML()
+		if err != nil {
+			return err
+		}
+		if err := cli.WriteNew(path, page, c.Force); err != nil {
+			return err
+		}
+	}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, r)
+	}
+	if c.Bundle != "" {
+		fmt.Fprintf(t.Out, "%s verifies as of %s, by the %s\n", c.Bundle, r.AsOf, r.AsOfBasis)
+	}
+	_, err = fmt.Fprintf(t.Out, "%s: %s, %s, %s\n",
+		path, format.Count(len(r.Jobs), "job"), format.Count(len(r.Nodes), "node"),
+		format.Count(len(r.Incidents), "incident"))
+	return err
+}
+
+func checkDays(from, to string) error {
+	for _, f := range [][2]string{{"--from", from}, {"--to", to}} {
+		if _, err := time.Parse(time.DateOnly, f[1]); err != nil && f[1] != "" {
+			return cli.Usage(fmt.Sprintf("%s is %q, want a day such as 2026-03-31", f[0], f[1]), "")
+		}
+	}
+	if to != "" && to < from {
+		return cli.Usage(fmt.Sprintf("--to %s is before --from %s", to, from), "")
+	}
+	return nil
+}

@@ -1,0 +1,116 @@
+package auditcmd
+
+import (
+	"context"
+	"encoding/hex"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/auditlog"
+	"choir.example/cmd/choir/internal/auditreport"
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/present/groups"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// roundsCommand is `choir audit rounds`.
+type roundsCommand struct {
+	client.ContextFlag
+	cli.OutputFlag
+	Job string `help:"Only rounds of this job." placeholder:"NAME"`
+}
+
+// Help is the text of --help.
+func (roundsCommand) Help() string {
+	return `Fetches the audit log, verifies it with the root of your context, and lists every attempt at a
+round.
+
+Example: choir audit rounds --job purchase`
+}
+
+// auditedRound is one attempt at a round, gathered from its records.
+type auditedRound struct {
+	Job     string `json:"job"`
+	Round   uint64 `json:"round"`
+	Attempt uint32 `json:"attempt"`
+	Kind    string `json:"kind"`
+	State   string `json:"state"`
+	Cohort  int    `json:"cohort"`
+	Count   uint64 `json:"accepted"`
+	Weight  int64  `json:"weight"`
+	Model   string `json:"model,omitempty"`
+	Reason  string `json:"reason,omitempty"`
+	First   int    `json:"record"` // number of its first record
+
+	Masking *groups.Attempt `json:"masking,omitempty"`
+}
+
+// rounds gathers attempts in the order in which they were opened.
+func rounds(records []audit.Record, job string) []*auditedRound {
+	out := []*auditedRound{}
+	find := func(job string, round uint64, attempt uint32) *auditedRound {
+		for _, r := range slices.Backward(out) {
+			if r.Job == job && r.Round == round && r.Attempt == attempt {
+				return r
+			}
+		}
+		return &auditedRound{} // of another job
+	}
+	maskings := auditreport.Maskings{}
+	for i, r := range records {
+		maskings.Read(r)
+		switch r := r.(type) {
+		case *audit.RoundOpened:
+			if job == "" || r.Job == job {
+				out = append(out, &auditedRound{Job: r.Job, Round: r.Round, Attempt: r.Attempt, State: "open",
+					Cohort: len(r.Cohort), First: i, Kind: view.RoundKind(choirv1.RoundKind(r.RoundKind))})
+				if m := maskings[r.Job]; m != nil {
+					out[len(out)-1].Masking = &m.Attempt
+				}
+			}
+		case *audit.RoundCut:
+			a := find(r.Job, r.Round, r.Attempt)
+			a.State, a.Count, a.Weight = "cut", r.Count, r.Weight
+		case *audit.RoundClosed:
+			a := find(r.Job, r.Round, r.Attempt)
+			a.State, a.Count, a.Weight = "closed", r.Count, r.Weight
+			if r.Model != [32]byte{} {
+				a.Model = hex.EncodeToString(r.Model[:])
+			}
+		case *audit.RoundAbandoned:
+			a := find(r.Job, r.Round, r.Attempt)
+			a.State, a.Reason = "abandoned", r.Reason
+		}
+	}
+	return out
+}
+
+// Run lists rounds.
+func (c *roundsCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	log, err := auditlog.Fetch(ctx, t, c.ContextFlag)
+	if err != nil {
+		return err
+	}
+	all := rounds(log.Records, c.Job)
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, map[string]any{"records": len(log.Records), "rounds": all})
+	}
+	head := strings.Fields("JOB ROUND ATTEMPT KIND STATE COHORT ACCEPTED WEIGHT MODEL")
+	masked := slices.ContainsFunc(all, func(r *auditedRound) bool { return r.Masking != nil })
+	if masked {
+		head = append(head, "GROUPS")
+	}
+	tab := cli.NewTable(append(head, "REASON")...)
+	for _, r := range all {
+		row := []any{r.Job, r.Round, r.Attempt, r.Kind, r.Masking.State(r.State), r.Cohort, r.Count,
+			r.Weight, r.Model[:min(len(r.Model), 12)]}
+		if masked {
+			row = append(row, r.Masking.Summary())
+		}
+		tab.Add(append(row, r.Reason)...)
+	}
+	return tab.Print(t.Out, "no rounds")
+}

@@ -1,0 +1,167 @@
+package auditcmd
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/auditlog"
+	"choir.example/cmd/choir/internal/auditreport"
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/present/groups"
+	"choir.example/model"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// showCommand is `choir audit show`.
+type showCommand struct {
+	client.ContextFlag
+	cli.OutputFlag
+	Round uint64 `arg:"" help:"The round's number."`
+	Job   string `help:"The job of the round. Needed if several jobs have a round with this number." placeholder:"NAME"`
+}
+
+// Help is the text of --help.
+func (showCommand) Help() string {
+	return `Fetches the audit log, verifies it with the root of your context, and prints the records of a
+round: which nodes it invited, which updates it counted, and which model it made. Of a masked
+round it also prints groups, thresholds, sharers and survivors.
+
+Example: choir audit show 7 --job purchase`
+}
+
+// Run shows a round's records.
+func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	log, err := auditlog.Fetch(ctx, t, c.ContextFlag)
+	if err != nil {
+		return err
+	}
+	job, err := c.job(rounds(log.Records, c.Job))
+	if err != nil {
+		return err
+	}
+	type numbered struct {
+		Record int             `json:"record"`
+		Kind   string          `json:"kind"`
+		Fields json.RawMessage `json:"fields"`
+	}
+	out, maskings := []numbered{}, auditreport.Maskings{}
+	for i, r := range log.Records {
+		maskings.Read(r)
+		if j, n, ok := roundOf(r); ok && j == job && n == c.Round {
+			fields, err := json.Marshal(readableRecord(r, maskings[job]))
+			if err != nil {
+				return err
+			}
+			out = append(out, numbered{i, r.Kind().String(), fields})
+		}
+	}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, map[string]any{"job": job, "round": c.Round, "records": out})
+	}
+	fmt.Fprintf(t.Out, "job %s, round %d\n", job, c.Round)
+	for _, n := range out {
+		if _, err := fmt.Fprintf(t.Out, "%6d  %-16s %s\n", n.Record, n.Kind, n.Fields); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// job returns the only job that has the round.
+func (c *showCommand) job(all []*auditedRound) (string, error) {
+	var jobs []string
+	for _, r := range all {
+		if r.Round == c.Round && !slices.Contains(jobs, r.Job) {
+			jobs = append(jobs, r.Job)
+		}
+	}
+	switch len(jobs) {
+	case 0:
+		return "", cli.WithHint(fmt.Errorf("no round %d is recorded", c.Round),
+			"choir audit rounds lists the rounds")
+	case 1:
+		return jobs[0], nil
+	}
+	return "", cli.Usage(fmt.Sprintf("jobs %s have a round %d", strings.Join(jobs, ", "), c.Round),
+		"name one with --job")
+}
+
+// roundOf returns the round that a record is about.
+func roundOf(r audit.Record) (job string, round uint64, ok bool) {
+	v := reflect.ValueOf(r).Elem()
+	j, n := v.FieldByName("Job"), v.FieldByName("Round")
+	if !j.IsValid() || !n.IsValid() {
+		return "", 0, false
+	}
+	return j.String(), n.Uint(), true
+}
+
+// readableRecord is readableFields with names for the nodes that the records of a masked attempt
+// give by their places.
+func readableRecord(r audit.Record, m *auditreport.Masking) map[string]any {
+	out := readableFields(reflect.ValueOf(r).Elem()).(map[string]any)
+	named := func(sets []uint64) (names [][]string) {
+		for i, set := range sets {
+			names = append(names, groups.Names(m.Members[i], set))
+		}
+		return names
+	}
+	switch r := r.(type) {
+	case *audit.GroupsFixed:
+		delete(out, "groupOf")
+		out["members"] = m.Members
+	case *audit.SharersFixed:
+		out["sharers"] = named(r.Sharers)
+	case *audit.GroupsConfirmed:
+		out["survivors"] = named(r.Survivors)
+	}
+	return out
+}
+
+// readableFields prepares a record for output: digests in hex, names in lower case, kinds by name,
+// and the loss as the mean over examples in nats. It leaves out the job, the round and empty
+// digests.
+func readableFields(v reflect.Value) any {
+	switch v.Kind() {
+	case reflect.Struct:
+		out := map[string]any{}
+		for i := range v.NumField() {
+			name, field := v.Type().Field(i).Name, v.Field(i)
+			switch {
+			case name == "Job" || name == "Round" || field.Kind() == reflect.Array && field.IsZero():
+			case name == "RoundKind":
+				out["kind"] = view.RoundKind(choirv1.RoundKind(field.Uint()))
+			case name == "EvalLoss":
+				mean := model.Evaluation{Examples: v.FieldByName("EvalExamples").Int(),
+					Loss: field.Int()}.MeanLoss()
+				out["evalLoss"] = math.Round(mean*1e6) / 1e6
+			default:
+				out[strings.ToLower(name[:1])+name[1:]] = readableFields(field)
+			}
+		}
+		return out
+	case reflect.Array: // a digest
+		b := make([]byte, v.Len())
+		reflect.Copy(reflect.ValueOf(b), v)
+		return hex.EncodeToString(b)
+	case reflect.Slice:
+		if v.Type().Elem().Kind() == reflect.Uint8 {
+			return hex.EncodeToString(v.Bytes())
+		}
+		out := []any{}
+		for i := range v.Len() {
+			out = append(out, readableFields(v.Index(i)))
+		}
+		return out
+	}
+	return v.Interface()
+}

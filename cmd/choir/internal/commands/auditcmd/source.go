@@ -1,0 +1,34 @@
+package auditcmd
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"choir.example/cmd/choir/internal/auditlog"
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+)
+
+// logSource are the flags of commands that read the audit log from a coordinator or a bundle.
+type logSource struct {
+	client.ContextFlag
+	Bundle string `help:"Read this bundle instead of asking a coordinator." placeholder:"FILE" type:"path"`
+	Root   string `help:"With --bundle: the fingerprint of the federation's root." placeholder:"FINGERPRINT"`
+}
+
+// log returns the verified log.
+func (c *logSource) log(ctx context.Context, t *cli.Terminal) (*auditlog.Log, error) {
+	if (c.Bundle == "") != (c.Root == "") {
+		return nil, cli.Usage("--bundle and --root go together", "choir audit export prints the root")
+	}
+	if c.Bundle == "" {
+		return auditlog.Fetch(ctx, t, c.ContextFlag)
+	}
+	b, err := os.ReadFile(c.Bundle)
+	if err != nil {
+		return nil, cli.WithHint(fmt.Errorf("read bundle: %w", err), "choir audit export FILE writes one")
+	}
+	return auditlog.Verify(c.Bundle, b, strings.ToLower(strings.TrimSpace(c.Root)))
+}

@@ -1,0 +1,31 @@
+package auditcmd
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/longlog"
+)
+
+func TestVerifyShowsEpsilonByPeriod(t *testing.T) {
+	b, root := longlog.Make(t, longlog.Config{Nodes: 2, Jobs: 1, Rounds: 5, Daily: 1, Window: 2})
+	path := filepath.Join(t.TempDir(), "bundle")
+	if err := os.WriteFile(path, b.Encode(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for output, want := range map[string]string{
+		"table": "shop-0000 has spent most: epsilon 1.00 at delta 1e-05\n" +
+			"shop-0000: the rows of 2026-03-02 have spent epsilon 1.00, those of 2026-03-06 0.",
+		"json": `{"first_day":"2026-03-03","last_day":"2026-03-05","epsilon":0.`,
+	} {
+		var said strings.Builder
+		c := verifyCommand{Bundle: path, Root: root, Output: output}
+		err := c.Run(&cli.Terminal{Out: &said, Err: &said})
+		if err != nil || !strings.Contains(said.String(), want) {
+			t.Errorf("%v; want %q in\n%s", err, want, &said)
+		}
+	}
+}

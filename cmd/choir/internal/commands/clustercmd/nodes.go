@@ -1,0 +1,132 @@
+package clustercmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/present/rollout"
+	"choir.example/node"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// nodesCommand is `choir cluster nodes`.
+type nodesCommand struct{ client.ListFlags }
+
+// Help is the text of --help.
+func (nodesCommand) Help() string {
+	return `Lists each node with its last contact, the version of its program, the end of its certificate, and
+the releases that it serves. Lines below the table say why a node lacks a release. A node that is
+away is shown as it last reported; nodes before protocol 3 send no report.
+
+Example: choir cluster nodes -o json`
+}
+
+// nodeRow is a node as choir cluster nodes shows it.
+type nodeRow struct {
+	Name    string            `json:"name"`
+	State   string            `json:"state"`
+	Labels  map[string]string `json:"labels"`
+	Key     string            `json:"key"`
+	Spent   uint32            `json:"spent"`
+	Epsilon float64           `json:"epsilon"` // charged over all private jobs
+	// as in Spending
+	NewRows float64            `json:"epsilon_of_new_rows"`
+	Periods []node.SpentPeriod `json:"periods,omitempty"`
+
+	Protocol uint32      `json:"protocol"`  // the newest that it speaks; 0 if it is away
+	TookPart uint64      `json:"took_part"` // training rounds that counted its update
+	Rounds   uint64      `json:"rounds"`    // training rounds that it could have taken part in
+	LeftOut  []leftOutOf `json:"left_out,omitempty"`
+
+	LastContact string          `json:"last_contact,omitempty"`
+	Expires     string          `json:"certificate_expires,omitempty"`
+	Reported    bool            `json:"reported"`
+	Version     string          `json:"version,omitempty"`
+	Trouble     string          `json:"trouble,omitempty"` // why it cannot take releases
+	Releases    []view.Delivery `json:"releases,omitempty"`
+
+	status *choirv1.NodeStatus
+}
+
+func newNodeRow(n *choirv1.NodeStatus) nodeRow {
+	r := nodeRow{Name: n.Name, State: view.NodeState(n), Labels: n.Labels, Key: client.KeyFingerprint(n.Key),
+		Spent: n.Spent, Protocol: n.Protocol, TookPart: n.TookPart, Rounds: n.Rounds,
+		LastContact: cli.Timestamp(n.LastContactMs), Expires: cli.Timestamp(n.CertificateExpiresMs),
+		Reported: n.Report != nil, Version: n.Report.GetVersion(), Trouble: n.Report.GetTrouble(),
+		Epsilon: n.Epsilon, status: n}
+	spent := view.SpendingOfStatus(n)
+	r.NewRows, r.Periods = spent.NewRows, spent.Periods
+	for _, u := range n.Uptake {
+		r.Releases = append(r.Releases, view.NewDelivery(u))
+	}
+	for _, job := range n.LeftOut {
+		r.LeftOut = append(r.LeftOut, leftOutOf{job.Job, job.Reason})
+	}
+	if r.Labels == nil {
+		r.Labels = map[string]string{}
+	}
+	return r
+}
+
+// Run lists nodes.
+func (c *nodesCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	nodes, err := client.Listing[*choirv1.NodeStatus, nodeRow]{
+		Key: "nodes", None: "no nodes", Get: (*client.Federation).Nodes, Row: newNodeRow,
+		Head: []string{"NODE", "STATE", "TOOK PART", "ROUNDS CHARGED", "PROTOCOL", "VERSION",
+			"LAST CONTACT", "CERTIFICATE ENDS", "EPSILON", "SERVES", "LABELS"},
+		Cells: func(n nodeRow) []any {
+			return []any{n.Name, n.State, n.tookPart(), n.Spent, formatProtocol(n.Protocol),
+				n.Version, n.LastContact, n.Expires, fmt.Sprintf("%.2f", n.Epsilon),
+				strings.Join(rollout.Serves(n.status), ", "),
+				cli.Pairs(n.Labels)}
+		},
+	}.Print(ctx, t, c.ListFlags)
+	if err != nil || c.JSON() {
+		return err
+	}
+	printNodeNotes(t.Out, nodes)
+	return nil
+}
+
+// printNodeNotes says what does not fit into the table.
+func printNodeNotes(w io.Writer, nodes []nodeRow) {
+	verified := false
+	var spending []view.Spending
+	for _, n := range nodes {
+		spending = append(spending, view.Spending{Node: n.Name, Epsilon: n.Epsilon,
+			NewRows: n.NewRows, Periods: n.Periods})
+		for _, job := range n.LeftOut {
+			fmt.Fprintf(w, "%s is left out of %s: %s\n", n.Name, job.Job, job.Reason)
+		}
+		for _, problem := range rollout.Problems(n.status) {
+			fmt.Fprintf(w, "%s: %s\n", n.Name, problem)
+		}
+		verified = verified || slices.ContainsFunc(n.status.Uptake, (*choirv1.Uptake).GetVerifiedOnly)
+	}
+	if verified {
+		fmt.Fprintln(w, rollout.VerifiedNote)
+	}
+	for _, line := range view.DescribePeriods(spending...) {
+		fmt.Fprintln(w, line)
+	}
+}
+
+// leftOutOf is a running job that does not invite a node although it is present.
+type leftOutOf struct {
+	Job    string `json:"job"`
+	Reason string `json:"reason"`
+}
+
+// tookPart formats the share of training rounds that counted the node's update.
+func (n *nodeRow) tookPart() string {
+	if n.Rounds == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d of %d, %d %%", n.TookPart, n.Rounds, 100*n.TookPart/n.Rounds)
+}

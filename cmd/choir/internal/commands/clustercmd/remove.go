@@ -1,0 +1,50 @@
+package clustercmd
+
+import (
+	"context"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// removeCommand is `choir cluster remove`.
+type removeCommand struct {
+	client.ContextFlag
+	cli.OutputFlag
+	Name string `arg:"" help:"The coordinator's name."`
+	Yes  bool   `help:"Do not ask for confirmation."`
+}
+
+// Help is the text of --help.
+func (removeCommand) Help() string {
+	return `The coordinator loses its vote and its certificate. The command fails if the remaining
+coordinators would lack a majority for data that is still needed. To bring back a coordinator that
+lost its disk, remove it and let it join with a new token.
+
+Example: choir cluster remove c2 --yes`
+}
+
+// Run removes a coordinator.
+func (c *removeCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	f, err := c.Open(t)
+	if err != nil {
+		return err
+	}
+	if err := cli.Confirm(t, c.Yes, "remove coordinator "+c.Name+" for good?"); err != nil {
+		return err
+	}
+	if err := f.AskLast(ctx, c.Name); err != nil {
+		return err
+	}
+	if _, err := f.Operators().RemoveCoordinator(ctx,
+		&choirv1.RemoveCoordinatorRequest{Name: c.Name}); err != nil {
+		return client.Explain(err)
+	}
+	if err := c.Tell(t, t.Err, map[string]any{"name": c.Name, "state": "removed"},
+		"%s is no longer a coordinator", c.Name); err != nil {
+		return err
+	}
+	_, err = f.Status(ctx)
+	return err
+}

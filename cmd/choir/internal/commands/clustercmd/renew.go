@@ -1,0 +1,92 @@
+package clustercmd
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/x509"
+	"fmt"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/clock"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// certifyCoordinator certifies a coordinator's keys with a root.
+func certifyCoordinator(
+	root *seal.Root, c *choirv1.CertifiedCoordinator, now time.Time,
+) (*choirv1.CertifiedCoordinator, error) {
+	keys, err := audit.Issued(c.Chain, c.Issuer)
+	if err != nil {
+		return nil, fmt.Errorf("coordinator %s: %w", c.Name, err)
+	}
+	if len(keys.Issuer) == 0 {
+		return nil, cli.WithHint(fmt.Errorf("coordinator %s does not answer, and no other one knows its issuing key", c.Name), "start it, and try again")
+	}
+	out := &choirv1.CertifiedCoordinator{Name: c.Name}
+	if out.Chain, err = root.Certify(seal.RoleCoordinator, c.Name, ed25519.PublicKey(keys.Key), now,
+		coordinatorLife); err != nil {
+		return nil, err
+	}
+	out.Issuer, err = root.CertifyIssuer(c.Name, ed25519.PublicKey(keys.Issuer), now, coordinatorLife)
+	return out, err
+}
+
+// renewCommand is `choir cluster renew`.
+type renewCommand struct {
+	client.ContextFlag
+	client.RootFlags
+	cli.OutputFlag
+	Name string `arg:"" help:"The coordinator's name."`
+}
+
+// Help is the text of --help.
+func (renewCommand) Help() string {
+	return `Renews the certificates of a coordinator for five years; choir cluster status shows when they
+expire. The coordinator keeps its keys. It takes the new certificates while it runs, or at its
+next start if the old ones are still valid then.
+
+Example: choir cluster renew c2 --root-key root.key`
+}
+
+// Run renews a coordinator's certificates.
+func (c *renewCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	f, err := c.ContextFlag.Open(t)
+	if err != nil {
+		return err
+	}
+	list, err := f.Certificates(ctx)
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, e := range list.Coordinators {
+		names = append(names, e.Name)
+		if e.Name != c.Name {
+			continue
+		}
+		root, err := c.OpenRoot(t, f)
+		if err != nil {
+			return err
+		}
+		anew, err := certifyCoordinator(root, e, clock.Now())
+		if err != nil {
+			return err
+		}
+		if _, err := f.Operators().RenewCoordinator(ctx,
+			&choirv1.RenewCoordinatorRequest{Coordinator: anew}); err != nil {
+			return client.Explain(err)
+		}
+		leaf, err := x509.ParseCertificate(anew.Chain[0])
+		if err != nil {
+			return err
+		}
+		ends := cli.Timestamp(leaf.NotAfter.UnixMilli())
+		return c.Tell(t, t.Err, map[string]any{"name": c.Name, "expires": ends},
+			"the certificates of %s are valid until %s", c.Name, ends)
+	}
+	return cli.WithHint(fmt.Errorf("there is no coordinator %q", c.Name), cli.Suggest(c.Name, names))
+}

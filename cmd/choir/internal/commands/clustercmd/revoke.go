@@ -1,0 +1,41 @@
+package clustercmd
+
+import (
+	"context"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// revokeCommand is `choir cluster revoke`.
+type revokeCommand struct {
+	client.ContextFlag
+	cli.OutputFlag
+	Node string `arg:"" help:"The node's name."`
+	Yes  bool   `help:"Do not ask for confirmation."`
+}
+
+// Help is the text of --help.
+func (revokeCommand) Help() string {
+	return `Closes the node's connections and refuses its certificate from then on. No other node can take its
+name.
+
+Example: choir cluster revoke n3 --yes`
+}
+
+// Run revokes a node.
+func (c *revokeCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	f, err := c.Open(t)
+	if err != nil {
+		return err
+	}
+	if err := cli.Confirm(t, c.Yes, "revoke node "+c.Node+" for good?"); err != nil {
+		return err
+	}
+	if _, err := f.Operators().RevokeNode(ctx, &choirv1.RevokeNodeRequest{Name: c.Node}); err != nil {
+		return client.Explain(err)
+	}
+	return c.Tell(t, t.Err, map[string]any{"name": c.Node, "state": "revoked"}, "node %s is revoked",
+		c.Node)
+}

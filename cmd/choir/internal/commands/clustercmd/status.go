@@ -1,0 +1,139 @@
+package clustercmd
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/format"
+	"choir.example/internal/protocol"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// statusCommand is `choir cluster status`.
+type statusCommand struct {
+	client.ContextFlag
+	cli.OutputFlag
+}
+
+// Help is the text of --help.
+func (statusCommand) Help() string {
+	return `Asks the coordinators of your context, one after the other, for a status that the leader confirms.
+If no answer is confirmed, the first coordinator that answers shows what it knows, and the reason
+is printed on standard error. The context learns the addresses of new coordinators for later
+commands.
+
+Example: choir cluster status -o json`
+}
+
+// Run shows the cluster.
+func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	f, err := c.Open(t)
+	if err != nil {
+		return err
+	}
+	s, err := f.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if s.Unconfirmed != "" {
+		fmt.Fprintf(t.Err, "choir: warning: this status may be out of date: %s\n", s.Unconfirmed)
+	}
+	replicas := []statusReplica{}
+	tab := cli.NewTable("COORDINATOR", "ADDRESS", "STATE", "APPLIED", "ON DISK", "CERTIFIED UNTIL",
+		"PROTOCOL", "VERSION")
+	for _, r := range s.Replicas {
+		replicas = append(replicas, statusReplica{r.Name, r.Address, r.State, r.Applied,
+			cli.Timestamp(r.ExpiresMs), r.Version, r.Protocol, r.Trouble, r.DiskBytes})
+		onDisk := "" // unknown for older coordinators
+		if r.DiskBytes > 0 {
+			onDisk = format.Bytes(r.DiskBytes)
+		}
+		tab.Add(r.Name, r.Address, r.State, r.Applied, onDisk, cli.Timestamp(r.ExpiresMs),
+			formatProtocol(r.Protocol), r.Version)
+	}
+	root, rootEnds := "", ""
+	if cert, err := x509.ParseCertificate(s.Root); err == nil {
+		root, rootEnds = seal.Fingerprint(s.Root), cli.Timestamp(cert.NotAfter.UnixMilli())
+	}
+	officers := []string{}
+	for _, key := range s.Officers {
+		officers = append(officers, hex.EncodeToString(key))
+	}
+	if c.JSON() {
+		all := map[string]any{
+			"cluster": s.Cluster, "leader": s.Leader, "term": s.Term, "applied": s.Applied,
+			"replicas": replicas, "nodes": s.Nodes, "records": s.Records,
+			"root": root, "root_expires": rootEnds, "officers": officers,
+			"protocol": protocol.Of(s.Protocol),
+		}
+		if s.Unconfirmed != "" {
+			all["unconfirmed"], all["unread"] = s.Unconfirmed, s.Unread
+		}
+		return cli.PrintJSON(t.Out, all)
+	}
+	printStatus(t.Out, s, root, rootEnds, officers)
+	if err := tab.Print(t.Out, "no coordinators"); err != nil {
+		return err
+	}
+	for _, r := range replicas {
+		if r.Trouble != "" {
+			fmt.Fprintf(t.Out, "%s: %s\n", r.Name, r.Trouble)
+		}
+	}
+	return nil
+}
+
+// statusReplica is a coordinator in JSON.
+type statusReplica struct {
+	Name    string `json:"name"`
+	Address string `json:"address"`
+	State   string `json:"state"`
+	Applied uint64 `json:"applied"`
+	Expires string `json:"certificate_expires"`
+
+	Version  string `json:"version"`           // empty if unknown
+	Protocol uint32 `json:"protocol"`          // the newest that it speaks; 0 if it does not answer
+	Trouble  string `json:"trouble,omitempty"` // why it is not ready, or what was wrong with its disk
+
+	DiskBytes uint64 `json:"disk_bytes,omitempty"` // size of its directory
+}
+
+// printStatus prints what the cluster agrees on.
+func printStatus(
+	w io.Writer, s *choirv1.StatusReply, root, rootEnds string, officers []string,
+) {
+	leader := s.Leader
+	if leader == "" {
+		leader = "nobody"
+	}
+	fmt.Fprintf(w, "%s: %s leads in term %d; ", s.Cluster, leader, s.Term)
+	if s.Applied > 0 || s.Unread == 0 {
+		fmt.Fprintf(w, "%d entries applied, %d records, %d nodes, protocol %d\n", s.Applied,
+			s.Records, s.Nodes, protocol.Of(s.Protocol))
+	}
+	away := func(r *choirv1.ReplicaStatus) bool { return r.State == "unreachable" }
+	if s.Unread > 0 && slices.ContainsFunc(s.Replicas, away) {
+		fmt.Fprintf(w,
+			"%d log entries wait until a majority of the coordinators runs: start the others\n", s.Unread)
+	}
+	fmt.Fprintf(w, "root %s, valid until %s\n", root, rootEnds)
+	for _, key := range officers {
+		fmt.Fprintf(w, "officer's key %s\n", key)
+	}
+}
+
+// formatProtocol formats a protocol version for a table. It is empty for 0.
+func formatProtocol(version uint32) string {
+	if version == 0 {
+		return ""
+	}
+	return strconv.Itoa(int(version))
+}

@@ -1,0 +1,53 @@
+package clustercmd
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"choir.example/cmd/choir/internal/backupfile"
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/coordinator"
+	"choir.example/privacy/seal"
+)
+
+// verifyBackupCommand is `choir cluster verify-backup`.
+type verifyBackupCommand struct {
+	cli.OutputFlag
+	backupfile.ReadFlags
+}
+
+// Help is the text of --help.
+func (verifyBackupCommand) Help() string {
+	return `Decrypts the whole backup and checks its state and the digest of every model. It needs no root key,
+context or coordinator, and writes nothing. It prints the root whose key a restore needs.
+
+Example: choir cluster verify-backup shop.backup --identity key.txt`
+}
+
+// Run verifies a backup.
+func (c *verifyBackupCommand) Run(t *cli.Terminal) error {
+	file, size, unlock, err := backupfile.Open(t, c.File, "choir cluster backup writes one", c.Identity,
+		c.Passphrase)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	shown := cli.NewMeter(t.Err, "verifying "+filepath.Base(c.File))
+	var b *coordinator.BackupSummary
+	plain, err := seal.OpenStream(cli.WatchFile(file, size, shown), unlock)
+	if err == nil {
+		b, err = coordinator.VerifyBackup(plain)
+	}
+	shown.Finish()
+	if errors.Is(err, seal.ErrRecipient) {
+		return backupfile.Hint(err) // restore has another flag for the passphrase
+	} else if err != nil {
+		return restoreHint(fmt.Errorf("verify %s: %w", c.File, err))
+	}
+	return c.Tell(t, t.Out, map[string]any{"file": c.File, "cluster": b.Cluster, "root": b.Root,
+		"records": b.Records, "nodes": b.Nodes, "jobs": b.Jobs, "blobs": b.Blobs},
+		"%s is intact: federation %s, %d records, %d nodes, %d jobs, %d blobs\n"+
+			"a restore needs the key of root %s",
+		c.File, b.Cluster, b.Records, b.Nodes, b.Jobs, b.Blobs, b.Root)
+}

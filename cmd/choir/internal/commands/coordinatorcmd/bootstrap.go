@@ -1,0 +1,109 @@
+package coordinatorcmd
+
+import (
+	"bytes"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/clock"
+	"choir.example/coordinator"
+	"choir.example/privacy/seal"
+)
+
+// FoundFederation makes the root key, the first operator's context and the coordinator's directory. After
+// a crash in between, the same command completes the rest.
+func (c *runCommand) FoundFederation(
+	t *cli.Terminal, cfg coordinator.Config, deps coordinator.Deps,
+) error {
+	if coordinator.Furnished(cfg.Dir) {
+		return cli.WithHint(fmt.Errorf("%s already belongs to a coordinator of a federation",
+			cfg.Dir), "start it without --bootstrap: choir coordinator --config "+c.Config)
+	}
+	if cfg.Cluster == "" {
+		return cli.WithHint(fmt.Errorf("%s: cluster is missing", c.Config),
+			"give the federation a name, such as cluster: shop")
+	}
+	dir, err := c.ContextFlag.Dir()
+	if err != nil {
+		return err
+	}
+	root, err := c.root(t, cfg, dir)
+	if err != nil {
+		return err
+	}
+	if cfg.Officers, err = c.officers(t, root); err != nil {
+		return err
+	}
+	if err := coordinator.Found(cfg, deps, root); err != nil {
+		return err
+	}
+	fmt.Fprintf(t.Err, "federation %s is founded\n  root key     %s (keep it off this machine; it certifies coordinators and people)\n  fingerprint  %s\n  context      %s\n",
+		cfg.Cluster, c.RootKey, root.Fingerprint(), dir)
+	return nil
+}
+
+// officers certifies the officers' requests and returns the fingerprints of their keys.
+func (c *runCommand) officers(t *cli.Terminal, root *seal.Root) (prints [][]byte, err error) {
+	for _, path := range c.Officers {
+		name, key, err := client.ReadRequest(path)
+		if err != nil {
+			return nil, err
+		}
+		chain, err := root.Certify(seal.RoleOfficer, name, key, clock.Now(), client.PersonLife)
+		if err != nil {
+			return nil, err
+		}
+		out := client.CertificateBeside(path)
+		if err := client.WritePEM(out, "CERTIFICATE", chain...); err != nil {
+			return nil, err
+		}
+		print := seal.KeyFingerprint(key)
+		fmt.Fprintf(t.Err, "officer %s: certificate %s; fingerprint of the pinned key: %x\n", name, out,
+			print)
+		prints = append(prints, print[:])
+	}
+	slices.SortFunc(prints, bytes.Compare)
+	return slices.CompactFunc(prints, bytes.Equal), nil
+}
+
+// root makes the root key and the context, or opens those of an interrupted bootstrap.
+func (c *runCommand) root(
+	t *cli.Terminal, cfg coordinator.Config, dir string,
+) (*seal.Root, error) {
+	_, noRoot := os.Lstat(c.RootKey)
+	old, noContext := client.Open(dir)
+	_, noFile := os.Lstat(filepath.Join(dir, "context.yaml"))
+	switch {
+	case noFile == nil && noContext != nil:
+		return nil, noContext
+	case noContext == nil &&
+		(old.Cluster != cfg.Cluster || !slices.Equal(old.Addresses, []string{cfg.Address}) ||
+			noRoot != nil):
+		return nil, cli.WithHint(fmt.Errorf("%s is already the context of federation %s", dir,
+			old.Cluster),
+			"name another directory with --context; to add a coordinator to that federation, use --join")
+	case noContext == nil:
+		return c.OpenRoot(t, old)
+	case noRoot == nil:
+		return nil, cli.WithHint(fmt.Errorf("%s already exists: it is the root key of a federation",
+			c.RootKey), "name another file with --root-key; to add a coordinator to that federation, use --join")
+	}
+	pass, err := c.ReadPassphrase(t, true)
+	if err != nil {
+		return nil, err
+	}
+	at := clock.Now()
+	root, err := seal.NewRoot(cfg.Cluster, at, rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	if err := seal.WriteRootKey(c.RootKey, root, pass, t.Work); err != nil {
+		return nil, err
+	}
+	return root, client.CreateContext(dir, c.Operator, cfg.Cluster, cfg.Address, root, at)
+}

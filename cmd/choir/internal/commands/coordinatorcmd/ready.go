@@ -1,0 +1,32 @@
+package coordinatorcmd
+
+import (
+	"context"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/coordinatorfile"
+	"choir.example/cmd/choir/internal/daemon"
+)
+
+// readyCommand is `choir coordinator ready`.
+type readyCommand struct {
+	cli.WaitFlag
+	daemon.AliveFlag
+	Config string `help:"The coordinator's configuration." required:"" placeholder:"FILE" type:"path"`
+}
+
+// Help is the text of --help.
+func (readyCommand) Help() string {
+	return daemon.ReadyHelp + `
+
+Example: choir coordinator ready --config c1.yaml`
+}
+
+// Run asks the coordinator.
+func (c *readyCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	file, err := coordinatorfile.Read(c.Config)
+	if err != nil {
+		return err
+	}
+	return c.Until(ctx, func() error { return c.Ask(ctx, t, "coordinator "+file.Name, file.Health) })
+}

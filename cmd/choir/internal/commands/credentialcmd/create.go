@@ -1,0 +1,248 @@
+package credentialcmd
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/hex"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/clock"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// createCommand is `choir credential create`.
+type createCommand struct {
+	client.ContextFlag
+	client.RootFlags
+	cli.OutputFlag
+	Role    string        `arg:"" help:"${enum}." enum:"operator,officer,auditor"`
+	Name    string        `help:"The person's name. Default: the name in the request, or in the credential to renew." placeholder:"NAME"`
+	Out     string        `help:"Directory of the new context; it must be empty or not exist." placeholder:"DIR" type:"path"`
+	Request string        `help:"Certify the key in this request instead of making a key. --out is then the certificate's file." placeholder:"FILE" type:"path"`
+	Renew   bool          `help:"Renew the credential of this context."`
+	Replace string        `name:"replaces" help:"Fingerprint of an officer's lost key, which the new key replaces." placeholder:"FINGERPRINT"`
+	Life    time.Duration `help:"How long the certificate is valid." default:"8760h"`
+}
+
+// Help is the text of --help.
+func (createCommand) Help() string {
+	return `Only the root key certifies people, so this command needs the root key file. --out is a new
+context for the person, who must keep its key secret. Officers make their own key with choir
+credential request and send you the request. To replace a lost credential, make a new one and
+revoke the lost one. --renew extends the credential in this context.
+
+Example: choir credential create operator --name ada --root-key root.key --out ada-context`
+}
+
+// Run certifies a person.
+func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	if c.Life < time.Minute || c.Life > 5*client.PersonLife {
+		return cli.Usage(fmt.Sprintf("--life is %v, want 1m to 43800h", c.Life), "")
+	}
+	dir, err := c.ContextFlag.Dir()
+	if err != nil {
+		return err
+	}
+	f, err := client.Open(dir)
+	if err != nil {
+		return err
+	}
+	f.Dial = t.Dial
+	switch {
+	case c.Replace != "" && (c.Role != string(seal.RoleOfficer) || c.Request == ""):
+		return cli.Usage("--replaces needs role officer and --request",
+			"the federation registers only the keys of officers")
+	case c.Renew && (c.Request != "" || c.Out != ""):
+		return cli.Usage("--renew cannot be used with --request or --out",
+			"it renews the credential of this context")
+	case c.Renew:
+		return c.renew(t, f)
+	case c.Out == "":
+		return cli.Usage("--out is missing",
+			"name the directory of the new context, or with --request the file of the certificate")
+	case c.Request != "":
+		return c.certifyRequest(ctx, t, f)
+	case c.Role == string(seal.RoleOfficer):
+		return cli.Usage("officers make their own keys",
+			"the officer runs choir credential request officer --name NAME --out FILE and sends you the file for --request")
+	case c.Name == "":
+		return cli.Usage("--name is missing", "say whose credential it is")
+	}
+	return c.createCredential(t, f)
+}
+
+// createCredential makes a key and a context for it.
+func (c *createCommand) createCredential(t *cli.Terminal, f *client.Federation) error {
+	if entries, err := os.ReadDir(c.Out); err == nil && len(entries) > 0 {
+		return cli.WithHint(fmt.Errorf("%s is not empty", c.Out),
+			"name a directory that does not exist yet")
+	}
+	key, err := seal.NewKey(rand.Reader)
+	if err != nil {
+		return err
+	}
+	chain, err := c.certify(t, f, c.Name, key.Public().(ed25519.PublicKey))
+	if err != nil {
+		return err
+	}
+	if err := client.Save(c.Out, f.ContextFile, f.Roots); err != nil {
+		return err
+	}
+	if err := client.SaveCredential(c.Out, seal.Role(c.Role),
+		&seal.Credential{Chain: chain, Key: key}); err != nil {
+		return err
+	}
+	return c.tell(t, chain, c.Out)
+}
+
+// renew renews the certificate of this context, even if it has expired.
+func (c *createCommand) renew(t *cli.Terminal, f *client.Federation) error {
+	crt := filepath.Join(f.Dir, c.Role+".crt")
+	old, err := client.ReadPEM(crt, "CERTIFICATE")
+	if err != nil {
+		return cli.WithHint(fmt.Errorf("renew: %w", err),
+			"there is no credential to renew; make one with --name and --out")
+	}
+	cert, err := x509.ParseCertificate(old[0])
+	if err != nil {
+		return fmt.Errorf("renew %s: %w", crt, err)
+	}
+	key, err := client.ReadKey(filepath.Join(f.Dir, c.Role+".key"))
+	if err != nil {
+		return err
+	}
+	name := cert.Subject.CommonName
+	if c.Name != "" && c.Name != name {
+		return cli.Usage(fmt.Sprintf("the credential is %s's, not %s's", name, c.Name),
+			"leave --name out")
+	}
+	chain, err := c.certify(t, f, name, key.Public().(ed25519.PublicKey))
+	if err != nil {
+		return err
+	}
+	if err := client.WritePEM(crt, "CERTIFICATE", chain...); err != nil {
+		return err
+	}
+	return c.tell(t, chain, f.Dir)
+}
+
+// certifyRequest certifies the key in a request.
+func (c *createCommand) certifyRequest(
+	ctx context.Context, t *cli.Terminal, f *client.Federation,
+) error {
+	name, key, err := client.ReadRequest(c.Request)
+	if err != nil {
+		return err
+	}
+	if c.Name != "" && c.Name != name {
+		return cli.Usage(fmt.Sprintf("the request is %s's, not %s's", name, c.Name),
+			"leave --name out, or ask for a request with that name")
+	}
+	fmt.Fprintf(t.Err, "request of %s; fingerprint of the key: %s\n", name, client.KeyFingerprint(key))
+	root, err := c.OpenRoot(t, f)
+	if err != nil {
+		return err
+	}
+	if c.Role == string(seal.RoleOfficer) {
+		if err := c.registerOfficer(ctx, t, f, root, name, key); err != nil {
+			return err
+		}
+	}
+	chain, err := c.certifyBy(root, f, name, key)
+	if err != nil {
+		return err
+	}
+	if err := client.WritePEM(c.Out, "CERTIFICATE", chain...); err != nil {
+		return err
+	}
+	return c.tell(t, chain, c.Out)
+}
+
+func (c *createCommand) certify(
+	t *cli.Terminal, f *client.Federation, name string, key ed25519.PublicKey,
+) ([][]byte, error) {
+	root, err := c.OpenRoot(t, f)
+	if err != nil {
+		return nil, err
+	}
+	return c.certifyBy(root, f, name, key)
+}
+
+func (c *createCommand) certifyBy(
+	root *seal.Root, f *client.Federation, name string, key ed25519.PublicKey,
+) ([][]byte, error) {
+	chain, err := root.Certify(seal.Role(c.Role), name, key, clock.Now(), c.Life)
+	if err != nil {
+		return nil, err
+	}
+	return chain, client.KeepIssued(f.Dir, chain[0])
+}
+
+func (c *createCommand) tell(t *cli.Terminal, chain [][]byte, where string) error {
+	cert, err := x509.ParseCertificate(chain[0])
+	if err != nil {
+		return err
+	}
+	v := newCertificateView(cert)
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, map[string]any{"name": v.Name, "role": v.Role,
+			"fingerprint": v.Fingerprint, "expires": v.Expires, "path": where})
+	}
+	_, err = fmt.Fprintf(t.Out, "%s: %s %s, valid until %s, fingerprint %s\n", where, v.Role, v.Name,
+		v.Expires, v.Fingerprint)
+	return err
+}
+
+// registerOfficer registers an officer's key with the federation, unless it is registered already.
+func (c *createCommand) registerOfficer(
+	ctx context.Context, t *cli.Terminal, f *client.Federation, root *seal.Root, name string,
+	key ed25519.PublicKey,
+) error {
+	print := seal.KeyFingerprint(key)
+	var replaces [32]byte
+	if c.Replace != "" {
+		b, err := hex.DecodeString(strings.ToLower(c.Replace))
+		if err != nil || len(b) != len(replaces) {
+			return cli.Usage(fmt.Sprintf("--replaces is %q, want the fingerprint of an officer's key: 64 hex digits", c.Replace), "choir cluster status lists the officers' keys")
+		}
+		replaces = [32]byte(b)
+	}
+	if f.Credential == nil {
+		if err := f.LoadCredential(); err != nil {
+			return err
+		}
+	}
+	f.Messages = t.Err
+	list, err := f.Certificates(ctx)
+	if err != nil {
+		return err
+	}
+	for _, o := range list.Officers {
+		if string(o.Key) == string(print[:]) && !o.Replaced && c.Replace == "" {
+			return nil
+		}
+	}
+	if root.Fingerprint() != f.Root { // Certificates may just have stored a new root
+		return cli.WithHint(fmt.Errorf("%s is the root key %s, which was replaced by %s", c.RootKey,
+			root.Fingerprint(), f.Root), "name the new root key with --root-key")
+	}
+	req := &choirv1.AdmitOfficerRequest{Key: print[:], Name: name,
+		Signature: root.AdmitOfficer(print, replaces, name)}
+	if c.Replace != "" {
+		req.Replaces = replaces[:]
+	}
+	if _, err := f.Operators().AdmitOfficer(ctx, req); err != nil {
+		return client.Explain(err)
+	}
+	_, err = fmt.Fprintf(t.Err, "the federation now accepts the key of officer %s\n", name)
+	return err
+}

@@ -1,0 +1,111 @@
+package credentialcmd
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/pause"
+	"choir.example/internal/platform/osfile"
+	"choir.example/privacy/seal"
+)
+
+// requestCommand is `choir credential request`.
+type requestCommand struct {
+	client.ContextFlag
+	cli.OutputFlag
+	Role string        `arg:"" help:"${enum}." enum:"operator,officer,auditor"`
+	Name string        `help:"Your name." required:"" placeholder:"NAME"`
+	Out  string        `help:"The request to write." required:"" placeholder:"FILE" type:"path"`
+	Wait time.Duration `help:"Wait this long for the certificate, and install it. It is the file beside the request that ends in .crt." placeholder:"DURATION"`
+	From string        `help:"With --wait: copy the addresses and the root from this context, if yours has none yet." placeholder:"DIR" type:"path"`
+}
+
+// Help is the text of --help.
+func (requestCommand) Help() string {
+	return `Makes your key in your context; it never leaves this machine. Send the request to the person who
+has the root key, and tell them the fingerprint in another way, such as by phone. Then run choir
+credential install, or let --wait do that when the certificate arrives.
+
+Example: choir credential request officer --name olga --out olga.csr`
+}
+
+// Run makes a key and a request.
+func (c *requestCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	if c.From != "" && c.Wait <= 0 || c.Wait > 0 && client.CertificateBeside(c.Out) == c.Out {
+		return cli.Usage("--from needs --wait, and --wait a request that does not end in .crt",
+			"for example: --out olga.csr --wait 1h --from shared-context")
+	}
+	if err := seal.CheckName(seal.Role(c.Role), c.Name); err != nil {
+		return cli.Usage("--name: "+err.Error(), "")
+	}
+	dir, err := c.Dir()
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(dir, c.Role+".key")
+	key, err := client.ReadKey(path)
+	if errors.Is(err, os.ErrNotExist) {
+		key, err = newPersonKey(dir, path)
+	}
+	if err != nil {
+		return err
+	}
+	der, err := x509.CreateCertificateRequest(rand.Reader,
+		&x509.CertificateRequest{Subject: pkix.Name{CommonName: c.Name}}, key)
+	if err != nil {
+		return fmt.Errorf("make request: %w", err)
+	}
+	if err := client.WritePEM(c.Out, "CERTIFICATE REQUEST", der); err != nil {
+		return err
+	}
+	print := client.KeyFingerprint(key.Public().(ed25519.PublicKey))
+	text := fmt.Sprintf("%s: request of %s; fingerprint of the key: %s", c.Out, c.Name, print)
+	if c.Wait > 0 {
+		fmt.Fprintf(t.Err, "%s\nwaiting for %s\n", text, client.CertificateBeside(c.Out))
+		return c.install(ctx, t)
+	}
+	return c.Tell(t, t.Out, map[string]any{"name": c.Name, "role": c.Role, "key": print,
+		"path": c.Out}, "%s", text)
+}
+
+// install waits for the certificate and installs it.
+func (c *requestCommand) install(ctx context.Context, t *cli.Terminal) error {
+	ctx, cancel := context.WithTimeout(ctx, c.Wait)
+	defer cancel()
+	path := client.CertificateBeside(c.Out)
+	for {
+		_, err := client.ReadPEM(path, "CERTIFICATE") // it may be half copied
+		if err == nil {
+			return (&installCommand{c.ContextFlag, c.OutputFlag, path, c.From}).Run(t)
+		}
+		if pause.For(ctx, 250*time.Millisecond) != nil {
+			return cli.WithHint(fmt.Errorf("no certificate has come: %w", err),
+				"the request stays valid; run this command again, or choir credential install FILE")
+		}
+	}
+}
+
+func newPersonKey(dir, path string) (ed25519.PrivateKey, error) {
+	if err := osfile.MkdirAll(dir); err != nil {
+		return nil, err
+	}
+	key, err := seal.NewKey(rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, err
+	}
+	return key, client.WritePEM(path, "PRIVATE KEY", der)
+}

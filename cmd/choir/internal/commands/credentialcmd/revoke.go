@@ -1,0 +1,58 @@
+package credentialcmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// revokeCommand is `choir credential revoke`.
+type revokeCommand struct {
+	client.ContextFlag
+	cli.OutputFlag
+	Fingerprint string `arg:"" help:"The certificate's fingerprint, from choir credential list."`
+	Yes         bool   `help:"Do not ask for confirmation."`
+}
+
+// Help is the text of --help.
+func (revokeCommand) Help() string {
+	return `All coordinators refuse the certificate from then on and close its open connections. You cannot
+undo this; to let the person back in, make a new credential with the root key.
+
+Example: choir credential revoke 25af50c6c6531dd12378979c4c968f2f5a2eeadedeedded391b4ac399d578ad0`
+}
+
+// Run revokes a person's certificate.
+func (c *revokeCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	f, err := c.Open(t)
+	if err != nil {
+		return err
+	}
+	print := strings.ToLower(c.Fingerprint)
+	if print == seal.Fingerprint(f.Credential.Chain[0]) && !c.Yes {
+		return cli.Usage("this is the credential you are using",
+			"add --yes to confirm; you will need the root key for a new one")
+	}
+	certificate := client.KnownHere(f.Dir, print)
+	if certificate == nil {
+		fmt.Fprintln(t.Err,
+			"no certificate with this fingerprint was issued from this context; check it, because the cluster also accepts unknown fingerprints")
+	}
+	if err := cli.Confirm(t, c.Yes, "revoke the certificate "+print+" for good?"); err != nil {
+		return err
+	}
+	if _, err := f.Operators().RevokePerson(ctx,
+		&choirv1.RevokePersonRequest{Fingerprint: print, Certificate: certificate}); err != nil {
+		return client.Explain(err)
+	}
+	if err := client.MarkRevoked(f.Dir, print); err != nil {
+		return err
+	}
+	return c.Tell(t, t.Err, map[string]any{"fingerprint": print, "state": "revoked"},
+		"the certificate %s is revoked", print)
+}

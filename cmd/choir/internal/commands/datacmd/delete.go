@@ -1,0 +1,52 @@
+package datacmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/node/store"
+)
+
+// deleteCommand is `choir data delete`.
+type deleteCommand struct {
+	localnode.Flag
+	cli.OutputFlag
+	ID  string `arg:"" help:"The import's id, from choir data list."`
+	Yes bool   `help:"Do not ask for confirmation."`
+	tableFlag
+}
+
+// Help is the text of --help.
+func (deleteCommand) Help() string {
+	return `Destroys the key of the rows, so that nobody can read what is left of them on the disk or in a
+copy of it. Backups that were written before still hold the rows.
+
+Example: choir data delete 3f9a01bc --yes`
+}
+
+// Run deletes an import.
+func (c *deleteCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
+	if err := cli.Confirm(t, c.Yes, "delete import "+c.ID+" and destroy its key?"); err != nil {
+		return err
+	}
+	h, done, err := c.OpenData(ctx, t)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, done()) }()
+	gone, err := h.WithTable(cmp.Or(c.Table, tableOfImport(ctx, h, c.ID))).Delete(ctx, c.ID)
+	if errors.Is(err, store.ErrWhichTable) {
+		return tableHint(err)
+	} else if err != nil {
+		return cli.WithHint(err, "choir data list shows the imports")
+	}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, gone)
+	}
+	_, err = fmt.Fprintf(t.Out, "import %s is deleted: %d rows of %s\n", gone.ID, gone.Rows, gone.File)
+	return err
+}

@@ -1,0 +1,53 @@
+package datacmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/localnode"
+)
+
+// dropCommand is `choir data drop`.
+type dropCommand struct {
+	localnode.Flag
+	cli.OutputFlag
+	Table string `arg:"" help:"The table, from choir data list."`
+	Yes   bool   `help:"Do not ask for confirmation."`
+}
+
+// Help is the text of --help.
+func (dropCommand) Help() string {
+	return `Removes a table with its schema, imports and feedback, also a damaged one, and destroys its
+keys. Backups that were written before still hold the rows. The node goes on serving its models.
+
+Example: choir data drop visits --yes`
+}
+
+// Run drops a table.
+func (c *dropCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
+	if c.Table == "" {
+		return cli.Usage("the name of the table is empty", "choir data list shows the tables")
+	}
+	if err := cli.Confirm(t, c.Yes, "drop table "+c.Table+" and destroy all its rows?"); err != nil {
+		return err
+	}
+	h, done, err := c.OpenData(ctx, t)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, done()) }()
+	gone, err := h.WithTable(c.Table).Drop(ctx)
+	switch {
+	case err != nil:
+		return err
+	case c.JSON():
+		return cli.PrintJSON(t.Out, gone)
+	case len(gone.Rows) == 0:
+		_, err = fmt.Fprintf(t.Out, "table %s is dropped\n", gone.Name)
+	default:
+		_, err = fmt.Fprintf(t.Out, "table %s is dropped: %d rows\n", gone.Name, rowsIn(gone))
+	}
+	return err
+}

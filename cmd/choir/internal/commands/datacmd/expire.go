@@ -1,0 +1,49 @@
+package datacmd
+
+import (
+	"context"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/view"
+	"choir.example/node/store"
+)
+
+// expireCommand is `choir data expire`.
+type expireCommand struct {
+	localnode.Flag
+	cli.OutputFlag
+	Yes bool `help:"Confirm keep and the clock, and destroy all expired rows now."`
+}
+
+// Help is the text of --help.
+func (expireCommand) Help() string {
+	return `With keep in its configuration, a running node destroys old rows by itself. After a jump of the
+clock, or if most of a table would go, it only hides them and waits. This command shows these rows.
+Check the times that it prints, and then add --yes. See docs/how-to/retention.md.
+
+Example: choir data expire --yes`
+}
+
+// Run shows or destroys expired rows.
+func (c *expireCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	var all []store.Expiry
+	name, err := c.WithEraser(ctx, t, "looking for expired rows", func(h localnode.Eraser) (err error) {
+		all, err = h.Expire(ctx, c.Yes)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, map[string]any{"node": name, "tables": all})
+	}
+	tab := cli.NewTable("TABLE", "EXPIRED BEFORE", "KEPT", "HIDDEN", "DESTROYED")
+	for _, e := range all {
+		tab.Add(e.Table, e.Before.Format(time.RFC3339), e.Rows, e.Hidden, e.Destroyed)
+	}
+	err = tab.Print(t.Out, "no table of node "+name+" expires; keep in its configuration sets that")
+	view.PrintHiddenRows(t.Out, all)
+	return err
+}

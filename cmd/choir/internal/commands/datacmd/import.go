@@ -1,0 +1,288 @@
+package datacmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/errkind"
+	"choir.example/model/data"
+	"choir.example/node"
+	"choir.example/node/store"
+)
+
+// importCommand is `choir data import`.
+type importCommand struct {
+	localnode.Flag
+	cli.OutputFlag
+	File   string `arg:"" help:"File of rows, folder of images, or an IDX file of images with --labels. - is standard input." type:"path"`
+	Format string `help:"Format of the file: idx, csv, jsonl or text. Default: idx with --labels, otherwise detected, as Parquet and .xlsx always are." enum:"idx,csv,jsonl,text," default:""`
+	Schema string `help:"The schema: what the columns mean, in YAML or JSON. It names the table, and makes a new one." placeholder:"FILE" type:"path"`
+	tableFlag
+	Part   string `help:"Put all rows into one part: train, validation or held. Default: divide them." enum:"train,validation,held," default:""`
+	Shares string `help:"Percentages of rows for train/validation/held. Default: 80/20/0." placeholder:"N/N/N"`
+	Labels string `help:"idx: the file of labels. FILE is then the file of images." placeholder:"FILE" type:"path"`
+	rowsfile.Flags
+	rowsfile.BadRowsFlag
+
+	AllowOverlap bool `help:"Import a file that repeats earlier rows without a key, although the node has a privacy policy."`
+}
+
+// Help is the text of --help.
+func (importCommand) Help() string {
+	return `Imports all rows or none: a bad row is an error that names its line and column. An empty field is
+a missing value.
+
+If the schema has a key, rows that the table has are skipped, and changed ones are replaced. Without
+a key all rows count: only the same file is skipped, and an overlap gives a warning. See docs/how-to/keys.md.
+
+Formats: csv has a header; jsonl has a JSON object in each line; text has a label, a tab and a
+text in each line; idx is the format of MNIST. Texts are stored only as hashed numbers.
+Parquet and .xlsx are known by their content. docs/reference/schema.md says which schema each format needs.
+
+PNG and JPEG files come in a folder with a subfolder for each class, or in a file of rows whose
+column image has their paths. The schema gives their size, such as image: [224, 224, 3].
+
+The rows go to the table that --table or the schema names. With both, the schema takes the
+table's name: a new draft then only adds its categories and ranges to the table's schema.
+
+Text from a pipe must end with a line break, so that an export that was cut off is refused.
+
+The command works while the node runs. Without --config it uses the node that enrolled first with
+this context, and prints its name.
+
+Example: choir data import --schema shop.yaml sessions.csv`
+}
+
+// idx reports whether the file is one of images.
+func (c *importCommand) idx() (bool, error) {
+	rows := c.Flags
+	rows.Positive = ""
+	switch {
+	case c.Labels == "" && c.Format != "idx":
+		return false, nil
+	case c.Labels == "" || c.Format != "" && c.Format != "idx":
+		return false, cli.Usage("--format idx and --labels FILE go together",
+			"images and labels are two files")
+	case c.File == "-":
+		return true, cli.Usage("images cannot be read from standard input", "save them to a file first")
+	case c.SkipBad != 0:
+		return true, cli.Usage("--skip-bad is for rows, not for images", "")
+	case rows != rowsfile.Flags{}:
+		return true, cli.Usage("flags about rows cannot be used with images, except for --positive", "")
+	}
+	return true, nil
+}
+
+// source returns how to read the file.
+func (c *importCommand) source() (node.Source, error) {
+	src := node.Source{Name: filepath.Base(c.File), Part: node.Part(c.Part)}
+	if c.File == "-" {
+		src.Name = "standard input"
+	}
+	if c.AllowOverlap {
+		src.Overlap = store.OverlapAllow
+	}
+	idx, err := c.idx()
+	switch {
+	case err != nil:
+		return src, err
+	case c.Part != "" && c.Shares != "":
+		return src, cli.Usage("--part and --shares cannot be used together",
+			"--part puts all rows into one part")
+	case idx && c.Positive != "":
+		src.Positive, err = strconv.Atoi(c.Positive)
+		if err != nil || src.Positive < 1 || src.Positive > 255 {
+			return src, cli.Usage(fmt.Sprintf("--positive is %s, want a label, 1 to 255", c.Positive), "")
+		}
+	case !idx:
+		src.Format, src.CSV, err = c.How(c.Format)
+	}
+	if c.Labels != "" {
+		src.Labels = filepath.Base(c.Labels)
+	}
+	if err != nil || c.Shares == "" {
+		return src, err
+	}
+	if src.Shares, err = node.ParseShares(c.Shares); err != nil {
+		return src, cli.Usage("--shares: "+err.Error(), "")
+	}
+	return src, nil
+}
+
+// Run imports a file.
+func (c *importCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
+	src, err := c.source()
+	if err != nil {
+		return err
+	}
+	var file io.ReadSeekCloser // nil for a folder
+	if c.Labels != "" || !rowsfile.IsFolder(c.File) {
+		if file, src.Size, err = rowsfile.OpenOrPipe(ctx, c.File); err != nil {
+			return err
+		}
+		defer file.Close()
+	}
+	h, done, err := c.OpenData(ctx, t)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, done()) }()
+	before, err := h.Tables(ctx)
+	if err != nil {
+		return err
+	}
+	h, schema, err := c.choose(ctx, t, h)
+	if err != nil {
+		return tableHint(err)
+	}
+	if file == nil || schema.ImageInput() != "" && c.Labels == "" && src.Size > 0 && c.File != "-" {
+		err = c.loadImages(ctx, t, h, schema, src)
+	} else {
+		err = c.load(ctx, t, h, schema, file, src)
+	}
+	endTable(ctx, t, h, schema.Name, before, err != nil)
+	return err
+}
+
+// load imports the file into a table.
+func (c *importCommand) load(
+	ctx context.Context, t *cli.Terminal, h localnode.Data, schema *data.Schema, file io.ReadSeeker,
+	src node.Source,
+) (err error) {
+	if c.BadRows != "" {
+		if err := c.listBad(t, file, schema, src); err != nil {
+			return importHint(err)
+		}
+	}
+	shown := cli.NewMeter(t.Err, "importing "+src.Name)
+	watched := cli.WatchFile(file, src.Size, shown)
+	var got node.Imported
+	if c.Labels == "" {
+		got, err = h.Import(ctx, watched, src)
+	} else {
+		got, err = c.importIDX(ctx, h, watched, src.Size, src)
+	}
+	shown.Finish()
+	if ctx.Err() != nil {
+		return errors.New("interrupted; nothing was imported")
+	}
+	if err != nil {
+		return importHint(cmp.Or(rowsfile.PipeError(file), err))
+	}
+	rowsfile.PrintSkipped(t, got.Skipped)
+	if got.Overlap != "" {
+		fmt.Fprintln(t.Err, "warning:", got.Overlap)
+	}
+	return c.report(ctx, t, h, schema.Name, got)
+}
+
+// report prints the result and the node's name, because the context may name another node than the
+// user thinks.
+func (c *importCommand) report(
+	ctx context.Context, t *cli.Terminal, h localnode.Data, table string, got node.Imported,
+) error {
+	file, err := c.ReadConfig()
+	if err != nil {
+		return err
+	}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, struct {
+			Node string `json:"node"`
+			node.Imported
+			Table string `json:"table"`
+		}{file.Name, got, table})
+	}
+	where := "node " + file.Name
+	all, _ := h.Tables(ctx) // the rows are in, whether this fails or not
+	if slices.ContainsFunc(all,
+		func(t store.Table) bool { return t.Name != table && rowsIn(t) > 0 }) {
+		where += ", table " + table
+	}
+	_, err = fmt.Fprintf(t.Out, "%s: %s\n", where, got)
+	return err
+}
+
+// listBad reads the file before the import and lists its bad rows. It returns an error if there are
+// too many.
+func (c *importCommand) listBad(
+	t *cli.Terminal, file io.ReadSeeker, schema *data.Schema, src node.Source,
+) error {
+	if _, err := file.Seek(0, io.SeekStart); err != nil {
+		return cli.Usage("--bad-rows needs a file that it can read twice",
+			"save it to a file first")
+	}
+	bad, err := rowsfile.NewBadRows(c.BadRows)
+	if err != nil {
+		return err
+	}
+	src.CSV.Bad = bad.Of(src.Name)
+	_, err = src.Format.Check(file, src.Name, schema, src.CSV)
+	if err != nil {
+		err = errkind.Of(err, node.ErrNotImported)
+	}
+	if err = bad.Close(err); err != nil {
+		return err
+	}
+	if bad.Rows > 0 {
+		fmt.Fprintln(t.Err, bad)
+	}
+	_, err = file.Seek(0, io.SeekStart)
+	return err
+}
+
+func (c *importCommand) importIDX(
+	ctx context.Context, h localnode.Data, images io.Reader, size int64, src node.Source,
+) (node.Imported, error) {
+	labels, _, err := rowsfile.Open(c.Labels)
+	if err != nil {
+		return node.Imported{}, err
+	}
+	defer labels.Close()
+	return h.ImportIDX(ctx, images, size, labels, src)
+}
+
+// importHint adds a hint to an error about a file.
+func importHint(err error) error {
+	cure := rowsfile.Hint(err)
+	switch {
+	case errors.As(err, new(*cli.Hinted)):
+		return err
+	case errors.Is(err, node.ErrDiskFull):
+		cure = "free disk space and import the file again"
+	case errors.Is(err, store.ErrTooLarge):
+		cure = "delete older imports with choir data delete, or use a 64-bit choir"
+	case errors.Is(err, node.ErrNotStored):
+		cure = "the file is fine: give the node more memory or disk space, and import the file again"
+	case errors.Is(err, store.ErrOverlap):
+		cure = "--allow-overlap imports the file all the same"
+	case errors.Is(err, store.ErrRepeatedKey):
+		cure = "a key may have several columns; see docs/how-to/keys.md"
+	case cure != "":
+	case errors.Is(err, node.ErrNotImported):
+		cure = "is it the right file, in the right --format, for the right schema?"
+	default:
+		return err // not about the file's contents
+	}
+	return cli.WithHint(err, "nothing was imported; "+cure)
+}
+
+// choose returns the table of an import, and its schema.
+func (c *importCommand) choose(
+	ctx context.Context, t *cli.Terminal, h localnode.Data,
+) (localnode.Data, *data.Schema, error) {
+	h, schema, err := c.schemaOf(ctx, t, h, c.Schema, true)
+	if err == nil && schema == nil {
+		err = cli.Usage("the store has no schema yet",
+			"say what the columns mean with --schema FILE; deploy/local/shop.yaml is an example")
+	}
+	return h, schema, err
+}

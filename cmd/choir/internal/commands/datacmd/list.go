@@ -1,0 +1,114 @@
+package datacmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/view"
+	"choir.example/node"
+	"choir.example/node/store"
+)
+
+// tableImport is an import and its table.
+type tableImport struct {
+	node.Import
+	Table string `json:"table"`
+}
+
+// listData returns all tables and their imports, or the named one.
+func listData(ctx context.Context, h localnode.Data, only string) ([]store.Table, []tableImport, error) {
+	tables, err := h.Tables(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	several, imports := len(tables) > 1, []tableImport{}
+	tables = slices.DeleteFunc(tables,
+		func(t store.Table) bool { return only != "" && t.Name != only })
+	if only != "" && len(tables) == 0 {
+		_, err := h.WithTable(only).List(ctx) // its error lists the tables
+		return nil, nil, tableHint(err)
+	}
+	for _, table := range tables {
+		one := h
+		if several {
+			one = h.WithTable(table.Name)
+		}
+		all, err := one.List(ctx)
+		if err != nil && table.Damaged == "" {
+			return nil, nil, err
+		}
+		for _, i := range all {
+			imports = append(imports, tableImport{i, table.Name})
+		}
+	}
+	return tables, imports, nil
+}
+
+// tableOfImport returns the table that has an import with exactly this id. It is empty for
+// feedback, which all tables may have, and if there is no choice.
+func tableOfImport(ctx context.Context, h localnode.Data, id string) string {
+	tables, imports, _ := listData(ctx, h, "") // the deletion reports errors
+	imports = slices.DeleteFunc(imports, func(i tableImport) bool { return i.ID != id })
+	if len(tables) < 2 || len(imports) != 1 || id == node.FeedbackID {
+		return ""
+	}
+	return imports[0].Table
+}
+
+// listCommand is `choir data list`.
+type listCommand struct {
+	localnode.Flag
+	cli.OutputFlag
+	Table string `help:"List only this table. Default: all." placeholder:"NAME"`
+}
+
+// Help is the text of --help.
+func (listCommand) Help() string { return "Example: choir data list" }
+
+// Run lists imports.
+func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
+	h, done, err := c.OpenData(ctx, t)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, done()) }()
+	return printData(ctx, t, c.OutputFlag, h, c.Table)
+}
+
+// printData prints the imports of all tables, or of the named one.
+func printData(
+	ctx context.Context, t *cli.Terminal, out cli.OutputFlag, h localnode.Data, only string,
+) error {
+	tables, imports, err := listData(ctx, h, only)
+	if err != nil {
+		return err
+	}
+	if out.JSON() {
+		return cli.PrintJSON(t.Out, map[string]any{"imports": imports, "tables": tables})
+	}
+	from := 1 // the imports of one table need no column for it
+	if len(imports) > 0 && imports[0].Table != imports[len(imports)-1].Table {
+		from = 0
+	}
+	tab := cli.NewTable([]string{"TABLE", "IMPORT", "FILE", "TIME", "ROWS", "TRAIN", "VALIDATION",
+		"HELD", "LEFT OUT", "SHA-256"}[from:]...)
+	for _, i := range imports {
+		tab.Add([]any{i.Table, i.ID, i.File, i.Time.UTC().Format(time.RFC3339), i.Rows, i.Train,
+			i.Validation, i.Held, i.Skipped, i.Digest[:min(len(i.Digest), 16)]}[from:]...)
+	}
+	if err := tab.Print(t.Out, "nothing is imported"); err != nil {
+		return err
+	}
+	view.PrintTableRows(t.Out, tables)
+	for _, table := range tables {
+		if table.Damaged != "" {
+			fmt.Fprintf(t.Err, "warning: table %s is damaged: %s\n", table.Name, table.Damaged)
+		}
+	}
+	return nil
+}

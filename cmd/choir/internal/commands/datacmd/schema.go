@@ -1,0 +1,98 @@
+package datacmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/model/data"
+)
+
+// schemaCommand is `choir data schema`.
+type schemaCommand struct {
+	localnode.Flag
+	cli.OutputFlag
+	File string `arg:"" optional:"" help:"Set this schema, in YAML or JSON. If its table holds rows, it may only add to the old one." type:"path"`
+	tableFlag
+	Draft  string `help:"Print a draft schema for this file of rows: CSV, JSON lines, Parquet or .xlsx. It needs no node." placeholder:"FILE" type:"path"`
+	Format string `help:"Format of the file for --draft: csv or jsonl. Default: detected." enum:"csv,jsonl," default:""`
+
+	Label   string `help:"For --draft: the column to predict. Default: guessed." placeholder:"COLUMN"`
+	NodesBy string `help:"For --draft: a column that only says which node holds the row. The schema ignores it." placeholder:"COLUMN"`
+	rowsfile.Flags
+}
+
+// Help is the text of --help.
+func (schemaCommand) Help() string {
+	return `--draft reads a file as choir data import does, with the same flags, and prints a schema that its
+rows fit. Comments mark what only you can decide. FILE sets the schema of the table with its
+name, or makes that table. While a table holds rows, a new schema may only add categories, ids, a key
+or an owner, and widen ranges. --table gives the schema another name.
+
+Example: choir data schema --draft visits.csv --label bought > visits.yaml`
+}
+
+// Run shows, sets or drafts a schema.
+func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
+	switch {
+	case c.Draft != "" && (c.File != "" || c.JSON()):
+		return cli.Usage("--draft prints a schema in YAML and cannot be used with FILE or -o json",
+			"choir data schema --draft "+filepath.Base(c.Draft)+" > schema.yaml")
+	case c.Draft != "" && c.Table != "":
+		return cli.Usage("--draft needs no node, and cannot be used with --table",
+			"give --table to choir data import")
+	case rowsfile.IsFolder(c.Draft):
+		text, err := rowsfile.DraftFolder(c.Draft, cmp.Or(c.Label, "class"))
+		if err == nil {
+			_, err = t.Out.Write(text)
+		}
+		return err
+	case c.Draft != "":
+		d, err := rowsfile.Draft(t, c.Draft, c.Format, &c.Flags,
+			data.DraftOptions{Label: c.Label, NodesBy: c.NodesBy})
+		if err == nil {
+			_, err = t.Out.Write(d.Text)
+		}
+		return err
+	case c.Format != "" || c.Label != "" || c.NodesBy != "" || c.Flags != rowsfile.Flags{}:
+		return cli.Usage("flags about rows need --draft", "")
+	}
+	h, done, err := c.OpenData(ctx, t)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, done()) }()
+	_, schema, err := c.schemaOf(ctx, t, h, c.File, false)
+	if err != nil {
+		return tableHint(err)
+	}
+	if schema == nil {
+		return cli.WithHint(errors.New("the store has no schema yet"),
+			"choir data schema FILE sets one; so does choir data import --schema FILE")
+	}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, schema)
+	}
+	fmt.Fprintf(t.Out, "schema %s: a row is a %s; %s is predicted; digest %x\n", schema.Name,
+		schema.Unit, schema.Label, schema.Digest())
+	tab := cli.NewTable("COLUMN", "KIND", "VALUES", "REQUIRED")
+	pixels := schema.Image != nil &&
+		!slices.ContainsFunc(schema.Columns, func(c data.Column) bool { return c.Kind == data.Image })
+	if pixels {
+		tab.Add("", "image", fmt.Sprint(schema.Image), "yes")
+	}
+	for _, col := range schema.Columns {
+		if pixels && col.Name != schema.Label {
+			continue // a pixel
+		}
+		tab.Add(col.Name, col.Kind, rowsfile.ColumnValues(&col),
+			map[bool]string{true: "yes", false: ""}[col.Required])
+	}
+	return tab.Print(t.Out, "no columns")
+}

@@ -1,0 +1,113 @@
+package datacmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/format"
+	"choir.example/node/store"
+)
+
+// showCommand is `choir data show`.
+type showCommand struct{ ownerFlags }
+
+// Help is the text of --help.
+func (showCommand) Help() string {
+	return `Searches every table with an owner column, and the predictions that the node remembers. It shows
+hidden rows too, and names the tables that have no owner column. Texts, keys and hashed ids are
+stored only as hashes. It names the releases that have learnt from the rows, for which it asks a
+coordinator about the whole node. The command works whether the node runs or not.
+
+Example: choir data show --owner u247`
+}
+
+// Run prints a customer's rows.
+func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	name, o, err := c.find(ctx, t, false, true)
+	if err != nil {
+		return err
+	}
+	if c.JSON() {
+		return o.Err()
+	}
+	fmt.Fprintf(t.Out, "node %s holds %s of this owner\n", name, format.Count(o.Count(), "row"))
+	for _, table := range o.Tables {
+		err = errors.Join(err, printOwned(t.Out, "table", table))
+	}
+	for _, model := range o.Predictions {
+		err = errors.Join(err, printOwned(t.Out, "remembered predictions of model", model))
+	}
+	printLimits(t.Out, o)
+	printTrainedReleases(t.Out, name, o)
+	return errors.Join(err, o.Err())
+}
+
+// printTrainedReleases names the releases that have learnt from a customer's rows.
+func printTrainedReleases(w io.Writer, node string, o *store.Owned) {
+	var names []string
+	for _, r := range o.Releases {
+		names = append(names, fmt.Sprintf("%s@%d", r.Model, r.Version))
+	}
+	switch {
+	case o.Count() == 0:
+	case o.ReleasesUnknown != "":
+		fmt.Fprintf(w, "no coordinator said which releases have learnt from these rows (%s); "+
+			"choir audit trace --node %s lists all that have learnt from this node\n", o.ReleasesUnknown, node)
+	case len(names) == 0:
+		fmt.Fprintln(w, "no release has learnt from these rows")
+	default:
+		fmt.Fprintf(w, "releases that have learnt from these rows: %s\nerasure does not change them; "+
+			"recall and retraining do\n", strings.Join(names, ", "))
+	}
+}
+
+// printOwned prints rows with their values.
+func printOwned(w io.Writer, what string, rows store.OwnedRows) error {
+	if rows.Count == 0 {
+		return nil
+	}
+	fmt.Fprintf(w, "\n%s %s: %s", what, rows.Name, format.Count(rows.Count, "row"))
+	if len(rows.Hashed) > 0 {
+		fmt.Fprintf(w, "; stored only as hashes: %s", strings.Join(rows.Hashed, ", "))
+	}
+	fmt.Fprintln(w)
+	tab := cli.NewTable(append([]string{"FROM", "ARRIVED", "PART"}, rows.Columns...)...)
+	for _, row := range rows.Rows {
+		part := string(row.Part)
+		if row.Hidden {
+			part += " (hidden)"
+		}
+		cells := []any{row.From, row.Arrived.Format(time.RFC3339), part}
+		for _, column := range rows.Columns {
+			cells = append(cells, valueText(row.Values[column]))
+		}
+		tab.Add(cells...)
+	}
+	return tab.Print(w, "no rows")
+}
+
+func valueText(value any) string {
+	switch v := value.(type) {
+	case nil:
+		return ""
+	case string:
+		if strings.HasPrefix(v, "data:image/png;") {
+			return "(an image; -o json has it)"
+		}
+	case float64:
+		return strconv.FormatFloat(v, 'f', -1, 64)
+	case []any:
+		texts := make([]string, len(v))
+		for i := range v {
+			texts[i] = valueText(v[i])
+		}
+		return strings.Join(texts, " ")
+	}
+	return fmt.Sprint(value)
+}

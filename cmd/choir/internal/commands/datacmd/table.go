@@ -1,0 +1,112 @@
+package datacmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/model/data"
+	"choir.example/node"
+	"choir.example/node/store"
+)
+
+// tableFlag is the flag --table.
+type tableFlag struct {
+	Table string `help:"The table. Needed if the node has several, unless a schema names one." placeholder:"NAME"`
+}
+
+// tableHint adds a hint to an error about the choice of a table.
+func tableHint(err error) error {
+	switch {
+	case errors.As(err, new(*cli.Hinted)):
+	case errors.Is(err, store.ErrWhichTable):
+		return cli.WithHint(err, "name one with --table")
+	case errors.Is(err, store.ErrNoTable):
+		return cli.WithHint(err, "a schema makes a table: choir data schema FILE")
+	}
+	return err
+}
+
+// schemaOf sets the schema in a file, if path is not empty. It returns the table that the flag or
+// that schema names, and its schema; nil if the node has none. With widen, a schema of another name
+// only adds to that of the table.
+func (f tableFlag) schemaOf(
+	ctx context.Context, t *cli.Terminal, h localnode.Data, path string, widen bool,
+) (localnode.Data, *data.Schema, error) {
+	h = h.WithTable(f.Table)
+	if path != "" {
+		schema, err := rowsfile.ReadTableSchema(path)
+		if err != nil {
+			return nil, nil, err
+		}
+		if h, err = f.setSchema(ctx, t, h, schema, widen); err != nil {
+			return nil, nil, err
+		}
+	}
+	schema, err := h.Schema(ctx)
+	return h, schema, err
+}
+
+func (f tableFlag) setSchema(
+	ctx context.Context, t *cli.Terminal, h localnode.Data, schema *data.Schema, widen bool,
+) (localnode.Data, error) {
+	all, err := h.Tables(ctx)
+	if err != nil {
+		return nil, err
+	}
+	name := cmp.Or(f.Table, schema.Name)
+	if widen && hasTable(all, name) && name != schema.Name {
+		held, err := h.Schema(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if store.SameColumns(held, schema) {
+			fmt.Fprintf(t.Err,
+				"table %s keeps its schema; only new categories and wider ranges of %s are added\n",
+				name, schema.Name)
+			schema = rowsfile.Widen(held, schema)
+		}
+	}
+	if err := h.SetSchema(ctx, schema); errors.Is(err, store.ErrWhichTable) {
+		return nil, cli.WithHint(err, fmt.Sprintf(
+			"name that table with --table to add to it; --table %s starts a new one", schema.Name))
+	} else if err != nil {
+		return nil, err
+	}
+	if all, err = h.Tables(ctx); err != nil || len(all) == 1 {
+		return h, err // an older node knows no names
+	}
+	return h.WithTable(name), nil
+}
+
+// endTable ends an import into a table that may be new beside others. It tells of the table, or
+// takes it back after a failure, because commands would need --table from then on. A node without
+// rows keeps the schema for the next try.
+func endTable(
+	ctx context.Context, t *cli.Terminal, h localnode.Data, name string, before []store.Table, failed bool,
+) {
+	hasRows := func(table store.Table) bool { return rowsIn(table) > 0 }
+	switch {
+	case len(before) == 0 || hasTable(before, name):
+	case failed && slices.ContainsFunc(before, hasRows):
+		if _, err := h.DropEmpty(context.WithoutCancel(ctx)); err == nil {
+			return
+		}
+		fallthrough
+	default:
+		fmt.Fprintf(t.Err, "table %s is new; the node has %d tables\n", name, len(before)+1)
+	}
+}
+
+func hasTable(all []store.Table, name string) bool {
+	return slices.ContainsFunc(all, func(table store.Table) bool { return table.Name == name })
+}
+
+func rowsIn(table store.Table) int {
+	return table.Rows[node.Train] + table.Rows[node.Validation] + table.Rows[node.Held]
+}

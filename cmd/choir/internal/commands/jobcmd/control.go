@@ -1,0 +1,96 @@
+package jobcmd
+
+import (
+	"context"
+	"fmt"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/coordinator/state"
+	"choir.example/internal/rpc"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// jobName is the argument of commands that control a job.
+type jobName struct {
+	client.ContextFlag
+	cli.OutputFlag
+	Name string `arg:"" help:"The job's name."`
+}
+
+// control asks for the action and prints what will happen.
+func (c jobName) control(
+	ctx context.Context, t *cli.Terminal, action string, rounds uint64, says string,
+) error {
+	f, err := c.Open(t)
+	if err != nil {
+		return err
+	}
+	reply, err := f.Operators().ControlJob(ctx,
+		&choirv1.ControlJobRequest{Name: c.Name, Action: action, Rounds: rounds})
+	if err != nil {
+		return client.JobError(c.Name, err)
+	}
+	if action == state.ActionResume || action == state.ActionContinue {
+		says += fmt.Sprintf(" to round %d", reply.Rounds)
+	}
+	return c.Tell(t, t.Err, map[string]any{"name": c.Name, "action": action,
+		"last_round": reply.Rounds}, "job %s %s", c.Name, says)
+}
+
+type stopCommand struct{ jobName }
+
+// Help is the text of --help.
+func (stopCommand) Help() string { return "Example: choir job stop purchase" }
+
+// Run stops the job.
+func (c *stopCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	return c.control(ctx, t, state.ActionStop, 0, "stops after the current round")
+}
+
+type pauseCommand struct{ jobName }
+
+// Help is the text of --help.
+func (pauseCommand) Help() string { return "Example: choir job pause purchase" }
+
+// Run pauses the job.
+func (c *pauseCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	return c.control(ctx, t, state.ActionPause, 0, "rests after the current round")
+}
+
+type resumeCommand struct{ jobName }
+
+// Help is the text of --help.
+func (resumeCommand) Help() string { return "Example: choir job resume purchase" }
+
+// Run resumes the job.
+func (c *resumeCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	return c.control(ctx, t, state.ActionResume, 0, "continues")
+}
+
+type continueCommand struct {
+	jobName
+	Rounds uint64 `help:"Extra rounds to train. 0 resumes a job that was stopped or has failed, and finishes its planned rounds." default:"0" placeholder:"N"`
+}
+
+// Help is the text of --help.
+func (continueCommand) Help() string {
+	return `A job that was stopped after round 5 of 10 trains five more rounds without --rounds, and six more
+with --rounds 1. A failed job tries the failed round again, up to max_attempts times. A finished
+job needs --rounds; its new rounds are numbered after its evaluation, and it publishes another
+release. Where the policy asks for approvals, a job with added rounds waits for a new one.
+
+Example: choir job continue purchase --rounds 10`
+}
+
+// Run continues the job.
+func (c *continueCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	if c.Rounds > 1e6 {
+		return cli.Usage(fmt.Sprintf("--rounds is %d, want 0 to 1000000", c.Rounds), "")
+	}
+	err := c.control(ctx, t, state.ActionContinue, c.Rounds, "continues")
+	if rpc.Reason(err) == rpc.NoRounds {
+		return cli.WithHint(err, "add --rounds N, the number of extra rounds")
+	}
+	return err
+}

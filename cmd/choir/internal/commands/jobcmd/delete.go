@@ -1,0 +1,40 @@
+package jobcmd
+
+import (
+	"context"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// deleteCommand is `choir job delete`.
+type deleteCommand struct {
+	jobName
+	Yes bool `help:"Do not ask for confirmation."`
+}
+
+// Help is the text of --help.
+func (deleteCommand) Help() string {
+	return `Deletes the rounds of a job that has ended, and their models. Its releases, its records in the
+audit log and its name stay.
+
+Example: choir job delete purchase --yes`
+}
+
+// Run deletes the job.
+func (c *deleteCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	f, err := c.Open(t)
+	if err != nil {
+		return err
+	}
+	if err := cli.Confirm(t, c.Yes,
+		"delete job "+c.Name+" and the models of its rounds?"); err != nil {
+		return err
+	}
+	if _, err := f.Upkeep().DeleteJob(ctx, &choirv1.DeleteJobRequest{Name: c.Name}); err != nil {
+		return client.JobError(c.Name, err)
+	}
+	return c.Tell(t, t.Err, map[string]any{"name": c.Name, "deleted": true},
+		"job %s is deleted; its releases and records stay", c.Name)
+}

@@ -1,0 +1,37 @@
+package jobcmd
+
+import (
+	"context"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// listCommand is `choir job list`.
+type listCommand struct{ client.ListFlags }
+
+// Help is the text of --help.
+func (listCommand) Help() string { return "Example: choir job list" }
+
+// jobRow is a job as choir job list shows it.
+type jobRow struct {
+	Name    string `json:"name"`
+	State   string `json:"state"`
+	Reason  string `json:"reason,omitempty"`
+	Round   uint64 `json:"round"`
+	Release uint64 `json:"release"`
+}
+
+// Run lists jobs.
+func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	_, err := client.Listing[*choirv1.JobStatus, jobRow]{
+		Key: "jobs", None: "no jobs", Get: (*client.Federation).Jobs,
+		Row: func(j *choirv1.JobStatus) jobRow {
+			return jobRow{j.Name, j.State, j.Reason, j.Round, j.Release}
+		},
+		Head:  []string{"JOB", "STATE", "ROUND", "RELEASE", "REASON"},
+		Cells: func(j jobRow) []any { return []any{j.Name, j.State, j.Round, j.Release, j.Reason} },
+	}.Print(ctx, t, c.ListFlags)
+	return err
+}

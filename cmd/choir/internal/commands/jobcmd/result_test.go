@@ -1,0 +1,72 @@
+package jobcmd
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/cmd/choir/internal/quality"
+	"choir.example/cmd/choir/internal/view"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+func auc(x float64) quality.Quality {
+	return quality.Of(&choirv1.EvaluationSum{Nodes: 2, Examples: 9, AucMillionths: int64(x * 1e6)})
+}
+
+// A round measures the model of the last training round before it.
+func TestQualityNamesABetterRound(t *testing.T) {
+	v := jobView{Name: "j", Rounds: []roundView{
+		{Round: 0, Kind: "statistics", State: "closed"},
+		// measures the initial model
+		{Round: 1, Kind: "train", State: "closed", Metrics: auc(.99)},
+		{Round: 2, Kind: "train", State: "closed", Metrics: auc(.7)},
+		{Round: 3, Kind: "evaluate", State: "closed"},
+		{Round: 4, Kind: "train", State: "abandoned"},
+		{Round: 4, Kind: "train", State: "closed", Metrics: auc(.82)},
+		{Round: 5, Kind: "train", State: "closed", Metrics: auc(.75)},
+	}}
+	v.Variants = []view.Variant{{Name: "float32", Published: true, Metrics: auc(.8)},
+		{Name: "int8", Metrics: auc(.6)}}
+	want := []string{"AUC on validation rows: float32 0.8000, int8 0.6000 (withheld)",
+		"float32: accuracy 0.0000, cross entropy 0.0000",
+		"round 2 was better, with AUC 0.8200; to publish the best model, set release: best in the job's file; to fetch this one, use choir job model j --round 2"}
+	if got := v.qualityText(); !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
+	v.releasesBest = true // the evaluation round measured the last model as equally good
+	if got := v.qualityText(); len(got) != 2 {
+		t.Errorf("the best is released: %q", got)
+	}
+	v.releasesBest, v.Variants[0].Metrics = false, auc(.82)
+	if got := v.qualityText(); len(got) != 2 {
+		t.Errorf("as good as the best: %q", got)
+	}
+	v.Variants[0].Published = false
+	if got := v.qualityText(); got != nil {
+		t.Errorf("nothing published: %q", got)
+	}
+}
+
+// The hint for a withheld release depends on who measured it.
+func TestWithheldHints(t *testing.T) {
+	for want, metrics := range map[string]quality.Quality{
+		"on more nodes": {}, "file has only one class": {Examples: 5},
+		"rows of the other": {Examples: 5, Nodes: 3},
+	} {
+		if got := view.WithheldHint("j",
+			[]view.Variant{{Name: "float32", Metrics: metrics}}); !strings.Contains(got, want) {
+			t.Errorf("%v: %q, want %q", metrics, got, want)
+		}
+	}
+}
+
+func TestQualityWarnsOfAModelWorseThanTheMean(t *testing.T) {
+	for r2, want := range map[int64]bool{-90_000: true, 90_000: false} {
+		q := quality.Quality{Figures: []*choirv1.Figure{{Key: "rmse"}, {Key: "r2", Millionths: r2}}}
+		v := jobView{Variants: []view.Variant{{Published: true, Metrics: q}}}
+		if got := v.qualityText(); slices.Contains(got, quality.WorseThanMean) != want {
+			t.Errorf("R² of %d millionths: %q", r2, got)
+		}
+	}
+}

@@ -1,0 +1,138 @@
+package jobcmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/quality"
+	"choir.example/internal/present/jobwatch"
+	"choir.example/internal/present/oversight"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// showCommand is `choir job show`.
+type showCommand struct {
+	client.ContextFlag
+	cli.OutputFlag
+	Name string `arg:"" help:"The job's name."`
+	Last *int   `help:"Show only the latest N attempts at rounds; 0 shows all. Default: 100 in a table, all in JSON." placeholder:"N"`
+}
+
+// tableRounds is the default number of attempts in a table.
+const tableRounds = 100
+
+// Help is the text of --help.
+func (showCommand) Help() string { return "Example: choir job show purchase --last 10" }
+
+// last is how many attempts to show; 0 means all.
+func (c *showCommand) last() int {
+	switch {
+	case c.Last != nil:
+		return *c.Last
+	case c.JSON():
+		return 0
+	}
+	return tableRounds
+}
+
+// Run shows a job.
+func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	if c.last() < 0 {
+		return cli.Usage(fmt.Sprintf("--last is %d, want 0 or more", c.last()), "")
+	}
+	f, err := c.Open(t)
+	if err != nil {
+		return err
+	}
+	s, err := jobwatch.Get(ctx, f.Operators(), c.Name, c.last())
+	if err != nil {
+		return client.JobError(c.Name, err)
+	}
+	f.LearnAddresses(ctx)
+	v := newJobView(s)
+	if v.Terms, err = termsOf(s); err != nil {
+		return err
+	}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, v)
+	}
+	fmt.Fprintf(t.Out, "%s: %s, last trained in round %d%s%s\n", v.Name, v.State, v.Round,
+		inBrackets(v.Reason), v.releaseText())
+	if v.Terms != nil {
+		fmt.Fprint(t.Out, v.Terms)
+	} else if s.Terms != "" { // older coordinators tell less, or nothing
+		fmt.Fprintln(t.Out, s.Terms)
+	}
+	if v.ApprovedBy != "" {
+		fmt.Fprintln(t.Out, "approved by officer", v.ApprovedBy)
+	}
+	if v.Epsilon > 0 {
+		fmt.Fprintln(t.Out, v.spentText())
+	}
+	if v.Plan != nil {
+		fmt.Fprintln(t.Out, "settings:", v.Plan)
+	}
+	for _, line := range slices.Concat(v.endText(), v.stepText(), v.slowText()) {
+		fmt.Fprintln(t.Out, line)
+	}
+	for _, n := range v.LeftOut {
+		fmt.Fprintf(t.Out, "%s is left out: %s\n", n.Node, n.Reason)
+	}
+	if i := slices.IndexFunc(v.Rounds, func(r roundView) bool { return r.Cut > 0 }); i >= 0 {
+		fmt.Fprintf(t.Out,
+			"since round %d compression.range has been too small: %.3g %% of the updates' coordinates were cut in that round; set a larger range\n",
+			v.Rounds[i].Round, 100*v.Rounds[i].Cut)
+	}
+	if i := slices.IndexFunc(v.Rounds, func(r roundView) bool { return r.Erased > 0 }); i >= 0 {
+		fmt.Fprintln(t.Out, v.Rounds[i].erasedText())
+	}
+	if s.Earlier > 0 {
+		fmt.Fprintf(t.Out, "%d earlier attempts at rounds are not shown; --last 0 shows all\n", s.Earlier)
+	}
+	return v.printRounds(t.Out)
+}
+
+// termsOf returns a job's terms, nil if the coordinator is too old to send their records.
+func termsOf(s *choirv1.JobStatus) (*oversight.Terms, error) {
+	records, err := (&audit.Bundle{Records: s.TermRecords}).Decoded()
+	if err != nil {
+		return nil, cli.WithHint(fmt.Errorf("terms of job %s: %w", s.Name, err), "upgrade this program")
+	}
+	return oversight.TermsOf(records, s.Name), nil
+}
+
+// printRounds prints a line for each attempt. Only a masked job has a column of groups, and only
+// one whose trainers report metrics has a column of those.
+func (v *jobView) printRounds(out io.Writer) error {
+	head := []string{"ROUND", "ATTEMPT", "KIND", "STATE", "INVITED", "ACCEPTED", "REJECTED", "BEFORE"}
+	masked := slices.ContainsFunc(v.Rounds, func(r roundView) bool { return r.Masking != nil })
+	if masked {
+		head = append(head, "GROUPS")
+	}
+	own := slices.ContainsFunc(v.Rounds, func(r roundView) bool { return r.Metrics.Reported != nil })
+	if own {
+		head = append(head, "TRAINERS")
+	}
+	tab := cli.NewTable(append(head, "REASON")...)
+	for _, r := range v.Rounds {
+		before := ""
+		if f := r.Metrics.First(); f != nil {
+			before = f.Title + " " + quality.Text(f)
+		}
+		row := []any{r.Round, r.Attempt, r.Kind, r.Masking.State(r.State), r.Invited, r.Accepted,
+			r.Rejected, before}
+		if masked {
+			row = append(row, r.Masking.Summary())
+		}
+		if own {
+			row = append(row, r.Metrics.OfTrainers())
+		}
+		tab.Add(append(row, r.Reason)...)
+	}
+	return tab.Print(out, "no rounds yet")
+}

@@ -1,0 +1,86 @@
+package jobcmd
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"choir.example/internal/format"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// slowNode is a node for which a round waits.
+type slowNode struct {
+	Node    string `json:"node"`
+	Stage   string `json:"stage"`           // unknown, downloading, computing or uploading
+	Job     string `json:"job,omitempty"`   // another job for which it does that
+	Done    uint64 `json:"done,omitempty"`  // bytes of its transfer
+	Total   uint64 `json:"total,omitempty"` // bytes
+	Stalled uint64 `json:"stalled_seconds"` // since it advanced
+	Away    bool   `json:"away,omitempty"`  // it has no connection
+}
+
+func newSlowNodes(s *choirv1.JobStatus) (out []slowNode) {
+	stages := map[choirv1.Stage]string{
+		choirv1.Stage_STAGE_DOWNLOADING: "downloading", choirv1.Stage_STAGE_COMPUTING: "computing",
+		choirv1.Stage_STAGE_TRAINER: "computing", choirv1.Stage_STAGE_UPLOADING: "uploading",
+	}
+	for _, n := range s.Slow {
+		p := n.Progress
+		one := slowNode{Node: n.Node, Stage: cmp.Or(stages[p.GetStage()], "unknown"), Done: p.GetDone(),
+			Total: p.GetTotal(), Stalled: n.StalledMs / 1000, Away: n.Away}
+		if job := p.GetKey().GetJob(); job != s.Name {
+			one.Job = job
+		}
+		out = append(out, one)
+	}
+	return out
+}
+
+func (n slowNode) String() string {
+	text := n.Stage
+	if text == "unknown" {
+		text = "it has reported no progress"
+	}
+	if n.Job != "" {
+		text += " for job " + n.Job
+	}
+	if n.Total > 0 {
+		text += fmt.Sprintf(", %s of %s (%d %%)", format.Bytes(n.Done), format.Bytes(n.Total),
+			100*n.Done/n.Total)
+	}
+	if n.Stalled >= 20 { // reports come some seconds apart
+		text += fmt.Sprintf(", stalled for %d s", n.Stalled)
+	}
+	if n.Away {
+		text += ", not connected"
+	}
+	return n.Node + ": " + text
+}
+
+// slowText names the first nodes for which the open round waits.
+func (v *jobView) slowText() (lines []string) {
+	for _, n := range v.Slow[:min(len(v.Slow), 5)] {
+		lines = append(lines, "waits for "+n.String())
+	}
+	if more := int(v.SlowNodes) - len(lines); more > 0 {
+		lines = append(lines, "waits for "+format.Count(more, "more node"))
+	}
+	return lines
+}
+
+// slowEvery is the least time between two lists of slow nodes.
+const slowEvery = 10 * time.Second
+
+// printSlow prints the slow nodes if they have changed, but not too often.
+func (w *watcher) printSlow(v jobView, now time.Time) error {
+	lines := v.slowText()
+	if len(lines) == 0 || slices.Equal(lines, w.slow) || now.Sub(w.slowAt) < slowEvery {
+		return nil
+	}
+	w.slow, w.slowAt = lines, now
+	_, err := fmt.Fprintf(w.out, "%s: %s\n", v.Name, strings.Join(lines, "\n"+v.Name+": "))
+	return err
+}

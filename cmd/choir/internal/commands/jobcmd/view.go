@@ -1,0 +1,134 @@
+package jobcmd
+
+import (
+	"fmt"
+	"math"
+
+	"choir.example/cmd/choir/internal/quality"
+	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/groups"
+	"choir.example/internal/present/oversight"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// jobView is a job in JSON.
+type jobView struct {
+	Name    string      `json:"name"`
+	State   string      `json:"state"`
+	Reason  string      `json:"reason,omitempty"`
+	Round   uint64      `json:"round"`
+	Release uint64      `json:"release,omitempty"`
+	Rounds  []roundView `json:"rounds"`
+	LeftOut []leftOut   `json:"left_out,omitempty"`
+
+	Slow      []slowNode `json:"slow,omitempty"`       // the least advanced of SlowNodes
+	SlowNodes uint32     `json:"slow_nodes,omitempty"` // for which the open round waits
+
+	EarlyRound uint64 `json:"early_round,omitempty"` // after which stop_early ended the training
+	BestRound  uint64 `json:"best_round,omitempty"`
+
+	ReleasedRound uint64 `json:"released_round,omitempty"` // round of the published model
+	releasesBest  bool
+
+	Terms *oversight.Terms `json:"terms,omitempty"` // older coordinators tell none
+
+	Purpose    string  `json:"purpose,omitempty"`
+	ApprovedBy string  `json:"approved_by,omitempty"`
+	Epsilon    float64 `json:"epsilon,omitempty"` // most that a node has spent in this job
+	// with shared noise, the epsilon if peers were honest
+	HonestPeers float64 `json:"epsilon_honest_peers,omitempty"`
+
+	Plan  *planView `json:"plan,omitempty"`  // older coordinators tell none
+	Notes []string  `json:"notes,omitempty"` // how the training ended, and what to do about it
+
+	// variants of its last release, published or not
+	Variants []view.Variant `json:"variants,omitempty"`
+}
+
+// leftOut is a node that is present but not invited.
+type leftOut struct {
+	Node   string `json:"node"`
+	Reason string `json:"reason"`
+}
+
+// roundView is one attempt at a round.
+type roundView struct {
+	Round    uint64 `json:"round"`
+	Attempt  uint32 `json:"attempt"`
+	Kind     string `json:"kind"`
+	State    string `json:"state"`
+	Reason   string `json:"reason,omitempty"`
+	Invited  uint32 `json:"invited"`
+	Accepted uint32 `json:"accepted"`
+	Rejected uint32 `json:"rejected"`
+	// figures of the model before the round, on the nodes' validation rows
+	Metrics quality.Quality `json:"metrics"`
+	// share of the updates' coordinates that lay outside compression.range
+	Cut float64 `json:"cut"`
+	// share of the coordinates that a coarse grid rounded to zero in all updates
+	Erased float64 `json:"erased,omitempty"`
+
+	Masking *groups.Attempt `json:"masking,omitempty"`
+}
+
+func newJobView(s *choirv1.JobStatus) jobView {
+	v := jobView{Name: s.Name, State: s.State, Reason: s.Reason, Round: s.Round, Release: s.Release,
+		Rounds: []roundView{}, EarlyRound: s.EarlyRound, BestRound: s.BestRound,
+		ReleasedRound: s.ReleasedRound, releasesBest: s.ReleasesBest,
+		Purpose: s.Purpose, ApprovedBy: s.ApprovedBy, Epsilon: s.Epsilon, Plan: newPlanView(s),
+		Notes: s.Notes, HonestPeers: s.EpsilonHonestPeers}
+	for _, r := range s.Rounds {
+		v.Rounds = append(v.Rounds, roundView{
+			Round: r.Round, Attempt: r.Attempt, Kind: view.RoundKind(r.Kind), State: r.State, Reason: r.Reason,
+			Invited: r.Invited, Accepted: r.Accepted, Rejected: r.Refused, Metrics: quality.Of(r.Evaluation),
+			Cut: float64(r.CutPpm) / 1e6, Erased: float64(r.ErasedPpm) / 1e6,
+			Masking: groups.Of(r.Masking),
+		})
+	}
+	for _, n := range s.LeftOut {
+		v.LeftOut = append(v.LeftOut, leftOut{n.Node, n.Reason})
+	}
+	v.Slow, v.SlowNodes = newSlowNodes(s), s.SlowNodes
+	v.Variants = view.Variants(s.Variants)
+	return v
+}
+
+// stepText says how far the open round is, if it is masked.
+func (v *jobView) stepText() []string {
+	if len(v.Rounds) == 0 {
+		return nil
+	}
+	r := v.Rounds[len(v.Rounds)-1]
+	if r.Masking == nil || r.Masking.Step == "" {
+		return nil
+	}
+	return []string{fmt.Sprintf("round %d is at the step %s%s", r.Round, r.Masking.Step,
+		inBrackets(r.Masking.Summary()))}
+}
+
+func inBrackets(reason string) string {
+	if reason == "" {
+		return ""
+	}
+	return " (" + string(plaintext.ShowBidi([]byte(reason))) + ")"
+}
+
+func (v *jobView) releaseText() string {
+	switch {
+	case v.Release == 0:
+		return ""
+	case v.ReleasedRound > 0 && v.ReleasedRound != v.Round:
+		return fmt.Sprintf(", published as release %d, the model of round %d", v.Release, v.ReleasedRound)
+	}
+	return fmt.Sprintf(", published as release %d", v.Release)
+}
+
+func (v *jobView) spentText() string {
+	text := fmt.Sprintf("each node has spent at most epsilon %.3f in this job",
+		math.Ceil(v.Epsilon*1e3)/1e3)
+	if v.HonestPeers > 0 {
+		text += fmt.Sprintf(", and %.3f if its peers were honest", math.Ceil(v.HonestPeers*1e3)/1e3)
+	}
+	return text
+}

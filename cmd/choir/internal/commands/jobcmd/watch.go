@@ -1,0 +1,214 @@
+package jobcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/quality"
+	"choir.example/cmd/choir/internal/view"
+	"choir.example/coordinator/state"
+	"choir.example/internal/present/jobwatch"
+	choirv1 "choir.example/proto/choir/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// WatchCommand is `choir job watch`.
+type WatchCommand struct {
+	client.ContextFlag
+	cli.OutputFlag
+	Name string `arg:"" help:"The job's name."`
+}
+
+// Help is the text of --help.
+func (WatchCommand) Help() string {
+	return `Prints the state of the job, what it waits for, and a line for each round that closes or is
+abandoned. With -o json it prints the whole job as one line whenever it changes. If a coordinator
+dies, it continues with another one. At the end it prints how good the released variants are. It
+exits 0 when the job has finished, and 1 when the job failed, was stopped, or should have
+published a release and did not. A job with the key every rests between its runs, and this command
+waits.
+
+When a round takes more than five seconds, it names the slow nodes and shows their progress. Of a
+masked round it shows groups, thresholds and survivors, and the step at which it waits. It warns
+once if the job's compression clips or erases much of the updates.
+
+Example: choir job watch purchase`
+}
+
+// Run follows a job.
+func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	f, err := c.Open(t)
+	if err != nil {
+		return err
+	}
+	w := watcher{out: t.Out, printed: map[[2]uint64]bool{}}
+	last, err := follow(ctx, f, c.Name, func(s *choirv1.JobStatus) error {
+		if c.JSON() {
+			return cli.PrintJSON(t.Out, newJobView(s))
+		}
+		v := newJobView(s)
+		return cmp.Or(w.print(v), w.printSlow(v, time.Now()))
+	})
+	if err != nil {
+		return err
+	}
+	v := newJobView(last)
+	if !c.JSON() {
+		fmt.Fprintf(t.Out, "%s: %s after round %d%s%s\n", v.Name, v.State, v.Round, inBrackets(v.Reason),
+			v.releaseText())
+		for _, line := range v.endText() {
+			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, line)
+		}
+		if v.Epsilon > 0 {
+			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, v.spentText())
+		}
+		for _, line := range v.qualityText() {
+			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, line)
+		}
+	}
+	switch {
+	case v.State != "finished":
+		return cli.WithHint(fmt.Errorf("job %s: %s%s", v.Name, v.State, inBrackets(v.Reason)),
+			v.failureHint())
+	case len(v.Variants) > 0 && !view.AnyPublished(v.Variants):
+		return cli.WithHint(fmt.Errorf("job %s: %s", v.Name, v.Reason), view.WithheldHint(v.Name, v.Variants))
+	}
+	return nil
+}
+
+// watcher prints the news about a job.
+type watcher struct {
+	out     io.Writer
+	state   string // last printed state
+	printed map[[2]uint64]bool
+	left    map[leftOut]bool // nodes that were printed as left out
+	slow    []string         // last printed lines about slow nodes
+	slowAt  time.Time
+	warned  bool // of the grid
+}
+
+// print prints the job's state and the finished attempts that it has not printed before.
+func (w *watcher) print(v jobView) error {
+	for _, r := range v.Rounds {
+		key := [2]uint64{r.Round, uint64(r.Attempt)}
+		if w.printed[key] || r.State != "closed" && r.State != "abandoned" {
+			continue
+		}
+		w.printed[key] = true
+		line := fmt.Sprintf("%s: round %d (%s) %s: %d of %d updates", v.Name, r.Round, r.Kind,
+			r.Masking.State(r.State), r.Accepted, r.Invited)
+		if r.Rejected > 0 {
+			line += fmt.Sprintf(", %d rejected", r.Rejected)
+		}
+		if f := r.Metrics.First(); f != nil {
+			line += fmt.Sprintf(", %s before %s", f.Title, quality.Text(f))
+		}
+		if text := r.Metrics.OfTrainers(); text != "" {
+			line += "; trainers: " + text
+		}
+		if text := r.Masking.Summary(); text != "" {
+			line += "; " + text
+		}
+		line += inBrackets(r.Reason)
+		if warning := r.gridWarning(); warning != "" && !w.warned {
+			line, w.warned = fmt.Sprintf("%s\n%s: %s", line, v.Name, warning), true
+		}
+		if _, err := fmt.Fprintln(w.out, line); err != nil {
+			return err
+		}
+	}
+	for _, n := range v.LeftOut {
+		if w.left[n] {
+			continue
+		}
+		if w.left == nil {
+			w.left = map[leftOut]bool{}
+		}
+		w.left[n] = true
+		if _, err := fmt.Fprintf(w.out, "%s: %s is left out: %s\n", v.Name, n.Node,
+			n.Reason); err != nil {
+			return err
+		}
+	}
+	stands := v.State + inBrackets(v.Reason)
+	if stands == w.state || slices.Contains([]string{"finished", "failed", "stopped"}, v.State) {
+		// the command prints the end
+		return nil
+	}
+	w.state = stands
+	lines := []string{stands}
+	if v.State == state.JobResting {
+		lines = slices.Concat(lines, v.Notes, v.qualityText())
+	} else if v.Reason != "" {
+		lines = append(lines, v.stepText()...)
+	}
+	for _, line := range lines {
+		if _, err := fmt.Fprintf(w.out, "%s: %s\n", v.Name, line); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// muchCut is the share of clipped coordinates from which a model suffers. They are the largest ones.
+const muchCut = .001
+
+// gridWarning says that the job's grid spoils the round's updates, or is empty.
+func (r roundView) gridWarning() string {
+	switch {
+	case r.Erased > 0:
+		return "warning: " + r.erasedText()
+	case r.Cut >= muchCut:
+		return fmt.Sprintf("warning: in round %d the grid clipped %.3g %% of the updates' coordinates; "+
+			"set a larger compression.range, or compression: {codec: adaptive}", r.Round, 100*r.Cut)
+	}
+	return ""
+}
+
+func (r roundView) erasedText() string {
+	return fmt.Sprintf("in round %d the grid rounded %.3g %% of the coordinates to zero in all "+
+		"updates; set compression: {codec: adaptive}, or more bits, a smaller range or rounding: "+
+		"stochastic", r.Round, 100*r.Erased)
+}
+
+// follow calls each with every status of a job until the job ends. If a coordinator dies, it asks
+// another one; it gives up after a minute without an answer.
+func follow(
+	ctx context.Context, f *client.Federation, name string, each func(*choirv1.JobStatus) error,
+) (*choirv1.JobStatus, error) {
+	var last *choirv1.JobStatus
+	heard := time.Now()
+	for {
+		stream, err := jobwatch.Open(ctx, f.Operators(), name)
+		for err == nil {
+			var s *choirv1.JobStatus
+			if s, err = stream.Recv(); err == nil {
+				last, heard = s, time.Now()
+				if err := each(s); err != nil {
+					return nil, err
+				}
+			}
+		}
+		switch {
+		case ctx.Err() != nil:
+			return nil, errors.New("interrupted; the job goes on")
+		case errors.Is(err, io.EOF) && last != nil:
+			return last, nil
+		case status.Code(err) != codes.Unavailable || last == nil || time.Since(heard) > time.Minute:
+			return nil, client.JobError(name, err)
+		}
+		f.Addresses = append(f.Addresses[1:], f.Addresses[0]) // ask another one first
+		select {
+		case <-ctx.Done():
+		case <-time.After(200 * time.Millisecond):
+		}
+	}
+}

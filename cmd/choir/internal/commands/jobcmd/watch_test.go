@@ -1,0 +1,78 @@
+package jobcmd
+
+import (
+	"strings"
+	"testing"
+
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// The watcher prints each new state and each finished round once. The command prints the end.
+func TestWatchPrintsNewsOnce(t *testing.T) {
+	var out strings.Builder
+	w := watcher{out: &out, printed: map[[2]uint64]bool{}}
+	one := roundView{Round: 1, Attempt: 1, Kind: "train", State: "closed", Invited: 3, Accepted: 3}
+	two := roundView{Round: 2, Attempt: 1, Kind: "train", State: "abandoned", Invited: 3, Accepted: 1,
+		Rejected: 1, Reason: "too few"}
+	for _, v := range []jobView{
+		{State: "queued"},
+		{State: "queued"},
+		{State: "queued", Reason: "3 of 50 nodes"},
+		{State: "queued", Reason: "4 of 50 nodes"},
+		{State: "running", Rounds: []roundView{{Round: 1, Attempt: 1, State: "open"}}},
+		{State: "running", Rounds: []roundView{one}},
+		{State: "running", Rounds: []roundView{one}, LeftOut: []leftOut{{"n3", "it has no data"}}},
+		{State: "paused", Rounds: []roundView{one}, LeftOut: []leftOut{{"n3", "it has no data"}}},
+		{State: "running", Rounds: []roundView{one, two}},
+		{State: "failed", Reason: "too often", Rounds: []roundView{one, two}},
+	} {
+		v.Name = "j"
+		if err := w.print(v); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := `j: queued
+j: queued (3 of 50 nodes)
+j: queued (4 of 50 nodes)
+j: running
+j: round 1 (train) closed: 3 of 3 updates
+j: n3 is left out: it has no data
+j: paused
+j: round 2 (train) abandoned: 1 of 3 updates, 1 rejected (too few)
+j: running
+`
+	if out.String() != want {
+		t.Errorf("printed\n%s\nwant\n%s", out.String(), want)
+	}
+}
+
+func TestWatchAndShowTellOfVoidAndWaitingRounds(t *testing.T) {
+	groups := []*choirv1.GroupStatus{{Threshold: 6, Members: 9, Sharers: 9, Survivors: 7}}
+	train := choirv1.RoundKind_ROUND_KIND_TRAIN
+	v := newJobView(&choirv1.JobStatus{Name: "j", State: "running", Reason: "waits for n8",
+		Rounds: []*choirv1.RoundStatus{
+			{Round: 1, Kind: train, State: "abandoned", Reason: "too few", Invited: 9, Accepted: 7,
+				Masking: &choirv1.MaskingStatus{Groups: groups, Void: true}},
+			{Round: 2, Kind: train, State: "cut",
+				Masking: &choirv1.MaskingStatus{Groups: groups, Step: choirv1.Step_STEP_CONFIRM}}}})
+	var watched, shown strings.Builder
+	w := watcher{out: &watched, printed: map[[2]uint64]bool{}}
+	for range 2 { // the second time there is no news
+		if err := w.print(v); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const want = `j: round 1 (train) void: 7 of 9 updates; 1 group, threshold 6, 7 of 9 survived (too few)
+j: running (waits for n8)
+j: round 2 is at the step confirm (1 group, threshold 6, 7 of 9 survived)
+`
+	if watched.String() != want {
+		t.Errorf("job watch prints\n%swant\n%s", &watched, want)
+	}
+	if err := v.printRounds(&shown); err != nil || !strings.Contains(shown.String(), " void ") {
+		t.Errorf("job show prints\n%s%v", &shown, err)
+	}
+	if got := v.Rounds[0].State; got != "abandoned" {
+		t.Errorf("JSON has the state %q, which older scripts do not know", got)
+	}
+}

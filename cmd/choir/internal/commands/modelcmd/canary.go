@@ -1,0 +1,82 @@
+package modelcmd
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// canaryView says which nodes get a release, and how it does there.
+type canaryView struct {
+	Percent   uint32       `json:"percent"` // share of the nodes
+	After     uint64       `json:"after"`   // release that the other nodes keep
+	Own       *servingView `json:"own,omitempty"`
+	Before    *servingView `json:"before,omitempty"`
+	Objection string       `json:"objection,omitempty"` // why it is not promoted without --force
+}
+
+// servingView says how a release does, over the nodes that serve it.
+type servingView struct {
+	Nodes    uint32  `json:"nodes"`
+	Requests int64   `json:"requests"`
+	Failed   int64   `json:"failed"`
+	Latency  float64 `json:"latency_ms"` // 95 % of the answers took at most this long
+	Outcomes int64   `json:"outcomes"`   // predictions whose outcome is known
+	Correct  int64   `json:"correct"`
+}
+
+func newCanaryView(c *choirv1.Canary) *canaryView {
+	return &canaryView{c.Percent, c.After, newServingView(c.Own), newServingView(c.Before),
+		c.Objection}
+}
+
+func newServingView(s *choirv1.ServingSum) *servingView {
+	if s == nil {
+		return nil
+	}
+	return &servingView{s.Nodes, s.Requests, s.Failed, float64(s.LatencyUs) / 1000, s.Examples,
+		s.Correct}
+}
+
+// print shows how a canary does beside the release before.
+func (c *canaryView) print(t *cli.Terminal, r releaseView) error {
+	fmt.Fprintf(t.Out, "%d%% of the nodes get it, the others keep release %d\n", c.Percent, c.After)
+	if c.Own == nil {
+		return nil
+	}
+	tab := cli.NewTable("RELEASE", "NODES", "REQUESTS", "FAILED", "95% WITHIN", "OUTCOMES", "RIGHT")
+	for _, row := range []struct {
+		version uint64
+		*servingView
+	}{{r.Version, c.Own}, {c.After, c.Before}} {
+		right := ""
+		if row.Outcomes > 0 {
+			right = fmt.Sprintf("%.1f%%", 100*float64(row.Correct)/float64(row.Outcomes))
+		}
+		tab.Add(row.version, row.Nodes, row.Requests, row.Failed,
+			time.Duration(row.Latency*float64(time.Millisecond)), row.Outcomes, right)
+	}
+	if err := tab.Print(t.Out, "no reports"); err != nil {
+		return err
+	}
+	c.noteNoOutcomes(t.Out)
+	if c.Objection != "" {
+		fmt.Fprintln(t.Out, "not to be promoted yet:", c.Objection)
+	}
+	fmt.Fprint(t.Out, "it waits for a person: ")
+	if !r.Deleted {
+		fmt.Fprintf(t.Out, "choir model promote %s gives it to all nodes, ", r.Model)
+	}
+	fmt.Fprintf(t.Out, "choir model rollback %s --to %d ends it\n\n", r.Model, c.After)
+	return nil
+}
+
+// noteNoOutcomes says so if the canary is judged without its accuracy.
+func (c *canaryView) noteNoOutcomes(w io.Writer) {
+	if c.Own != nil && c.Own.Outcomes == 0 && c.Before.Outcomes == 0 {
+		fmt.Fprintln(w, "accuracy was not compared: neither release has feedback on two or more nodes")
+	}
+}

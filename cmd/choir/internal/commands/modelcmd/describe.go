@@ -1,0 +1,87 @@
+package modelcmd
+
+import (
+	"fmt"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/model"
+)
+
+// describeCommand is `choir model describe`.
+type describeCommand struct {
+	modelfile.ArchitectureFlags
+	cli.OutputFlag
+}
+
+// Help is the text of --help.
+func (describeCommand) Help() string {
+	return `Prints each layer with the shape of its output, its parameters and its operations for one example (a
+multiplication and an addition are two). These names need no file: ` +
+		strings.Join(model.Architectures(), ", ") + `.
+
+A file has the keys input, layers and loss. Each layer has a kind and the settings of that kind, and may have a
+name. It reads the layer before it, or the layers that from names; "input" is the example.
+
+  input: [28, 28, 1]
+  layers:
+    - {kind: conv, filters: 16, kernel: 3, padding: 1, activation: relu}
+    - {kind: maxpool, kernel: 2}
+    - {kind: flatten}
+    - {kind: dense, units: 10}
+  loss: softmax
+
+Kinds: ` + strings.Join(model.Kinds(), ", ") + `.
+Losses: ` + strings.Join(model.Losses(), ", ") + `.
+
+Example: choir model describe cnn --input 28,28,1 --outputs 10`
+}
+
+// description is a network in JSON.
+type description struct {
+	Input      []int             `json:"input"`
+	Loss       string            `json:"loss"`
+	Layers     []model.LayerInfo `json:"layers"`
+	Parameters int               `json:"parameters"`
+	FLOPs      int64             `json:"flops"`
+	Bytes      int               `json:"bytes"`
+	Int8Bytes  int               `json:"int8_bytes"`
+}
+
+func describeNetwork(n *model.Network) description {
+	float, int8 := n.Bytes()
+	return description{n.Spec().Input, n.Spec().Loss, n.Layers(), n.Size(), n.FLOPs(), float, int8}
+}
+
+// Run describes an architecture.
+func (c *describeCommand) Run(t *cli.Terminal) error {
+	spec, err := c.Read()
+	if err != nil {
+		return err
+	}
+	network, err := spec.Compile()
+	if err != nil {
+		return fmt.Errorf("%s: %w", c.Spec, err)
+	}
+	d := describeNetwork(network)
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, d)
+	}
+	tab := cli.NewTable("LAYER", "KIND", "READS", "OUTPUT", "PARAMETERS", "FLOPS")
+	for _, l := range d.Layers {
+		tab.Add(l.Name, l.Kind, strings.Join(l.From, " "), shape(l.Output), l.Parameters, l.FLOPs)
+	}
+	if err := tab.Print(t.Out, "no layers"); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(t.Out,
+		"\ninput %s, loss %s: %d parameters, %d FLOPs an example, %d bytes, %d in int8\n",
+		shape(d.Input), d.Loss, d.Parameters, d.FLOPs, d.Bytes, d.Int8Bytes)
+	return err
+}
+
+// shape writes a shape as 28×28×1.
+func shape(axes []int) string {
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(axes), "[]"), " ", "×")
+}

@@ -1,0 +1,162 @@
+package modelcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/model"
+	"choir.example/model/csource"
+)
+
+// exportCommand is `choir model export`.
+type exportCommand struct {
+	client.ContextFlag
+	cli.OutputFlag
+	Name    string      `arg:"" help:"The name of a released model, a .safetensors file of choir train or choir model pull, or an .onnx file." placeholder:"NAME|FILE"`
+	Version uint64      `help:"The release's version; 0 is the newest." default:"0"`
+	Variant string      `help:"The variant: float32, int8, pruned-int8, student or student-int8. Default: float32 for a release, and the file's own for a file. int8 rounds a file's float32 weights, and pruned-int8 drops some of them, too." enum:"float32,int8,pruned-int8,student,student-int8," default:""`
+	Prune   cli.Percent `help:"Share of a file's weights that pruned-int8 drops." default:"50%"`
+	Format  string      `help:"File format: safetensors, onnx, c, or h for the declarations of c. Default: the ending of --to if it is one of these, else safetensors." enum:"safetensors,onnx,c,h," default:""`
+	Prefix  string      `help:"For c and h: the beginning of all C names. Default: choir_ and the model's name." placeholder:"NAME"`
+	To      string      `help:"File to write." placeholder:"FILE" type:"path" required:""`
+	Force   bool        `help:"Overwrite an existing file."`
+
+	Schema     string `help:"For an .onnx file: the schema of the rows that the graph reads. Needs --validation." placeholder:"FILE" type:"path"`
+	Validation string `help:"With --schema: public rows, which give the model's statistics." placeholder:"FILE" type:"path"`
+	rowsfile.Flags
+}
+
+// Help is the text of --help.
+func (exportCommand) Help() string {
+	return `safetensors: tensors are named LAYER.weight (outputs × inputs) and LAYER.bias. int8 weights have a
+LAYER.scale with a number for each output. The metadata key "choir" holds the architecture; for a
+model of rows it also holds the schema and the statistics that standardise features.
+
+onnx: a graph for onnxruntime and others, opset 13. The graph of a model of rows standardises its
+inputs. It has an input for each column of the schema, of shape [rows, 1]: numbers are float32
+(NaN is missing), categories strings ("" is missing), booleans bool, ids int64 (0 is missing).
+Sequences and texts, as the ids that they hash to, are int64 of shape [rows, length]. The outputs
+are "output" and, if the model learnt with a logistic loss, "probability". Unlike choir, the graph
+does not refuse what the schema does not allow: it uses a number out of range as it is, and takes
+an unknown category as missing. It has the same metadata as safetensors. Any other network reads
+"input" and gives "output", in the shapes that choir model describe shows, for any number of
+examples; ids are int64.
+
+c: one C99 file for a microcontroller, from raw values to the answer, without a heap or a C
+library. It is for networks and trees that read numbers, booleans, categories and ids. h has only
+its declarations.
+
+You can export a file that choir train wrote, too: choir model export cnn.safetensors --format
+onnx --to cnn.onnx. With --schema and --validation, another program's .onnx file becomes a file
+that choir predict and choir model push read.
+
+Example: choir model export purchase --variant int8 --format onnx --to purchase.onnx`
+}
+
+// exported says what was written.
+type exported struct {
+	File    string `json:"file"`
+	Model   string `json:"model"`             // the release's, or the file that was read
+	Version uint64 `json:"version,omitempty"` // of the release
+	Variant string `json:"variant"`
+	Bytes   int    `json:"bytes"`
+	Format  string `json:"format"`
+}
+
+// Run exports a variant of a release or a file.
+func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	c.Format = cmp.Or(c.Format, modelfile.FormatOf(c.To))
+	if c.Prefix != "" && c.Format != "c" && c.Format != "h" {
+		return cli.Usage("--prefix is for the formats c and h", "")
+	}
+	m, version, err := c.model(ctx, t)
+	if err != nil {
+		return err
+	}
+	out, err := c.encode(m)
+	if err != nil {
+		return err
+	}
+	if err := cli.WriteNew(c.To, out, c.Force); err != nil {
+		return err
+	}
+	if c.Format == "safetensors" {
+		modelfile.WarnNotONNX(t, c.To)
+	}
+	done := exported{c.To, c.Name, version, m.Variant, len(out), c.Format}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, done)
+	}
+	release := ""
+	if version > 0 {
+		release = fmt.Sprintf(", release %d", version)
+	}
+	_, err = fmt.Fprintf(t.Out, "%s: %s%s, %s, %d bytes\n", done.File, done.Model, release,
+		done.Variant, done.Bytes)
+	return err
+}
+
+// encode returns the model in the chosen format.
+func (c *exportCommand) encode(m *model.Model) ([]byte, error) {
+	switch c.Format {
+	case "safetensors":
+		return m.Export()
+	case "onnx":
+		return m.ONNX()
+	}
+	files, err := csource.Generate(m, c.Prefix)
+	if c.Format == "h" {
+		return files.Header, err
+	}
+	return files.Source, err
+}
+
+// model reads the file or fetches the release. It returns the release's version.
+func (c *exportCommand) model(ctx context.Context, t *cli.Terminal) (*model.Model, uint64, error) {
+	if c.Schema == "" && c.Validation != "" {
+		return nil, 0, cli.Usage("--validation needs --schema", "")
+	}
+	if !modelfile.IsFile(c.Name) && c.Schema == "" {
+		return c.release(ctx, t)
+	}
+	if c.Version != 0 {
+		return nil, 0, cli.Usage("--version is for a release, not for a file", "")
+	}
+	m, err := c.file(t)
+	if err == nil {
+		m, err = modelfile.As(m, c.Variant, c.Prune)
+	}
+	return m, 0, err
+}
+
+func (c *exportCommand) file(t *cli.Terminal) (*model.Model, error) {
+	if c.Schema == "" {
+		return modelfile.Read(c.Name)
+	}
+	m, _, err := modelfile.Source{Schema: c.Schema, Validation: c.Validation, Flags: c.Flags}.
+		Load(t, c.Name)
+	return m, err
+}
+
+func (c *exportCommand) release(
+	ctx context.Context, t *cli.Terminal,
+) (*model.Model, uint64, error) {
+	f, r, err := releaseName{c.ContextFlag, c.Name, c.Version}.get(ctx, t)
+	if err != nil {
+		return nil, 0, err
+	}
+	body, _, err := fetchVariant(ctx, t, f, r, cmp.Or(c.Variant, "float32"))
+	if err != nil {
+		return nil, 0, err
+	}
+	m, err := model.DecodeAny(body)
+	if err != nil {
+		return nil, 0, fmt.Errorf("release %d of %s: %w", r.Version, r.Model, err)
+	}
+	return m, r.Version, nil
+}

@@ -1,0 +1,58 @@
+package modelcmd
+
+import (
+	"fmt"
+	"io"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/format"
+	"choir.example/internal/present/rollout"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// groupView counts nodes that are equally far.
+type groupView struct {
+	view.Delivery
+	Nodes uint32   `json:"nodes"`
+	Away  uint32   `json:"away"`
+	Names []string `json:"names"` // the first few
+}
+
+// printFleet shows which releases of a model the nodes serve.
+func printFleet(w io.Writer, groups []*choirv1.UptakeGroup) error {
+	if len(groups) == 0 {
+		return nil
+	}
+	tab, verified := cli.NewTable("SERVES", "NODES", "AWAY", "NAMES", "REMARK"), false
+	for _, g := range groups {
+		tab.Add(rollout.Release(g.Uptake), g.Nodes, g.Away, rollout.Names(g), rollout.Why(g.Uptake))
+		verified = verified || g.Uptake.VerifiedOnly
+	}
+	fmt.Fprintln(w)
+	if err := tab.Print(w, ""); err != nil || !verified {
+		return err
+	}
+	_, err := fmt.Fprintln(w, rollout.VerifiedNote)
+	return err
+}
+
+// warnStillServed tells a person who deletes a release that this does not take it from nodes.
+func warnStillServed(w io.Writer, r *choirv1.Release) {
+	if r.Canary.GetOwn() != nil {
+		fmt.Fprintf(w, "warning: release %d is a running canary: its nodes go on serving it, and once "+
+			"deleted it cannot be promoted\nhint: choir model rollback %s --to %d ends the canary\n",
+			r.Version, r.Model, r.Canary.After)
+		return
+	}
+	nodes := 0
+	for _, g := range r.Fleet {
+		if g.Uptake.Version == r.Version {
+			nodes += int(g.Nodes)
+		}
+	}
+	if nodes > 0 {
+		fmt.Fprintf(w, "warning: release %d stays on %s\nhint: choir model rollback %s --to VERSION "+
+			"replaces it\n", r.Version, format.Count(nodes, "node"), r.Model)
+	}
+}

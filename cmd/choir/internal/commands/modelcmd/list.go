@@ -1,0 +1,49 @@
+package modelcmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// listCommand is `choir model list`.
+type listCommand struct{ client.ListFlags }
+
+// Help is the text of --help.
+func (listCommand) Help() string { return "Example: choir model list" }
+
+// Run lists releases.
+func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	_, err := client.Listing[*choirv1.Release, releaseView]{
+		Key: "releases", None: "no releases", Get: (*client.Federation).Releases, Row: newReleaseView,
+		Head: []string{"MODEL", "VERSION", "JOB", "ROUND", "VARIANTS"},
+		Cells: func(r releaseView) []any {
+			return []any{r.Model, r.Version, r.Job, r.Round, r.variants()}
+		},
+	}.Print(ctx, t, c.ListFlags)
+	return err
+}
+
+// variants names the published variants.
+func (r *releaseView) variants() string {
+	if r.Recalled {
+		return "recalled"
+	}
+	if r.Deleted {
+		return "deleted"
+	}
+	var published []string
+	for _, v := range r.Variants {
+		if v.Published {
+			published = append(published, v.Name)
+		}
+	}
+	if r.Canary != nil {
+		published = append(published, fmt.Sprintf("(%d%% of the nodes)", r.Canary.Percent))
+	}
+	return strings.Join(published, " ")
+}

@@ -1,0 +1,79 @@
+package modelcmd
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/model"
+)
+
+func (c *pushCommand) source() modelfile.Source {
+	return modelfile.Source{Schema: c.Schema, Validation: c.Validation, Flags: c.Flags}
+}
+
+// imported reads an ONNX file.
+func (c *pushCommand) imported(t *cli.Terminal) (*model.Model, error) {
+	if c.Like != "" {
+		return nil, cli.Usage("--like is for a .safetensors file, and --schema for an .onnx file", "")
+	}
+	m, _, err := c.source().Load(t, c.File)
+	if err == nil && m.Quantised != nil {
+		return nil, c.errInt8()
+	}
+	return m, err
+}
+
+func (c *pushCommand) errInt8() error {
+	return cli.WithHint(fmt.Errorf("%s has int8 weights, want float32", c.File),
+		"push the file that they were made from; coordinators make int8 themselves")
+}
+
+// model reads the file. With --like it takes everything but the parameters from a release.
+func (c *pushCommand) model(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
+	if c.TeacherOutputs != "" && c.Like != "" {
+		return nil, cli.Usage("--like is for a .safetensors file; --teacher-outputs needs --schema", "")
+	} else if c.TeacherOutputs != "" {
+		return c.Distil(ctx, t, c.source())
+	}
+	if modelfile.IsONNX(c.File) || c.Schema != "" {
+		return c.imported(t)
+	}
+	body, err := os.ReadFile(c.File)
+	if err != nil {
+		return nil, cli.FileError("model", err)
+	}
+	m, err := model.DecodeAny(body)
+	switch {
+	case err == nil && m.Quantised != nil:
+		return nil, c.errInt8()
+	case err == nil && m.Schema != nil && c.Like != "":
+		return nil, cli.Usage(fmt.Sprintf("--like is for a file without a schema, and %s has one",
+			c.File), "")
+	case err == nil && m.Schema != nil:
+		return m, nil
+	case c.Like == "" && err != nil && !modelfile.IsForeign(body):
+		return nil, fmt.Errorf("%s: %w", c.File, err)
+	case c.Like == "":
+		return nil, cli.WithHint(fmt.Errorf("%s does not say which columns the model reads", c.File),
+			"name a release with the same architecture and schema, such as --like purchase")
+	}
+	ref, err := jobfile.ParseRelease(c.Like)
+	if err != nil {
+		return nil, cli.Usage("--like "+err.Error(), "")
+	}
+	f, r, err := releaseName{c.ContextFlag, ref.Model, ref.Version}.get(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	if m, err = fetchFloat32(ctx, t, f, r); err != nil {
+		return nil, err
+	}
+	if m.Params, err = m.Network.ReadTensors(body); err != nil {
+		return nil, fmt.Errorf("%s: %w", c.File, err)
+	}
+	return m, nil
+}

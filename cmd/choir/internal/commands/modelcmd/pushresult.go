@@ -1,0 +1,94 @@
+package modelcmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/quality"
+	"choir.example/coordinator/state"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// pushedRelease returns the job of a push, and its release if it published one.
+func pushedRelease(
+	ctx context.Context, f *client.Federation, spec *choirv1.JobSpec,
+) (*choirv1.JobStatus, *choirv1.Release, error) {
+	j, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: spec.Name})
+	if err != nil || j.Release == 0 {
+		return j, nil, client.Explain(err)
+	}
+	r, err := f.Operators().GetRelease(ctx,
+		&choirv1.ReleaseRequest{Model: spec.Model, Version: j.Release})
+	return j, r, client.Explain(err)
+}
+
+// pushedHint says what became of an earlier push of the same model, and what to do now.
+func pushedHint(
+	ctx context.Context, f *client.Federation, spec *choirv1.JobSpec, served *choirv1.Release,
+) string {
+	j, r, err := pushedRelease(ctx, f, spec)
+	ended := []string{state.JobFinished, state.JobFailed, state.JobStopped}
+	again := "; to push it again, first run choir job delete " + spec.Name
+	switch {
+	case err != nil || !slices.Contains(ended, j.State):
+		return "choir job watch " + spec.Name + " follows it"
+	case r == nil:
+		return "that job published nothing" + again
+	case r.Deleted:
+		return "the files of its release are deleted" + again
+	case served.GetJob() == spec.Name:
+		return fmt.Sprintf("nodes have it as release %d", served.Version)
+	case r.Canary != nil && r.Version > served.GetVersion():
+		return fmt.Sprintf("it became release %d, a canary; see choir model show %s", r.Version, r.Model)
+	}
+	return fmt.Sprintf("choir model rollback %s --to %d brings it back", r.Model, r.Version)
+}
+
+// tellRollout says what became of --canary.
+func (c *pushCommand) tellRollout(w io.Writer, r *choirv1.Release) {
+	switch {
+	case r.Canary != nil:
+		fmt.Fprintf(w, "release %d is a canary: %s\n", r.Version, rolloutText(r))
+		fmt.Fprintf(w, "choir model show %[1]s compares them; choir model promote %[1]s gives it to all nodes\n",
+			r.Model)
+	case c.Canary > 0:
+		fmt.Fprintf(w, "warning: --canary had no effect: %s has no earlier release to keep, so all nodes fetch this one\n",
+			r.Model)
+	}
+}
+
+// clearlyWorse is the share of a figure that a pushed model may lose without a warning. Releases
+// are often measured on different rows, so small differences mean nothing.
+const clearlyWorse = 0.01
+
+// warnOfLosses warns if a pushed release lacks a variant of the served one, which may be nil, or
+// measures clearly worse.
+func warnOfLosses(w io.Writer, r, served *choirv1.Release) {
+	if served == nil {
+		return
+	}
+	for _, old := range served.Variants {
+		if old.Published && !slices.ContainsFunc(r.Variants,
+			func(v *choirv1.Variant) bool { return v.Name == old.Name && v.Published }) {
+			fmt.Fprintf(w, "warning: release %d has no variant %s, which release %d has\n", r.Version,
+				old.Name, served.Version)
+		}
+	}
+	now := quality.Of(r.Variants[0].Evaluation).First()
+	before := quality.Of(served.Variants[0].Evaluation).First()
+	if now == nil || !quality.Better(before, now) ||
+		math.Abs(float64(before.Millionths-now.Millionths)) <=
+			clearlyWorse*math.Abs(float64(before.Millionths)) {
+		return
+	}
+	fmt.Fprintf(w, "warning: release %d is published, but worse than release %d: %s %s against %s, each on its job's validation rows\n",
+		r.Version, served.Version, now.Title, quality.Text(now), quality.Text(before))
+	if !served.Deleted {
+		fmt.Fprintf(w, "hint: take it back with choir model rollback %s --to %d\n", r.Model,
+			served.Version)
+	}
+}

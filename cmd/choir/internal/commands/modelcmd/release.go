@@ -1,0 +1,110 @@
+package modelcmd
+
+import (
+	"context"
+	"fmt"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/view"
+	choirv1 "choir.example/proto/choir/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// releaseView is a release for programs.
+type releaseView struct {
+	Model    string         `json:"model"`
+	Version  uint64         `json:"version"`
+	Job      string         `json:"job"`
+	Round    uint64         `json:"round"`
+	Deleted  bool           `json:"deleted,omitempty"` // the files were deleted, but not the record
+	Recalled bool           `json:"recalled,omitempty"`
+	Recall   *recallView    `json:"recall,omitempty"` // only in model show
+	From     uint64         `json:"from,omitempty"`   // earlier release whose model it has
+	By       string         `json:"by,omitempty"`     // operator who ordered it
+	Canary   *canaryView    `json:"canary,omitempty"` // null: all nodes get it
+	Variants []view.Variant `json:"variants"`
+	Fleet    []groupView    `json:"fleet,omitempty"` // which releases of the model the nodes serve
+}
+
+func newReleaseView(r *choirv1.Release) releaseView {
+	v := releaseView{Model: r.Model, Version: r.Version, Job: r.Job, Round: r.Round,
+		Deleted: r.Deleted, Recalled: r.Recalled > 0, From: r.From, By: r.By,
+		Variants: append([]view.Variant{}, view.Variants(r.Variants)...)}
+	if r.Canary != nil {
+		v.Canary = newCanaryView(r.Canary)
+	}
+	for _, g := range r.Fleet {
+		v.Fleet = append(v.Fleet, groupView{view.NewDelivery(g.Uptake), g.Nodes, g.Away, g.Names})
+	}
+	return v
+}
+
+// releaseName names a release; version 0 is the newest.
+type releaseName struct {
+	client.ContextFlag
+	Name    string `arg:"" help:"The model's name."`
+	Version uint64 `help:"The release's version; 0 is the newest." default:"0"`
+}
+
+func (n releaseName) get(
+	ctx context.Context, t *cli.Terminal,
+) (*client.Federation, *choirv1.Release, error) {
+	return n.ask(ctx, t, false)
+}
+
+// ask is get. With fleet it also asks which releases the nodes serve.
+func (n releaseName) ask(
+	ctx context.Context, t *cli.Terminal, fleet bool,
+) (*client.Federation, *choirv1.Release, error) {
+	f, err := n.Open(t)
+	if err != nil {
+		return nil, nil, err
+	}
+	r, err := f.Operators().GetRelease(ctx, &choirv1.ReleaseRequest{Model: n.Name, Version: n.Version,
+		Fleet: fleet})
+	if status.Code(err) == codes.NotFound {
+		return nil, nil, cli.WithHint(client.Explain(err), "choir model list shows the releases")
+	}
+	return f, r, client.Explain(err)
+}
+
+// fetchVariant fetches a published variant and checks it against its digest.
+func fetchVariant(
+	ctx context.Context, t *cli.Terminal, f *client.Federation, r *choirv1.Release, name string,
+) ([]byte, *choirv1.Variant, error) {
+	var v *choirv1.Variant
+	for _, x := range r.Variants {
+		if x.Name == name {
+			v = x
+		}
+	}
+	switch {
+	case r.Recalled > 0:
+		return nil, nil, cli.WithHint(fmt.Errorf("release %d of %s was recalled", r.Version, r.Model),
+			"choir model list shows which releases still have files")
+	case r.Deleted:
+		return nil, nil, cli.WithHint(fmt.Errorf("the files of release %d of %s were deleted", r.Version,
+			r.Model), "choir model list shows which releases still have files")
+	case v == nil:
+		return nil, nil, cli.WithHint(fmt.Errorf("release %d of %s has no variant %s", r.Version, r.Model,
+			name), "choir model show "+r.Model+" lists the variants")
+	case !v.Published:
+		return nil, nil, cli.WithHint(fmt.Errorf("variant %s of release %d of %s was not published: %s",
+			name, r.Version, r.Model, v.Reason), unpublishedHint(r))
+	}
+	body, err := f.Blob(ctx, t, v.Blob, "fetching "+r.Model+" "+name)
+	return body, v, err
+}
+
+// unpublishedHint is the hint for a variant that was not published.
+func unpublishedHint(r *choirv1.Release) string {
+	variants := view.Variants(r.Variants)
+	for _, v := range variants {
+		if v.Published {
+			return "use another variant, such as --variant " + v.Name
+		}
+	}
+	return "no variant was published; " + view.WithheldHint(r.Job, variants)
+}

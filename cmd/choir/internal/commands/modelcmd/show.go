@@ -1,0 +1,83 @@
+package modelcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/quality"
+	"choir.example/cmd/choir/internal/view"
+)
+
+// showCommand is `choir model show`.
+type showCommand struct {
+	releaseName
+	cli.OutputFlag
+}
+
+// Help is the text of --help.
+func (showCommand) Help() string { return "Example: choir model show purchase -o json" }
+
+// Run shows a release.
+func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	f, r, err := c.ask(ctx, t, true)
+	if err != nil {
+		return err
+	}
+	v := newReleaseView(r)
+	if v.Recalled {
+		if v.Recall, err = findRecall(ctx, f, r.Model, r.Version, variantBlobs(r)); err != nil {
+			return err
+		}
+	}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, v)
+	}
+	fmt.Fprintf(t.Out, "%s, release %d: round %d of job %s\n", v.Model, v.Version, v.Round, v.Job)
+	if v.From > 0 {
+		fmt.Fprintf(t.Out, "the model of release %d, brought back by %s\n", v.From,
+			cmp.Or(v.By, "a recall"))
+	}
+	if v.Recall != nil {
+		v.Recall.print(t.Out)
+	} else if v.Canary != nil {
+		if err := v.Canary.print(t, v); err != nil {
+			return err
+		}
+	}
+	if v.Deleted {
+		fmt.Fprintln(t.Out, "its files are deleted")
+	}
+	if err := v.printVariants(t); err != nil {
+		return err
+	}
+	return printFleet(t.Out, r.Fleet)
+}
+
+func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
+	title := "QUALITY"
+	if len(r.Variants) > 0 && r.Variants[0].Metrics.First() != nil {
+		title = strings.ToUpper(r.Variants[0].Metrics.First().Title)
+	}
+	tab := cli.NewTable("VARIANT", "BYTES", title, "PUBLISHED", "DIGEST")
+	for _, x := range r.Variants {
+		published := "yes"
+		if !x.Published {
+			published = "no: " + x.Reason
+		}
+		tab.Add(x.Name, x.Bytes, quality.Text(x.Metrics.First()), published, x.Digest)
+	}
+	if err := tab.Print(t.Out, "no variants"); err != nil || len(r.Variants) == 0 {
+		return err
+	}
+	if r.Variants[0].MadeUp {
+		_, err = fmt.Fprintln(t.Out, view.SyntheticNote)
+		return err
+	}
+	if others := r.Variants[0].Metrics.Others(); others != "" {
+		_, err = fmt.Fprintf(t.Out, "%s: %s\n", r.Variants[0].Name, others)
+	}
+	return err
+}

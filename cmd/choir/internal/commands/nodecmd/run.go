@@ -1,0 +1,118 @@
+package nodecmd
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/clock"
+	"choir.example/cmd/choir/internal/daemon"
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/rpc/tunnel"
+	"choir.example/node"
+)
+
+// runCommand is `choir node [run]`.
+type runCommand struct {
+	client.ContextFlag
+	Config string `help:"Configuration, YAML. docs/reference/configuration.md explains the keys. Default: all keys have their defaults." placeholder:"FILE" type:"path"`
+	Join   string `name:"join-file" help:"Enrol with the token in FILE, then run. - reads it from standard input." placeholder:"FILE"`
+}
+
+// Help is the text of --help.
+func (runCommand) Help() string {
+	return `Give --join-file once, to enrol the node. An enrolled node continues where it was, with or without
+it. Enrolling also stores in the context where the node is, so that choir data, predict and
+feedback find it.
+
+SIGTERM stops the node; it sends unfinished updates after the next start. SIGHUP reads the
+configuration again: a new log level takes effect at once, and the log names the keys that need a
+restart. If CHOIR_NAME is set in the environment, it replaces name in the configuration, so that
+many nodes can share one file.
+
+Example: choir node --join-file n1.token --config n1.yaml`
+}
+
+// readReplies reads the owner's texts for the labels that models name.
+func readReplies(path string) (replies map[string]string, err error) {
+	if path != "" {
+		err = cli.FileError("replies", yamlfile.Read(path, &replies))
+	}
+	return replies, err
+}
+
+// Run runs the node until it is told to stop.
+func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Version) (err error) {
+	file, err := localnode.ReadConfig(c.Config)
+	if err != nil {
+		return err
+	}
+	log, level, err := file.Start(t.Err)
+	if err != nil {
+		return err
+	}
+	log = log.With("node", file.Name)
+	if err := tunnel.Check(); err != nil { // predictions do not need the proxy, so the node starts
+		log.Error("the proxy cannot be used", "error", err)
+	}
+	replies, err := readReplies(file.Replies)
+	if err != nil {
+		return err
+	}
+	cfg, deps := file.Config(),
+		node.Deps{Replies: replies, Trainer: file.Trainer, Log: log, Dial: daemon.DialOut, Now: clock.Now,
+			Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open,
+			Version:    string(version),
+			KeepTables: file.KeepTables}
+	defer file.LimitMemory()()
+	if c.Join != "" {
+		if err := c.Enrol(ctx, cfg, deps); err != nil {
+			return daemon.StartError(daemon.InFile(c.Config, file, err))
+		}
+	}
+	n, err := node.New(cfg, deps)
+	if err != nil {
+		if errors.Is(err, node.ErrNotEnrolled) {
+			return c.notEnrolled(err)
+		}
+		return daemon.StartError(daemon.InFile(c.Config, file, err))
+	}
+	defer func() { err = errors.Join(err, n.Close()) }()
+	daemon.ReloadOnHangup(ctx, log, level, file, func() (any, error) { return localnode.ReadConfig(c.Config) })
+	log.Info("node starts", "predictions", n.Address(), "version", string(version))
+	if err := n.Run(ctx); err != nil {
+		return err
+	}
+	log.Info("node has stopped")
+	return nil
+}
+
+// notEnrolled adds a hint. If --join-file was given, the error is that its file is missing: Enrol
+// ignores that for enrolled nodes.
+func (c *runCommand) notEnrolled(err error) error {
+	if _, missing := daemon.ReadToken(c.Join); c.Join != "" && missing != nil {
+		return missing
+	}
+	return cli.WithHint(err, "enrol it with a token: choir node --join-file TOKEN-FILE --config FILE")
+}
+
+// Enrol enrols the node. It does nothing if the node is enrolled and the token's file is gone.
+func (c *runCommand) Enrol(ctx context.Context, cfg node.Config, deps node.Deps) error {
+	token, err := daemon.ReadToken(c.Join)
+	if err != nil {
+		if _, gone := os.Stat(filepath.Join(cfg.Dir, "identity")); gone == nil &&
+			errors.Is(err, os.ErrNotExist) {
+			return nil
+		}
+		return err
+	}
+	if err := node.Enrol(ctx, cfg, deps, token); err != nil {
+		return daemon.EnrolError(err)
+	}
+	return localnode.RememberConfig(c.ContextFlag, c.Config)
+}

@@ -1,0 +1,193 @@
+package nodecmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/format"
+	"choir.example/internal/mechanism"
+	"choir.example/node"
+)
+
+// statusCommand is `choir node status`.
+type statusCommand struct {
+	localnode.Flag
+	cli.OutputFlag
+}
+
+// Help is the text of --help.
+func (statusCommand) Help() string {
+	return `Shows what the node holds, what it does, and the last 1,000 updates that left this machine: job,
+round, size, time, digest, privacy policy, and whether the update counted. It also compares, on the
+node's own validation rows, the released models with ones trained alone. If the node does not run,
+the command reads its directory.
+
+Example: choir node status --config n1.yaml`
+}
+
+// Run shows the node's status.
+func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	file, err := c.ReadConfig()
+	if err != nil {
+		return err
+	}
+	s, err := localnode.Status(ctx, t, file)
+	if err != nil {
+		return err
+	}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, s)
+	}
+	return printNode(t, s)
+}
+
+func printNode(t *cli.Terminal, s *node.Status) error {
+	state := "does not run"
+	switch {
+	case s.NotReady != "":
+		state = "runs, but is not ready: " + s.NotReady
+	case s.Running && s.Doing != "":
+		state = "runs: " + s.Doing
+	case s.Running && s.Fork != "":
+		state = "runs, and does not train"
+	case s.Running && s.Resting != "":
+		state = "runs, rests: " + s.Resting
+	case s.Running:
+		state = "runs"
+	}
+	fmt.Fprintf(t.Out, "%s of federation %s %s; certificate until %s\n", s.Name, s.Federation, state,
+		s.CertificateExpires.UTC().Format(time.RFC3339))
+	fmt.Fprintf(t.Out, "holds %d rows for training, %d for validation, %d held back",
+		s.Rows[node.Train], s.Rows[node.Validation], s.Rows[node.Held])
+	if s.Schema != "" && len(s.Tables) < 2 {
+		fmt.Fprintf(t.Out, ", of schema %s", s.Schema)
+	}
+	fmt.Fprintln(t.Out)
+	view.PrintTableRows(t.Out, s.Tables)
+	for _, cut := range s.Cuts {
+		fmt.Fprintln(t.Out, cut)
+	}
+	if s.Damaged != "" {
+		fmt.Fprintln(t.Out, "damaged:", s.Damaged)
+	}
+	if s.Fork != "" {
+		fmt.Fprintln(t.Out, s.Fork)
+	}
+	view.PrintHiddenRows(t.Out, s.Expiry)
+	printErasures(t.Out, s.Erasures)
+	if s.Erasing {
+		fmt.Fprintln(t.Out, "an erasure is not finished; repeat choir data erase to see why")
+	}
+	if s.Spent != nil {
+		printSpent(t, s.Spent)
+		view.PrintStanding(t.Out, s.Spent.Standing)
+	}
+	printMasks(t.Out, s)
+	if s.Trainer != "" {
+		fmt.Fprintln(t.Out, "the trainer", s.Trainer)
+	}
+	if len(s.OnlyModels) > 0 {
+		fmt.Fprintln(t.Out, "fetches releases only of", strings.Join(s.OnlyModels, ", "))
+	}
+	for _, m := range s.Models {
+		fmt.Fprintf(t.Out, "answers with model %s, release %d, %s, digest %s\n", m.Name, m.Version,
+			m.Variant, m.Digest)
+	}
+	printWorth(t, s.Worth)
+	for _, x := range s.Serving {
+		fmt.Fprintf(t.Out,
+			"tells coordinators about model %s, release %d: %d requests, %d failed; %d outcomes, %d predicted right\n",
+			x.Model, x.Version, x.Requests, x.Failed, x.Examples, x.Correct)
+	}
+	return printSent(t, s)
+}
+
+// printMasks says what the owner demands of secure aggregation, and which masked rounds are under
+// way.
+func printMasks(out io.Writer, s *node.Status) {
+	if m := s.Masks; m != nil {
+		fmt.Fprintf(out, "sends only masked updates (hide_among %d, colluders %d), and pins %s\n",
+			m.HideAmong, m.Colluders, format.Count(m.Peers, "peer"))
+		if m.Trouble != "" {
+			fmt.Fprintln(out, "can take part in no job:", m.Trouble)
+		}
+	}
+	for _, r := range s.Masking {
+		fmt.Fprintf(out, "is at step %s of masked round %d of job %s, attempt %d\n", r.Step, r.Round,
+			r.Job, r.Attempt)
+	}
+}
+
+// printSent lists the updates that left the machine, and the declined tasks.
+func printSent(t *cli.Terminal, s *node.Status) error {
+	fmt.Fprintf(t.Out, "%d updates wait for an answer\n\nwhat left this machine\n", s.Waiting)
+	tab := cli.NewTable("TIME", "JOB", "ROUND", "KIND", "BYTES", "POLICY", "NOISE", "CLIP", "OUTCOME",
+		"DIGEST")
+	for _, x := range s.Sent {
+		if x.Among > 0 {
+			x.Policy += fmt.Sprintf(" among %d, threshold %d", x.Among, x.Threshold)
+		}
+		tab.Add(x.Time.UTC().Format(time.RFC3339), x.Job, fmt.Sprintf("%d.%d", x.Round, x.Attempt),
+			x.Kind, x.Bytes, x.Policy, x.Mechanism, x.Clip, x.Outcome, x.Update[:min(len(x.Update), 16)])
+	}
+	if err := tab.Print(t.Out, "nothing"); err != nil || len(s.Declined) == 0 {
+		return err
+	}
+	fmt.Fprintln(t.Out, "\nwhat it declined")
+	tab = cli.NewTable("TIME", "JOB", "ROUND", "REASON")
+	for _, x := range s.Declined {
+		tab.Add(x.Time.UTC().Format(time.RFC3339), x.Job, fmt.Sprintf("%d.%d", x.Round, x.Attempt),
+			x.Reason)
+	}
+	return tab.Print(t.Out, "nothing")
+}
+
+// printWorth prints how good released models are on the node's own rows, and which it does not
+// serve.
+func printWorth(t *cli.Terminal, all []node.Worth) {
+	for _, w := range all {
+		if w.Others != nil {
+			fmt.Fprintln(t.Out, w)
+		}
+		if w.Refused != nil {
+			fmt.Fprintf(t.Out, "does not serve release %d of %s: %s\n", w.Refused.Release, w.Model,
+				w.Refused.Reason)
+		}
+	}
+}
+
+// printSpent says what private jobs have cost, and what that figure does not cover.
+func printSpent(t *cli.Terminal, p *node.Spent) {
+	fmt.Fprintf(t.Out, "has spent epsilon %.2f at delta %v in %s", p.Epsilon, p.Delta,
+		format.Count(p.Jobs, "private job"))
+	if p.HonestPeers > 0 {
+		fmt.Fprintf(t.Out, ", and %.2f if its pinned peers are honest", p.HonestPeers)
+	}
+	if p.Policy.Epsilon > 0 {
+		fmt.Fprintf(t.Out, "; its policy allows %v", p.Policy.Epsilon)
+		if p.Policy.Noise == mechanism.SharedNoise {
+			fmt.Fprint(t.Out, " with honest peers")
+		}
+	}
+	if p.Unprotected > 0 {
+		fmt.Fprintf(t.Out, "; this does not cover %s without protection", format.Count(p.Unprotected, "job"))
+	}
+	if p.OtherUnit > 0 {
+		fmt.Fprintf(t.Out, "; this is no bound for one %s, because %s protected another or an unknown unit",
+			cmp.Or(p.Policy.User, "row"), format.Count(p.OtherUnit, "job"))
+	}
+	fmt.Fprintln(t.Out)
+	if d := p.Days; d != nil {
+		last := d.Periods[len(d.Periods)-1]
+		fmt.Fprintf(t.Out, "that is the most for the rows of one day: those of %s have spent %.2f, and "+
+			"later ones start at %.2f; -o json lists all days\n", last.Last, last.Epsilon, d.NewRows)
+	}
+	view.WarnIfWeak(t.Err, p.Epsilon, p.Delta)
+}

@@ -1,0 +1,98 @@
+package predictcmd
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/model"
+	"choir.example/model/predict"
+	"choir.example/model/task"
+)
+
+// fromFile predicts with the model in a file, as a node would, without a node.
+func (c *Command) fromFile(t *cli.Terminal) error {
+	if c.URL != "" || c.Token != "" || c.CA != "" {
+		return cli.Usage("--url, --token-file and --ca cannot be used with a model file",
+			"choir predict "+filepath.Base(c.Name)+" KEY=VALUE …")
+	}
+	if c.Items < 1 {
+		return cli.Usage(fmt.Sprintf("--items is %d, want at least 1", c.Items), "")
+	}
+	release, err := loadRelease(c.Name)
+	if err != nil {
+		return err
+	}
+	var known []tensorView
+	for _, name := range release.Inputs {
+		known = append(known, tensorView{Name: name, Datatype: "BYTES"})
+	}
+	if release.Image != "" {
+		known = append(known, tensorView{Name: release.Image, Datatype: "BYTES"})
+		if c.Values, err = rowsfile.WithImage(c.Values, release.Image, nil); err != nil {
+			return err
+		}
+	}
+	inputs, err := parseInputs(known, c.Values)
+	if err != nil {
+		return err
+	}
+	values := map[string]any{}
+	for _, in := range inputs {
+		values[in.Name] = in.Data[0]
+	}
+	got, err := release.Predict(values, predict.Options{Items: c.Items, Reasons: c.Reasons,
+		Filter: &predict.Filter{Exclude: c.Exclude, Candidates: c.Candidates}})
+	if err != nil {
+		return err
+	}
+	for _, line := range got.Warnings {
+		fmt.Fprintf(t.Err, "choir: warning: %s\n", line)
+	}
+	answer := prediction{ModelName: release.Name, Outputs: tensorViews(got.Outputs),
+		Parameters: map[string]string{"variant": release.Variant}}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, answer)
+	}
+	answer.print(t.Out, release.Labels)
+	_, err = fmt.Fprintf(t.Out, "model %s, %s, from %s\n", release.Name, release.Variant, c.Name)
+	return err
+}
+
+// loadRelease reads a model file that can answer without a node.
+func loadRelease(path string) (*predict.Release, error) {
+	file, err := os.ReadFile(path)
+	if err != nil {
+		return nil, cli.FileError("model", err)
+	}
+	release, err := predict.Load(file)
+	if err == nil {
+		return release, nil
+	}
+	if m, bad := model.DecodeAny(file); bad == nil && m.Schema == nil {
+		return nil, cli.WithHint(fmt.Errorf("%s has no schema, which says what the inputs mean", path),
+			"choir train writes the schema for models of rows")
+	}
+	if err = fmt.Errorf("%s: %w", path, err); errors.Is(err, model.ErrExternal) {
+		return nil, cli.WithHint(err, "ask a node that has the trainer")
+	}
+	return nil, err
+}
+
+// tensorViews returns an answer for one row.
+func tensorViews(answer []task.Tensor) (views []tensorView) {
+	for _, a := range answer {
+		v := tensorView{Name: a.Name, Datatype: a.Datatype(), Shape: []int{1}}
+		if a.Width > 0 {
+			v.Shape = append(v.Shape, a.Width)
+		}
+		for i := range a.Len() {
+			v.Data = append(v.Data, a.Value(i))
+		}
+		views = append(views, v)
+	}
+	return views
+}

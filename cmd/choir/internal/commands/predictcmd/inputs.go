@@ -1,0 +1,148 @@
+package predictcmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/pause"
+)
+
+// A node fetches a new release a moment after its job has finished. A model that the node does not
+// have is asked for again for this long.
+const (
+	releaseArrives = 2 * time.Second
+	releaseAgain   = 100 * time.Millisecond
+)
+
+// modelInputs is what a prediction request needs to know of a model.
+type modelInputs struct {
+	columns []tensorView // inputs with their values
+	outputs []tensorName
+	labels  []string // of several probabilities
+}
+
+type tensorName struct {
+	Name string `json:"name"`
+}
+
+// inputs asks for the model's inputs and fills them from KEY=VALUE.
+func (s *server) inputs(ctx context.Context, path string, values []string) (a modelInputs, err error) {
+	var meta struct {
+		Inputs     []tensorView `json:"inputs"`
+		Outputs    []tensorName `json:"outputs"`
+		Properties struct {
+			Labels, Identity, Image string
+			ImageShape              string `json:"image_shape"`
+		}
+	}
+	err = s.call(ctx, http.MethodGet, path, nil, &meta)
+	var missing *notFoundError
+	for left := releaseArrives; errors.As(err, &missing) && left > 0; left -= releaseAgain {
+		if pause.For(ctx, releaseAgain) != nil {
+			break
+		}
+		err = s.call(ctx, http.MethodGet, path, nil, &meta)
+	}
+	if err != nil {
+		return a, err
+	}
+	a.outputs = meta.Outputs
+	if text := meta.Properties.Labels; text != "" {
+		if err := json.Unmarshal([]byte(text), &a.labels); err != nil {
+			return a, fmt.Errorf("labels of the model: %w", err)
+		}
+	}
+	// leave out the input that has all features in one
+	columns := slices.DeleteFunc(meta.Inputs, func(in tensorView) bool { return len(in.Shape) > 1 })
+	var further []string // the table's keys and owners, for feedback
+	if err := json.Unmarshal([]byte(cmp.Or(meta.Properties.Identity, "[]")), &further); err != nil {
+		return a, fmt.Errorf("keys of the model's table: %w", err)
+	}
+	for _, name := range further {
+		columns = append(columns, tensorView{Name: name, Datatype: "BYTES"})
+	}
+	if name := meta.Properties.Image; name != "" {
+		columns = append(columns, tensorView{Name: name, Datatype: "BYTES"})
+		if values, err = rowsfile.WithResized(values, name, meta.Properties.ImageShape); err != nil {
+			return a, err
+		}
+	}
+	a.columns, err = parseInputs(columns, values)
+	return a, err
+}
+
+// parseInputs makes inputs of one row from KEY=VALUE.
+func parseInputs(known []tensorView, values []string) ([]tensorView, error) {
+	out := []tensorView{}
+	if len(values) == 0 {
+		return nil, cli.Usage("there are no inputs",
+			"give KEY=VALUE for the inputs that you know: "+firstOf(inputNames(known)))
+	}
+	for _, text := range values {
+		key, value, ok := strings.Cut(text, "=")
+		if !ok {
+			return nil, cli.Usage(fmt.Sprintf("%q is not KEY=VALUE", text),
+				"choir predict NAME pages=12 weekend=true")
+		}
+		i := slices.IndexFunc(known, func(in tensorView) bool { return in.Name == key })
+		if i < 0 {
+			return nil, cli.Usage(fmt.Sprintf("the model has no input %q", key),
+				cli.Suggest(key, inputNames(known)))
+		}
+		if slices.ContainsFunc(out, func(in tensorView) bool { return in.Name == key }) {
+			return nil, cli.Usage(fmt.Sprintf("%s is given twice", key), "")
+		}
+		v, err := parseInput(known[i].Datatype, value)
+		if err != nil {
+			return nil, cli.Usage(fmt.Sprintf("%s is %q, want %v", key, value, err), "")
+		}
+		out = append(out, tensorView{Name: key, Datatype: known[i].Datatype, Shape: []int{1},
+			Data: []any{v}})
+	}
+	return out, nil
+}
+
+// firstOf joins the first words of a long list.
+func firstOf(words []string) string {
+	const most = 20
+	if len(words) <= most {
+		return strings.Join(words, ", ")
+	}
+	return strings.Join(words[:most], ", ") + " …"
+}
+
+func inputNames(inputs []tensorView) (out []string) {
+	for _, in := range inputs {
+		out = append(out, in.Name)
+	}
+	return slices.Compact(out)
+}
+
+// parseInput converts a value to the type of an input.
+func parseInput(datatype, value string) (any, error) {
+	switch datatype {
+	case "BOOL":
+		if value != "true" && value != "false" {
+			return nil, errors.New("true or false")
+		}
+		return value == "true", nil
+	case "BYTES":
+		return value, nil
+	}
+	x, err := strconv.ParseFloat(value, 64)
+	if err != nil || math.IsNaN(x) || math.IsInf(x, 0) {
+		return nil, errors.New("a number")
+	}
+	return x, nil
+}

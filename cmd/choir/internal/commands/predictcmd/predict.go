@@ -1,0 +1,128 @@
+// Package predictcmd is `choir predict` and `choir feedback`. Both are clients of a node's
+// prediction server; predict also answers from a model file.
+package predictcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/modelfile"
+)
+
+// Command is `choir predict`.
+type Command struct {
+	serverFlag
+	cli.OutputFlag
+	Name       string   `arg:"" help:"The model's name, or a model file." placeholder:"NAME|FILE"`
+	Reasons    bool     `help:"Also name the inputs that spoke most for the answer."`
+	Items      int      `short:"k" default:"10" help:"Number of items that a recommender offers."`
+	Exclude    []string `help:"Items that a recommender must not offer, such as those sold out." placeholder:"ITEM"`
+	Candidates []string `help:"The only items that a recommender may offer." placeholder:"ITEM"`
+	Values     []string `arg:"" optional:"" help:"KEY=VALUE for each input. Inputs that you leave out are missing values." placeholder:"KEY=VALUE"`
+}
+
+// Help is the text of --help.
+func (Command) Help() string {
+	return `Asks the node on this machine for a prediction, over the Open Inference Protocol. Keep the
+prediction's id for choir feedback. A model file of choir train or choir model pull answers
+without a node: choir predict purchase.safetensors pages=12. A model of images takes the path of a
+PNG or JPEG file: choir predict pets cat.jpg.
+
+Example: choir predict purchase pages=12 minutes=7.5 weekend=true`
+}
+
+// tensorView is an input or output of the protocol.
+type tensorView struct {
+	Name     string `json:"name"`
+	Datatype string `json:"datatype"`
+	Shape    []int  `json:"shape"`
+	Data     []any  `json:"data,omitempty"`
+}
+
+// prediction is the protocol's answer.
+type prediction struct {
+	ModelName    string            `json:"model_name"`
+	ModelVersion string            `json:"model_version"`
+	Parameters   map[string]string `json:"parameters"`
+	Outputs      []tensorView      `json:"outputs"`
+}
+
+// Run asks for a prediction.
+func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
+	if strings.HasSuffix(c.Name, modelfile.Suffix) || strings.ContainsRune(c.Name, filepath.Separator) {
+		return c.fromFile(t)
+	}
+	s, err := c.server()
+	if err != nil {
+		return err
+	}
+	path := "/v2/models/" + url.PathEscape(c.Name)
+	inputs, err := s.inputs(ctx, path, c.Values)
+	if err != nil {
+		return err
+	}
+	request := map[string]any{"inputs": inputs.columns, "parameters": map[string]any{
+		"k": c.Items, "exclude": c.Exclude, "candidates": c.Candidates}}
+	if c.Reasons {
+		request["outputs"] = append(inputs.outputs, tensorName{"reasons"})
+	}
+	var answer prediction
+	if err := s.call(ctx, http.MethodPost, path+"/infer", request, &answer); err != nil {
+		return err
+	}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, answer)
+	}
+	if warnings := answer.Parameters["warnings"]; warnings != "" {
+		for line := range strings.SplitSeq(warnings, "\n") {
+			fmt.Fprintf(t.Err, "choir: warning: %s\n", line)
+		}
+	}
+	answer.print(t.Out, inputs.labels)
+	_, err = fmt.Fprintf(t.Out, "model %s, release %s, %s; prediction %s\n", answer.ModelName,
+		answer.ModelVersion, answer.Parameters["variant"], answer.Parameters["prediction_id"])
+	return err
+}
+
+// labelsShown is how many labels people see with their probabilities.
+const labelsShown = 3
+
+// print prints the outputs for one row. Of several probabilities it prints the highest, with the
+// labels that they belong to.
+func (p *prediction) print(w io.Writer, labels []string) {
+	for _, o := range p.Outputs {
+		if len(labels) == 0 || len(o.Data) != len(labels) || o.Name != "probabilities" {
+			fmt.Fprintf(w, "%s %s\n", o.Name, cmp.Or(o.text(), "(none)"))
+			continue
+		}
+		order := make([]int, len(labels))
+		for i := range order {
+			order[i] = i
+		}
+		number := func(i int) float64 { x, _ := o.Data[i].(float64); return x }
+		slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(number(b), number(a)) })
+		for _, i := range order[:min(len(order), labelsShown)] {
+			fmt.Fprintf(w, "%.4f %s\n", number(i), labels[i])
+		}
+	}
+}
+
+// text returns the values with blanks between them. Items that have blanks get quotes.
+func (t *tensorView) text() string {
+	words := make([]string, len(t.Data))
+	for i, v := range t.Data {
+		if words[i] = fmt.Sprint(v); t.Name == "items" && strings.Contains(words[i], " ") {
+			words[i] = strconv.Quote(words[i])
+		}
+	}
+	return strings.TrimSpace(strings.Join(words, " "))
+}

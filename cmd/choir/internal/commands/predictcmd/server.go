@@ -1,0 +1,160 @@
+package predictcmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/model/data"
+	"choir.example/node"
+)
+
+// serverFlag has the flags that find the prediction server.
+type serverFlag struct {
+	localnode.Flag
+	URL   string `name:"url" help:"Address of the prediction server. Default: the one in the node's configuration." placeholder:"URL"`
+	Token string `name:"token-file" help:"File with the bearer token. Default: http.token in the node's directory." placeholder:"FILE" type:"path"`
+	CA    string `name:"ca" help:"PEM file of the certificate to trust for an https URL. Default: the one in the node's configuration." placeholder:"FILE" type:"path"`
+}
+
+// server is a client of the prediction server.
+type server struct {
+	url    string
+	bearer string
+	client *http.Client
+}
+
+// server finds the address and the token. The token may be missing if it is not needed.
+func (s serverFlag) server() (*server, error) {
+	out := &server{url: strings.TrimRight(s.URL, "/"), client: &http.Client{Timeout: 30 * time.Second}}
+	if u, err := url.Parse(out.url); s.URL != "" &&
+		(err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
+		return nil, cli.Usage(fmt.Sprintf("--url is %q, want the address of a prediction server",
+			s.URL), "give one such as http://127.0.0.1:8080")
+	}
+	path, ca := s.Token, s.CA
+	if s.URL == "" || path == "" {
+		file, err := s.ReadConfig()
+		switch {
+		case err != nil && s.URL == "":
+			return nil, err
+		case err == nil && s.URL == "" && file.HTTP == "":
+			return nil, cli.WithHint(errors.New("the node has no prediction server"),
+				"set http in its configuration, such as 127.0.0.1:8080")
+		case err == nil && s.URL == "":
+			out.url = "http://" + file.HTTP
+			if file.Certificate != "" {
+				out.url = "https://" + file.HTTP
+				ca = cmp.Or(ca, file.Certificate)
+			}
+		}
+		if err == nil && path == "" {
+			path = filepath.Join(file.Dir, "http.token")
+		}
+	}
+	if ca != "" {
+		pem, err := os.ReadFile(ca)
+		if err != nil {
+			return nil, fmt.Errorf("read certificate: %w", err)
+		}
+		pool := x509.NewCertPool()
+		if !pool.AppendCertsFromPEM(pem) {
+			return nil, fmt.Errorf("%s holds no certificate in PEM form", ca)
+		}
+		out.client.Transport = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool,
+			MinVersion: tls.VersionTLS13}}
+	}
+	token, err := cli.ReadSecretLine("token file", path)
+	if err == nil {
+		out.bearer = token
+	} else if s.Token != "" || !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	return out, nil
+}
+
+// call sends body as JSON, unless it is nil, and decodes the answer.
+func (s *server) call(ctx context.Context, method, path string, body, into any) error {
+	var r io.Reader
+	if body != nil {
+		b, err := json.Marshal(body)
+		if err != nil {
+			return err
+		}
+		r = bytes.NewReader(b)
+	}
+	req, err := http.NewRequestWithContext(ctx, method, s.url+path, r)
+	if err != nil {
+		return fmt.Errorf("ask the node at %s: %w", s.url, err)
+	}
+	if body != nil {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	if s.bearer != "" {
+		req.Header.Set("Authorization", "Bearer "+s.bearer)
+	}
+	resp, err := s.client.Do(req)
+	if err != nil {
+		return cli.WithHint(fmt.Errorf("ask the node: %w", err),
+			"does the node run, and does its configuration have this http address?")
+	}
+	defer resp.Body.Close()
+	b, err := io.ReadAll(io.LimitReader(resp.Body, 32<<20))
+	if err != nil {
+		return fmt.Errorf("ask the node: %w", err)
+	}
+	if resp.StatusCode/100 != 2 {
+		return serverError(resp.StatusCode, b)
+	}
+	if into == nil {
+		return nil
+	}
+	if err := json.Unmarshal(b, into); err != nil {
+		return fmt.Errorf("%s answered no JSON: %w", s.url, err)
+	}
+	return nil
+}
+
+// serverError returns the node's error with a hint.
+func serverError(code int, body []byte) error {
+	var said node.ErrorReply
+	if json.Unmarshal(body, &said) != nil || said.Error == "" {
+		said.Error = http.StatusText(code)
+	}
+	err := fmt.Errorf("the node answered: %w", said.Err())
+	if errors.Is(err, data.ErrNewID) {
+		return cli.WithHint(err, rowsfile.Growth)
+	}
+	switch code {
+	case http.StatusUnauthorized, http.StatusForbidden:
+		return cli.WithHint(err,
+			"give the node's token with --token-file; it is in http.token in the node's directory")
+	case http.StatusNotFound:
+		if errors.Is(err, node.ErrUnknownPrediction) {
+			return cli.WithHint(err, "give the inputs again: choir feedback ID yes KEY=VALUE …")
+		}
+		return cli.WithHint(&notFoundError{err},
+			"choir node status lists the node's models")
+	}
+	return err
+}
+
+// notFoundError says that the node does not have what was asked for.
+type notFoundError struct{ error }
+
+func (e *notFoundError) Unwrap() error { return e.error }

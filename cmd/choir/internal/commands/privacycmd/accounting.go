@@ -1,0 +1,101 @@
+package privacycmd
+
+import (
+	"fmt"
+	"math"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/privacy/dp"
+)
+
+// accountingFlags describe the training that the accountants are asked about.
+type accountingFlags struct {
+	SampleRate float64 `required:"" placeholder:"Q" help:"Probability that a step samples a row; 1 means all rows."`
+	Steps      int     `required:"" placeholder:"N" help:"Number of steps in all rounds together."`
+	Delta      float64 `default:"1e-5" help:"Delta of the guarantee. Keep it well below 1 / rows."`
+}
+
+// accountedEpsilon holds the results of both accountants.
+type accountedEpsilon struct {
+	PLD float64 `json:"pld"`
+	RDP float64 `json:"rdp"`
+}
+
+func (f accountingFlags) account(multiplier float64) (e accountedEpsilon, err error) {
+	event := dp.Event{Multiplier: multiplier, Rate: f.SampleRate, Steps: f.Steps}
+	if e.RDP, err = dp.RDP(f.Delta, event); err == nil {
+		e.PLD, err = dp.PLD(f.Delta, event)
+	}
+	if err != nil {
+		return e, cli.Usage(err.Error(), "")
+	}
+	return e, nil
+}
+
+// describe rounds up, so that the printed figures are still upper bounds.
+func (f accountingFlags) describe(e accountedEpsilon) string {
+	return fmt.Sprintf("epsilon %.10g (Rényi), %.10g (privacy loss distribution) at delta %g",
+		math.Ceil(e.RDP*1e4)/1e4, math.Ceil(e.PLD*1e4)/1e4, f.Delta)
+}
+
+// epsilonCommand is `choir privacy epsilon`.
+type epsilonCommand struct {
+	cli.OutputFlag
+	NoiseMultiplier float64 `required:"" placeholder:"S" help:"Deviation of the noise divided by the clip norm."`
+	accountingFlags
+}
+
+// Help is the text of --help.
+func (epsilonCommand) Help() string {
+	return `Computes what DP-SGD with Poisson sampling can reveal about one row more or less.
+Both figures are upper bounds. Jobs and ledgers use the Rényi accountant (rdp). The privacy loss
+distribution (pld) is closer to the true epsilon.
+
+Example: choir privacy epsilon --noise-multiplier 1.5 --sample-rate 0.04 --steps 2250`
+}
+
+// Run prints the epsilon by both accountants.
+func (c *epsilonCommand) Run(t *cli.Terminal) error {
+	e, err := c.account(c.NoiseMultiplier)
+	if err != nil {
+		return err
+	}
+	return c.Tell(t, t.Out, map[string]any{"epsilon": e, "delta": c.Delta}, "%s", c.describe(e))
+}
+
+// noiseCommand is `choir privacy noise`.
+type noiseCommand struct {
+	cli.OutputFlag
+	Epsilon float64 `required:"" placeholder:"E" help:"The epsilon to keep."`
+	accountingFlags
+	Accountant string `enum:"rdp,pld" default:"rdp" help:"Accountant to plan with: ${enum}."`
+}
+
+// Help is the text of --help.
+func (noiseCommand) Help() string {
+	return `Finds the least noise multiplier with which DP-SGD keeps an epsilon. Jobs and ledgers
+use the Rényi accountant (rdp). A job needs a little more noise than this command shows, because it
+also pays for its row counts and statistics.
+
+Example: choir privacy noise --epsilon 3 --sample-rate 0.05 --steps 400 --delta 1e-5`
+}
+
+// Run prints the least noise multiplier and its epsilon by both accountants.
+func (c *noiseCommand) Run(t *cli.Terminal) error {
+	accountant := dp.RDP
+	if c.Accountant == "pld" {
+		accountant = dp.PLD
+	}
+	multiplier, err := dp.Calibrate(c.Epsilon, func(multiplier float64) (float64, error) {
+		return accountant(c.Delta, dp.Event{Multiplier: multiplier, Rate: c.SampleRate, Steps: c.Steps})
+	})
+	if err != nil {
+		return cli.Usage(err.Error(), "")
+	}
+	e, err := c.account(multiplier)
+	if err != nil {
+		return err
+	}
+	object := map[string]any{"noise_multiplier": multiplier, "epsilon": e, "delta": c.Delta}
+	return c.Tell(t, t.Out, object, "noise multiplier %g\n%s", multiplier, c.describe(e))
+}

@@ -1,0 +1,60 @@
+package privacycmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/simulate"
+)
+
+// auditCommand is `choir privacy audit`.
+type auditCommand struct {
+	cli.OutputFlag
+	Epsilon  float64 `default:"3" help:"Epsilon of the job that is attacked."`
+	Canaries int     `default:"1000" help:"Number of canaries, 200 to 5000."`
+	Seed     uint64  `default:"0" help:"Random seed of canaries and noise."`
+}
+
+// Help is the text of --help.
+func (auditCommand) Help() string {
+	return `Starts a coordinator and a node in this process, and gives the node a random half of the
+canaries: made-up rows that are easy to find in a model. After a private job an attack guesses which
+ones the node had. Its success gives a lower bound on epsilon, with 95 % confidence. The same attack
+then runs without noise, to show what it can find.
+
+It exits 1 if the bound is above the accountant's figure. An audit can find a fault, but cannot prove
+that there is none.
+
+Example: choir privacy audit --epsilon 3`
+}
+
+// Run attacks a run with noise and one without.
+func (c *auditCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	if !(c.Epsilon > 0) {
+		return cli.Usage(fmt.Sprintf("--epsilon is %v, want more than 0", c.Epsilon), "")
+	}
+	on, err := simulate.AuditCanaries(ctx, c.Canaries, c.Epsilon, c.Seed)
+	if err != nil {
+		return err
+	}
+	off, err := simulate.AuditCanaries(ctx, c.Canaries, 0, c.Seed)
+	if err != nil {
+		return err
+	}
+	found := func(r simulate.CanaryResult) string {
+		return fmt.Sprintf("epsilon at least %.2f (%d of %d guesses right)", r.Bound, r.Right, r.Guesses)
+	}
+	err = c.Tell(t, t.Out, map[string]any{"canaries": c.Canaries, "with_noise": on,
+		"without_noise": off},
+		"accountant:    epsilon at most %.2f\nwith noise:    %s\nwithout noise: %s",
+		on.Spent.Epsilon, found(on), found(off))
+	if off.Bound <= on.Spent.Epsilon {
+		fmt.Fprintln(t.Err, "the attack is too weak to test this epsilon: use more canaries, or a smaller epsilon")
+	}
+	if on.Bound > on.Spent.Epsilon {
+		return errors.New("the attack found more than the accountant allows")
+	}
+	return err
+}

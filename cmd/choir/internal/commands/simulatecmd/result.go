@@ -1,0 +1,146 @@
+package simulatecmd
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/quality"
+	"choir.example/cmd/choir/internal/sweep"
+	"choir.example/internal/format"
+	"choir.example/simulate"
+	"choir.example/simulate/report"
+)
+
+// printResult prints the result for people.
+func printResult(w io.Writer, o *sweep.Run, r *simulate.Result) error {
+	fmt.Fprintf(w, "%s: %s in %.1f s, %.4f s a round; seed %d, fidelity %s\n\n", r.Name,
+		format.Count(r.Rounds, "round"), r.Seconds, r.SecondsPerRound, r.Seed, r.Fidelity)
+	all := report.New([]report.Run{o.ReportRun(r)})
+	table := roundsTable(r.Series)
+	if all.OnlyLoss() {
+		table = cli.NewTable("ROUND", "LOSS")
+		for _, m := range sampleRounds(r.Series) {
+			table.Add(m.Round, fmt.Sprintf("%.4f", m.Loss))
+		}
+	} else if !all.Classifies() {
+		table = cli.NewTable("FIGURE", "MODEL")
+		for _, name := range slices.Sorted(maps.Keys(r.Figures)) {
+			table.Add(name, fmt.Sprintf("%.4f", r.Figures[name]))
+		}
+	}
+	if all.Classifies() && r.ReleasedRound > 0 {
+		table.Add(metricsRow(fmt.Sprintf("result (%d)", r.ReleasedRound), r.Final)...)
+	}
+	if err := table.Print(w, "nothing was measured"); err != nil {
+		return err
+	}
+	if published := all.Published(); len(published) > 0 {
+		fmt.Fprintln(w)
+		tab := cli.NewTable("WHAT", "ELSEWHERE", "HERE", "BY")
+		for _, p := range published {
+			tab.Add(p.What, p.Theirs, p.Ours, p.Source)
+		}
+		if err := tab.Print(w, ""); err != nil {
+			return err
+		}
+	}
+	printNotes(w, r)
+	fmt.Fprintf(w, "\nmodel %s\n", r.ModelDigest)
+	if file := filepath.Join(o.Dir, sweep.ModelName); o.Model && cli.Exists(file) {
+		fmt.Fprintf(w, "written to %s\n", file)
+	}
+	if r.Report == "" {
+		return nil
+	}
+	_, err := fmt.Fprintf(w, "page: %s\n", r.Report)
+	return err
+}
+
+// roundsTable shows about ten of the measured rounds.
+func roundsTable(series []simulate.Measurement) *cli.Table {
+	head := []string{"ROUND"}
+	if len(series) > 0 {
+		titles, _ := report.OfRound(series[0].Measured)
+		for _, title := range titles {
+			head = append(head, strings.ToUpper(title))
+		}
+	}
+	tab := cli.NewTable(head...)
+	for _, m := range sampleRounds(series) {
+		tab.Add(metricsRow(m.Round, m.Measured)...)
+	}
+	return tab
+}
+
+func metricsRow(round any, m simulate.Measured) []any {
+	row := []any{round}
+	_, values := report.OfRound(m)
+	for _, v := range values {
+		row = append(row, fmt.Sprintf("%.4f", v))
+	}
+	return row
+}
+
+// printNotes prints figures and warnings that only some runs have.
+func printNotes(w io.Writer, r *simulate.Result) {
+	if r.ReleasedRound > 0 && r.ReleasedRound != r.Rounds {
+		fmt.Fprintf(w, "\nthe result is the model of round %d, the best on the nodes' validation rows\n",
+			r.ReleasedRound)
+	}
+	if len(r.Metrics) > 0 {
+		var each []string
+		for _, name := range slices.Sorted(maps.Keys(r.Metrics)) {
+			each = append(each, fmt.Sprintf("%s %.4f", name, r.Metrics[name]))
+		}
+		fmt.Fprintln(w, "\ntrainers: "+strings.Join(each, ", "))
+	}
+	for _, note := range r.Notes {
+		fmt.Fprintln(w, "\n"+note)
+	}
+	if p := r.Personal; p != nil {
+		fmt.Fprintf(w, "\non the examples of %s: accuracy %.4f (deviation %.4f, worst %.4f) with the global model, %.4f (%.4f, %.4f) with their personal models\n",
+			format.Count(p.Nodes, "node"), p.Global.Mean, p.Global.Deviation, p.Global.Worst, p.Own.Mean,
+			p.Own.Deviation, p.Own.Worst)
+	}
+	if sure, ok := r.Figures["surest_80"]; ok {
+		fmt.Fprintf(w, "\naccuracy of the surest 80 %%: %.4f\n", sure)
+	}
+	if p := r.Privacy; p != nil {
+		fmt.Fprintf(w, "\nepsilon %.3f (Rényi), %.3f (privacy loss distribution) at delta %v; noise multiplier %v\n",
+			p.Epsilon, p.EpsilonPLD, p.Delta, p.NoiseMultiplier)
+		if p.Alone > 0 {
+			fmt.Fprintf(w, "that needs honest peers; without them epsilon is %.3f\n", p.Alone)
+		}
+	}
+	if r.Figures["r2"] < 0 {
+		fmt.Fprintln(w, "\n"+quality.WorseThanMean)
+	}
+	if _, recommends := r.Figures["hr@10"]; r.Chance && recommends {
+		fmt.Fprintln(w, "\nthe model is no better than offering the most popular items: "+
+			"try more rows or rounds, or another kind of recommender")
+	} else if r.Chance {
+		fmt.Fprintln(w, "\nthe model is no better than guessing: try another local.learning_rate, an optimiser such as adam, or more rounds")
+	}
+	if r.Saturated > 0 {
+		fmt.Fprintf(w, "\ncompression.range is too small: %s of the updates were cut; set a larger range\n",
+			format.Count(r.Saturated, "coordinate"))
+	}
+}
+
+// sampleRounds returns about ten of the measured rounds, including the last one.
+func sampleRounds(series []simulate.Measurement) (out []simulate.Measurement) {
+	const most = 10
+	n := len(series)
+	if n <= most {
+		return series
+	}
+	for i := range most {
+		out = append(out, series[(i+1)*n/most-1])
+	}
+	return out
+}

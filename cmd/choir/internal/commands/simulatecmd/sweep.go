@@ -1,0 +1,142 @@
+package simulatecmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/experimentfile"
+	"choir.example/cmd/choir/internal/sweep"
+	"choir.example/internal/format"
+	"choir.example/simulate"
+	"choir.example/simulate/report"
+)
+
+// sweepCommand is `choir simulate sweep`.
+type sweepCommand struct {
+	sweep.Flags
+	cli.OutputFlag
+	Fidelity string `help:"math calls the algorithm directly, system runs real coordinators and nodes: ${enum}." enum:"math,system" default:"math"`
+	Out      string `help:"Directory of the sweep. It gets a directory for each run, and the report." placeholder:"DIR" type:"path" required:""`
+	Shard    string `help:"Run share I of N. Default: the share from a Kubernetes Indexed Job or a Slurm array, or all cells." placeholder:"I/N"`
+	Parallel int    `help:"How many cells to run at the same time; they divide the cores. Default: one for each core." placeholder:"N"`
+}
+
+// Help is the text of --help.
+func (sweepCommand) Help() string {
+	return `Runs every combination of values with every seed; each run is a cell. Run the same command again
+after an interruption: finished cells are skipped and stopped ones continue. Cells with invalid
+settings are reported before the first one starts. Neither they nor cells that diverge stop the
+others, but the exit code is 1. choir simulate report shows the results at any time.
+
+To use several machines, give each a share of the cells: --shard 0/4 to 3/4. Kubernetes Indexed
+Jobs (JOB_COMPLETION_INDEX with JOB_COMPLETIONS) and Slurm arrays (SLURM_ARRAY_TASK_ID) set the
+share by themselves; deploy/kubernetes/sweep.yaml and deploy/slurm/sweep.sbatch are ready to use.
+Shares may write to one directory or to several: choir simulate report takes any number.
+
+With -o json it prints one object with the keys cells, share and done (counts), failed (a list of
+cell and reason), setups (as choir simulate report prints them) and report, the path of the page.
+
+Example: choir simulate sweep quick --grid local.learning_rate=0.03,0.1,0.3 --grid local.epochs=1,2 --seeds 0-2 --out rates`
+}
+
+// Run runs this machine's share.
+func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	if c.Parallel < 0 || c.Parallel > 1024 {
+		return cli.Usage(fmt.Sprintf("--parallel is %d, want 1 to 1024", c.Parallel), "")
+	}
+	all, err := c.Cells(simulate.Fidelity(c.Fidelity))
+	if err != nil {
+		return err
+	}
+	share, err := c.share()
+	if err != nil {
+		return err
+	}
+	if err := sweep.CheckDirectory(c.Out); err != nil {
+		return err
+	}
+	mine := share.Cells(all)
+	if share.Of > 1 {
+		fmt.Fprintf(t.Err, "%s: %d of %d cells (%s)\n", share, len(mine), len(all), share.From)
+	}
+	s := &sweep.Sweep{Dir: c.Out, Fidelity: simulate.Fidelity(c.Fidelity),
+		Meter: cli.NewMeter(t.Err, "sweep"), Total: len(mine), Loader: experimentfile.NewLoader(t)}
+	left := s.Check(ctx, mine, cli.NewStages(t.Err, "sweep"))
+	refused := len(s.Failed)
+	printFailed(t.Err, s.Failed)
+	s.Divide(c.Parallel, len(left))
+	s.Run(ctx, left)
+	s.Meter.Finish()
+	if ctx.Err() != nil {
+		return cli.WithHint(fmt.Errorf("interrupted; %d of %d cells are finished", len(s.Runs),
+			len(mine)), "run the same command again to continue")
+	}
+	if err := c.answer(t.Out, s, len(all), len(mine)); err != nil {
+		return err
+	}
+	printFailed(t.Err, s.Failed[refused:])
+	if refused > 0 && len(left) > 0 {
+		fmt.Fprintf(t.Err, "left out because of the errors above: %s\n", format.Count(refused, "cell"))
+	}
+	if len(s.Failed) > 0 {
+		return cli.ErrSilent
+	}
+	return nil
+}
+
+// share returns this machine's share.
+func (c *sweepCommand) share() (sweep.Shard, error) {
+	if c.Shard != "" {
+		return sweep.ParseShard(c.Shard, "--shard")
+	}
+	return sweep.ScheduledShard(os.Getenv)
+}
+
+// answer writes the report and prints its figures.
+func (c *sweepCommand) answer(out io.Writer, s *sweep.Sweep, cells, share int) error {
+	page := ""
+	r := report.New(s.Runs)
+	if len(s.Runs) > 0 {
+		files, err := sweep.WriteReport(c.Out, r)
+		if err != nil {
+			return err
+		}
+		page = files.Page
+	}
+	if c.JSON() {
+		return cli.PrintJSON(out, map[string]any{
+			"cells": cells, "share": share, "done": len(s.Runs),
+			"failed": append([]sweep.FailedCell{}, s.Failed...), "setups": setupsFound(r), "report": page,
+		})
+	}
+	if err := printSetups(out, r); err != nil || page == "" {
+		return err
+	}
+	_, err := fmt.Fprintf(out, "page: %s\n", page)
+	return err
+}
+
+// printFailed prints why cells failed, each reason once.
+func printFailed(w io.Writer, failed []sweep.FailedCell) {
+	cells := map[string][]string{} // cells by reason
+	for _, f := range failed {
+		cells[f.Reason] = append(cells[f.Reason], f.Cell)
+	}
+	for _, f := range failed {
+		alike := cells[f.Reason]
+		if alike[0] != f.Cell {
+			continue
+		}
+		more := ""
+		if len(alike) > 1 {
+			more = fmt.Sprintf(" and %d more", len(alike)-1)
+		}
+		fmt.Fprintf(w, "choir: error: %s%s: %s\n", f.Cell, more, f.Reason)
+		if f.Hint != "" {
+			fmt.Fprintf(w, "hint: %s\n", f.Hint)
+		}
+	}
+}

@@ -1,0 +1,42 @@
+package tokencmd
+
+import (
+	"context"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	choirv1 "choir.example/proto/choir/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// tokenRevokeError adds a hint to the error of a token that cannot be revoked.
+func tokenRevokeError(err error) error {
+	switch status.Code(err) {
+	case codes.NotFound:
+		return cli.WithHint(client.Explain(err), "choir token list shows the tokens")
+	case codes.FailedPrecondition:
+		return cli.WithHint(client.Explain(err),
+			"to remove a member, use choir cluster revoke NODE or choir cluster remove COORDINATOR")
+	}
+	return client.Explain(err)
+}
+
+// revokeCommand is `choir token revoke`.
+type revokeCommand struct{ tokenID }
+
+// Help is the text of --help.
+func (revokeCommand) Help() string { return "Example: choir token revoke 4f1c09ab77d2e310" }
+
+// Run revokes a token.
+func (c *revokeCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	f, err := c.Open(t)
+	if err != nil {
+		return err
+	}
+	if _, err := f.Operators().RevokeToken(ctx, &choirv1.RevokeTokenRequest{Id: c.ID}); err != nil {
+		return tokenRevokeError(err)
+	}
+	return c.Tell(t, t.Err, map[string]any{"id": c.ID, "state": "revoked"}, "token %s is revoked",
+		c.ID)
+}

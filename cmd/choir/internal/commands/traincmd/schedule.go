@@ -1,0 +1,51 @@
+package traincmd
+
+import (
+	"fmt"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/model"
+)
+
+// scheduleFlags say how the learning rate changes.
+type scheduleFlags struct {
+	Schedule   string  `help:"How the learning rate changes: ${enum}." enum:"constant,step,cosine" default:"constant"`
+	StepEpochs int     `help:"With --schedule step: epochs between two changes." placeholder:"N"`
+	StepFactor float64 `help:"With --schedule step: factor for each change, more than 0 and less than 1." placeholder:"FACTOR"`
+	Warmup     int     `help:"Steps in which the rate first rises evenly, with any schedule. Default: none." placeholder:"STEPS"`
+}
+
+// schedule returns the schedule in the flags.
+func (f scheduleFlags) schedule() model.Schedule {
+	return model.Schedule{Kind: f.Schedule, Every: f.StepEpochs, Factor: f.StepFactor,
+		Warmup: f.Warmup}
+}
+
+// check refuses wrong usage.
+func (f scheduleFlags) check() error {
+	const cure, such = "add --schedule step, or leave the flag out",
+		"such as --step-epochs 5 --step-factor 0.5"
+	switch {
+	case f.Schedule != "step" && f.StepEpochs != 0:
+		return cli.Usage(fmt.Sprintf("--step-epochs needs --schedule step, not %s", f.Schedule), cure)
+	case f.Schedule != "step" && f.StepFactor != 0:
+		return cli.Usage(fmt.Sprintf("--step-factor needs --schedule step, not %s", f.Schedule), cure)
+	case f.Schedule == "step" && (f.StepEpochs < 1 || f.StepEpochs > maxEpochs):
+		return cli.Usage(fmt.Sprintf("--step-epochs is %d, want 1 to %d with --schedule step",
+			f.StepEpochs, maxEpochs), such)
+	case f.Schedule == "step" && !(f.StepFactor > 0 && f.StepFactor < 1):
+		return cli.Usage(fmt.Sprintf("--step-factor is %v, want more than 0 and less than 1 with --schedule step", f.StepFactor), such)
+	case f.Warmup < 0:
+		return cli.Usage(fmt.Sprintf("--warmup is %d steps, want at least 0", f.Warmup), "")
+	}
+	return nil
+}
+
+// checkSteps refuses a warm-up that is not shorter than the training.
+func (f scheduleFlags) checkSteps(all int) error {
+	if f.Warmup > 0 && f.Warmup >= all {
+		return cli.Usage(fmt.Sprintf("--warmup is %d steps, but the training has only %d", f.Warmup, all),
+			"use a smaller --warmup, or more --epochs")
+	}
+	return nil
+}

@@ -1,0 +1,54 @@
+package traincmd
+
+import (
+	"context"
+	"fmt"
+
+	"choir.example/cmd/choir/internal/central"
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/job/jobspec"
+	"choir.example/model"
+)
+
+// treesFlags are the keys of the architecture trees, beside --rate.
+type treesFlags struct {
+	Trees int `help:"For trees: their number. Default: as many as improve the validation part, at most 400." placeholder:"N"`
+	Depth int `help:"For trees: levels of a tree, 1 to 8. Default: 6." placeholder:"N"`
+	Bins  int `help:"For trees: thresholds of a number that a round compares, 2 to 255. Default: 32." placeholder:"N"`
+}
+
+// checkTrees refuses the flags of networks for trees, and those of trees for networks.
+func (c *Command) checkTrees() error {
+	switch trees := c.Model == model.TreesName; {
+	case !trees && c.treesFlags != treesFlags{}:
+		return cli.Usage("--trees, --depth and --bins are for --model trees", "")
+	case trees && (c.Epochs != 10 || c.Batch != 32 || c.Optimiser+c.Inputs != "" || c.Decay != 0 ||
+		c.Clip != 0 || c.scheduleFlags != scheduleFlags{Schedule: "constant"}):
+		return cli.Usage("--model trees takes none of the flags for a network's training",
+			"trees have --trees, --depth, --bins and --rate")
+	}
+	return nil
+}
+
+// boost is descend for trees.
+func (c *Command) boost(
+	ctx context.Context, t *cli.Terminal, _ central.Source, set *central.Set,
+) (*model.Model, *central.Result, trained, error) {
+	a := model.Architecture{Name: c.Model, Trees: c.Trees, Depth: c.Depth, Bins: c.Bins}
+	if c.Rate != nil {
+		a.Rate = *c.Rate
+	}
+	network, err := set.Trees(a)
+	if err != nil {
+		return nil, nil, trained{}, err
+	}
+	if note := jobspec.Unread(set.Schema); note != "" {
+		fmt.Fprintln(t.Err, note)
+	}
+	m := &model.Model{Network: network, Params: network.Initial(c.Seed)}
+	done, err := central.Boost(ctx, t.Err, network, m.Params, set, c.Trees)
+	if err != nil {
+		return nil, nil, trained{}, err
+	}
+	return m, done, trained{Rate: network.Spec().Layers[0].Rate, Trees: done.Steps}, nil
+}

@@ -1,0 +1,182 @@
+package localnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/clock"
+	"choir.example/cmd/choir/internal/daemon"
+	"choir.example/model/data"
+	"choir.example/node"
+	"choir.example/node/store"
+	"choir.example/privacy/seal"
+)
+
+// Data is access to a node's data: over its control socket if it runs, otherwise in its store.
+// The methods are those of node.Controller.
+type Data interface {
+	// WithTable returns access to a named table. Without a name it is the only one.
+	WithTable(name string) Data
+	Tables(ctx context.Context) ([]store.Table, error)
+	Drop(ctx context.Context) (store.Table, error)
+	DropEmpty(ctx context.Context) (store.Table, error)
+	SetSchema(ctx context.Context, s *data.Schema) error
+	Schema(ctx context.Context) (*data.Schema, error)
+	List(ctx context.Context) ([]node.Import, error)
+	Delete(ctx context.Context, id string) (node.Import, error)
+	Import(ctx context.Context, file io.Reader, src node.Source) (node.Imported, error)
+	ImportIDX(ctx context.Context, images io.Reader, length int64, labels io.Reader,
+		src node.Source) (node.Imported, error)
+	// Budget opens the privacy ledger. Backups and restores carry it only after this call.
+	Budget() (Budget, error)
+	Backup(ctx context.Context, w io.Writer, lock seal.Lock) error
+	Restore(ctx context.Context, file io.Reader, unlock seal.Unlock,
+		size int64) ([]node.Import, error)
+}
+
+// OpenData opens the node's data. Call done at the end.
+func (n Flag) OpenData(
+	ctx context.Context, t *cli.Terminal,
+) (h Data, done func() error, err error) {
+	file, err := n.ReadConfig()
+	if err != nil {
+		return nil, nil, err
+	}
+	control, err := node.Control(ctx, file.Dir)
+	if err == nil {
+		return runningNode{control}, func() error { return nil }, nil
+	}
+	if !errors.Is(err, node.ErrNotRunning) {
+		return nil, nil, err
+	}
+	box, err := node.DataKey(file.Dir, func(keys string) (*seal.Box, error) {
+		if _, err := os.Stat(keys); err != nil {
+			return nil, cli.WithHint(fmt.Errorf("no node's directory: %w", err),
+				"enrol the node first, or give its configuration with --config")
+		}
+		return daemon.NewKeyring(t, file.UnsealKeys).Open(keys)
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	undo := file.LimitMemory()
+	tables, err := store.OpenTablesLogged(file.Dir, box, slog.New(slog.NewTextHandler(t.Err, nil)))
+	if err != nil {
+		undo()
+		return nil, nil, err
+	}
+	done = func() error {
+		defer undo()
+		return tables.Close()
+	}
+	err = tables.SetKeep(store.Keep{All: file.Keep, Tables: file.KeepTables, Now: clock.Now,
+		Machine: clock.Now})
+	if err != nil {
+		return nil, nil, errors.Join(err, done())
+	}
+	openBudget := func() (Budget, error) {
+		return node.OpenBudget(file.Config(), box, tables, clock.Now)
+	}
+	return stoppedStore{tables: tables, policy: file.Policy, openBudget: openBudget}, done, nil
+}
+
+// runningNode is the data of a node that runs.
+type runningNode struct{ *node.Controller }
+
+func (r runningNode) WithTable(name string) Data { return runningNode{r.Table(name)} }
+
+func (r runningNode) Budget() (Budget, error) { return r.Controller, nil }
+
+// stoppedStore is the data of a node that does not run.
+type stoppedStore struct {
+	tables *store.Tables
+	name   string // of the table; empty: the only one
+	policy node.Policy
+
+	openBudget func() (Budget, error)
+}
+
+func (s stoppedStore) WithTable(name string) Data {
+	s.name = name
+	return s
+}
+
+func (s stoppedStore) Budget() (Budget, error) { return s.openBudget() }
+
+func (s stoppedStore) Tables(context.Context) ([]store.Table, error) { return s.tables.List(), nil }
+
+func (s stoppedStore) Drop(context.Context) (store.Table, error) {
+	return s.tables.Drop(s.name)
+}
+
+func (s stoppedStore) DropEmpty(ctx context.Context) (store.Table, error) {
+	return s.tables.DropEmpty(ctx, s.name)
+}
+
+func (s stoppedStore) SetSchema(_ context.Context, schema *data.Schema) error {
+	_, err := s.tables.SetSchema(s.name, schema)
+	return err
+}
+
+func (s stoppedStore) Schema(context.Context) (*data.Schema, error) {
+	table, err := s.tables.Find(s.name)
+	if errors.Is(err, store.ErrNoSchema) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return table.Schema(), nil
+}
+
+func (s stoppedStore) List(context.Context) ([]node.Import, error) {
+	table, err := s.tables.Find(s.name)
+	if err != nil {
+		return nil, err
+	}
+	return table.List(), nil
+}
+
+func (s stoppedStore) Delete(_ context.Context, id string) (node.Import, error) {
+	table, err := s.tables.Find(s.name)
+	if err != nil {
+		return node.Import{}, err
+	}
+	return table.Delete(id)
+}
+
+func (s stoppedStore) Import(
+	ctx context.Context, file io.Reader, src node.Source,
+) (node.Imported, error) {
+	table, err := s.tables.Find(s.name)
+	if err != nil {
+		return node.Imported{}, err
+	}
+	src.Overlap = s.policy.Overlap(src.Overlap)
+	return table.Import(ctx, file, src)
+}
+
+func (s stoppedStore) ImportIDX(
+	ctx context.Context, images io.Reader, length int64, labels io.Reader, src node.Source,
+) (node.Imported, error) {
+	table, err := s.tables.Find(s.name)
+	if err != nil {
+		return node.Imported{}, err
+	}
+	src.Overlap = s.policy.Overlap(src.Overlap)
+	return table.ImportIDX(ctx, io.LimitReader(images, length), labels, src)
+}
+
+func (s stoppedStore) Backup(ctx context.Context, w io.Writer, lock seal.Lock) error {
+	return s.tables.Backup(ctx, s.name, w, lock)
+}
+
+func (s stoppedStore) Restore(
+	ctx context.Context, file io.Reader, unlock seal.Unlock, _ int64,
+) ([]node.Import, error) {
+	return s.tables.Restore(ctx, s.name, file, unlock)
+}

@@ -1,0 +1,46 @@
+package localnode
+
+import (
+	"context"
+	"errors"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/node"
+	"choir.example/node/store"
+)
+
+// Eraser is a running node behind its control socket, or a stopped one.
+type Eraser interface {
+	ShowOwner(ctx context.Context, id string) (*store.Owned, error)
+	EraseOwner(ctx context.Context, id string) (*store.Owned, error)
+	LiftTombstone(ctx context.Context, id string, earlier bool) (*store.Tombstone, error)
+	Expire(ctx context.Context, confirm bool) ([]store.Expiry, error)
+	Erasures(ctx context.Context) ([]node.Erasure, error)
+	CancelErasures(ctx context.Context, orders []uint64) ([]node.Erasure, error)
+	Leave(ctx context.Context, how node.Leaving) error
+}
+
+// WithEraser calls f with the node and its name. It says what it does if that takes long.
+func (n Flag) WithEraser(
+	ctx context.Context, t *cli.Terminal, doing string, f func(Eraser) error,
+) (name string, err error) {
+	file, err := n.ReadConfig()
+	if err != nil {
+		return "", err
+	}
+	var h Eraser
+	if h, err = node.Control(ctx, file.Dir); errors.Is(err, node.ErrNotRunning) {
+		var stopped *node.Node
+		if stopped, err = openStopped(t, file); err == nil {
+			h = stopped
+			defer func() { err = errors.Join(err, stopped.Close()) }()
+		}
+	}
+	if err != nil {
+		return "", err
+	}
+	stages := cli.NewStages(t.Err, "node "+file.Name)
+	stages.Begin(doing)
+	defer stages.End()
+	return file.Name, f(h)
+}

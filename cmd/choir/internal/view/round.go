@@ -1,0 +1,11 @@
+package view
+
+import choirv1 "choir.example/proto/choir/v1"
+
+func RoundKind(k choirv1.RoundKind) string {
+	return map[choirv1.RoundKind]string{
+		choirv1.RoundKind_ROUND_KIND_STATISTICS: "statistics",
+		choirv1.RoundKind_ROUND_KIND_TRAIN:      "train",
+		choirv1.RoundKind_ROUND_KIND_EVALUATE:   "evaluate",
+	}[k]
+}

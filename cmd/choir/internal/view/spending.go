@@ -1,0 +1,95 @@
+package view
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"choir.example/internal/job/protect"
+	"choir.example/node"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/dp"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+func WarnIfWeak(w io.Writer, epsilon, delta float64) {
+	if why := protect.Weakness(epsilon, delta); why != "" {
+		fmt.Fprintln(w, "choir: warning:", why)
+	}
+}
+
+// Spending is what the rows of one node have spent in all private jobs, by the coordinators'
+// ledger. With periods, Epsilon is that of the day whose rows have spent most.
+type Spending struct {
+	Node    string             `json:"node"`
+	Epsilon float64            `json:"epsilon"`
+	NewRows float64            `json:"epsilon_of_new_rows"` // and of all days outside the periods
+	Periods []node.SpentPeriod `json:"periods,omitempty"`
+}
+
+func spentPeriod(w dp.Window, epsilon float64) node.SpentPeriod {
+	return node.SpentPeriod{First: w.From.String(), Last: (w.To - 1).String(), Epsilon: epsilon}
+}
+
+func SpendingOfStatus(n *choirv1.NodeStatus) Spending {
+	v := Spending{Node: n.Name, Epsilon: n.Epsilon, NewRows: n.Epsilon}
+	for _, p := range n.Periods {
+		w := dp.Window{From: dp.Day(p.FromDay), To: dp.Day(p.ToDay)}
+		v.NewRows, v.Periods = n.EpsilonOfNewRows, append(v.Periods, spentPeriod(w, p.Epsilon))
+	}
+	return v
+}
+
+func SpendingOfReport(r audit.Report) []Spending {
+	all := []Spending{}
+	for _, s := range r.Spending {
+		v := Spending{Node: s.Node, Epsilon: s.Epsilon, NewRows: s.Base}
+		for _, p := range s.Periods {
+			v.Periods = append(v.Periods, spentPeriod(p.Window, p.Epsilon))
+		}
+		all = append(all, v)
+	}
+	return all
+}
+
+// DescribeMost names the node that has spent most, and its periods. It is empty if none has spent.
+func DescribeMost(all []Spending, delta float64) string {
+	var most Spending
+	for _, v := range all {
+		if v.Epsilon > most.Epsilon {
+			most = v
+		}
+	}
+	if most.Epsilon == 0 {
+		return ""
+	}
+	text := fmt.Sprintf("%s has spent most: epsilon %.2f at delta %v", most.Node, most.Epsilon, delta)
+	return strings.Join(append([]string{text}, DescribePeriods(most)...), "\n")
+}
+
+// DescribePeriods returns a line for each different spending by period, with its nodes.
+func DescribePeriods(all ...Spending) (lines []string) {
+	var texts []string
+	nodes := map[string][]string{}
+	for _, v := range all {
+		if len(v.Periods) == 0 {
+			continue
+		}
+		top := max(0, slices.IndexFunc(v.Periods,
+			func(p node.SpentPeriod) bool { return p.Epsilon == v.Epsilon }))
+		newest := v.Periods[len(v.Periods)-1]
+		text := fmt.Sprintf("the rows of %s have spent epsilon %.2f, those of %s %.2f, and later ones "+
+			"start at %.2f", v.Periods[top].First, v.Epsilon, newest.Last, newest.Epsilon, v.NewRows)
+		if nodes[text] = append(nodes[text], v.Node); len(nodes[text]) == 1 {
+			texts = append(texts, text)
+		}
+	}
+	for _, text := range texts {
+		lines = append(lines, strings.Join(nodes[text], ", ")+": "+text)
+	}
+	if len(lines) > 0 {
+		lines = append(lines, "-o json lists all days of all nodes")
+	}
+	return lines
+}

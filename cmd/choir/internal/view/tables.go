@@ -1,0 +1,35 @@
+package view
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"choir.example/internal/format"
+	"choir.example/node"
+	"choir.example/node/store"
+)
+
+// PrintHiddenRows says why expired rows are not destroyed, and what to do.
+func PrintHiddenRows(w io.Writer, all []store.Expiry) {
+	for _, e := range all {
+		if e.Why != "" {
+			fmt.Fprintf(w, "table %s hides %s from before %s: %s\n", e.Table,
+				format.Count(e.Hidden, "expired row"), e.Before.Format(time.RFC3339), e.Why)
+		}
+	}
+}
+
+// PrintTableRows prints a line for each of several tables.
+func PrintTableRows(w io.Writer, tables []store.Table) {
+	for _, table := range tables {
+		switch {
+		case len(tables) == 1:
+		case len(table.Rows) == 0:
+			fmt.Fprintf(w, "table %s: cannot be opened\n", table.Name)
+		default:
+			fmt.Fprintf(w, "table %s: %d rows for training, %d for validation, %d held back\n",
+				table.Name, table.Rows[node.Train], table.Rows[node.Validation], table.Rows[node.Held])
+		}
+	}
+}
