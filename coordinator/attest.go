@@ -2,13 +2,21 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"sync"
 	"time"
 
+	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/internal/pause"
 	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 const (
@@ -126,4 +134,72 @@ func (c *Coordinator) prove(ctx context.Context, find func(*attested) (uint64, b
 			return nil
 		}
 	}
+}
+
+// signHead signs a head with this coordinator's certified key.
+func (c *Coordinator) signHead(h audit.Head) audit.Signature {
+	return audit.Signature{Signer: c.cfg.Name,
+		Signature: seal.Sign(c.certificates.Load().key(), audit.DomainHead, h.Message())}
+}
+
+// askHeads collects the voters' signatures for a head, by name, until enough have signed or no more
+// will. The error says why others have not.
+func (c *Coordinator) askHeads(
+	ctx context.Context, s *state.State, h audit.Head, enough int,
+) (map[string][]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
+	defer cancel()
+	signers := map[string][]byte{c.cfg.Name: c.signHead(h).Signature}
+	if enough <= len(signers) {
+		return signers, nil
+	}
+	var mu sync.Mutex // guards signers and reasons
+	var reasons []error
+	var wg sync.WaitGroup
+	for _, v := range s.Coordinators {
+		if v.Name == c.cfg.Name {
+			continue
+		}
+		wg.Go(func() {
+			sig, err := c.askHead(ctx, v, h)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				reasons = append(reasons, fmt.Errorf("%s: %w", v.Name, err))
+				if status.Code(err) == codes.DataLoss {
+					c.deps.Log.Error("coordinators disagree about the log", "coordinator", v.Name, "error", err)
+				}
+				return
+			}
+			signers[v.Name] = sig
+			if len(signers) >= enough {
+				cancel()
+			}
+		})
+	}
+	wg.Wait()
+	return signers, errors.Join(reasons...)
+}
+
+// askHead asks one voter for its signature over a head, and verifies it.
+func (c *Coordinator) askHead(
+	ctx context.Context, v state.Coordinator, h audit.Head,
+) ([]byte, error) {
+	peer, err := c.peers.Client(v.Name, v.Address)
+	if err != nil {
+		return nil, err
+	}
+	reply, err := peer.SignHead(ctx, &choirv1.SignHeadRequest{Size: h.Size, Root: h.Root[:]})
+	if err != nil {
+		return nil, err
+	}
+	key, err := keyOf(v.Chain)
+	if err != nil {
+		return nil, err
+	}
+	sig := reply.Signature.GetSignature()
+	if !seal.Verify(key, audit.DomainHead, h.Message(), sig) {
+		return nil, seal.ErrSignature
+	}
+	return sig, nil
 }

@@ -27,7 +27,6 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/canary"
@@ -35,15 +34,12 @@ import (
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/internal/tasks"
-	"choir.example/coordinator/state"
 	"choir.example/internal/metrics/scrape"
 	"choir.example/internal/platform/osfile"
-	"choir.example/internal/rpc"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/keepalive"
 )
 
 // Coordinator is one replica. Make it with New, start it with Run.
@@ -349,94 +345,6 @@ func (c *Coordinator) stop() error {
 func (c *Coordinator) Kill() {
 	c.gate.Kill()
 	c.wire.Kill()
-}
-
-// server makes the gRPC server with all services.
-func (c *Coordinator) server() *grpc.Server {
-	s := grpc.NewServer(append(rpc.Server(),
-		grpc.Creds(c.wire.ServerCredentials()),
-		grpc.UnaryInterceptor(c.authoriseUnary), grpc.StreamInterceptor(c.authoriseStream),
-		grpc.MaxConcurrentStreams(256), grpc.WaitForHandlers(true),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 30 * time.Second,
-			PermitWithoutStream: true}),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 2 * time.Minute,
-			Timeout: 20 * time.Second}),
-	)...)
-	choirv1.RegisterEnrolmentServer(s, enrolmentService{Coordinator: c})
-	heads := newHeadsService(c)
-	choirv1.RegisterHeadsServer(s, heads)
-	choirv1.RegisterNodesServer(s, nodesService{Coordinator: c, heads: heads})
-	choirv1.RegisterMaskingServer(s, maskingService{Coordinator: c})
-	choirv1.RegisterSuccessionsServer(s, successionsService{Coordinator: c})
-	choirv1.RegisterRelaysServer(s, relaysService{Coordinator: c})
-	choirv1.RegisterOperatorsServer(s, operatorsService{Coordinator: c})
-	choirv1.RegisterUpkeepServer(s, upkeepService{Coordinator: c})
-	choirv1.RegisterOfficersServer(s, officersService{Coordinator: c})
-	choirv1.RegisterLineageServer(s, &lineageService{Coordinator: c})
-	choirv1.RegisterOrdersServer(s, ordersService{Coordinator: c})
-	choirv1.RegisterRolloutsServer(s, rolloutsService{Coordinator: c})
-	choirv1.RegisterRestorationsServer(s, restorationsService{Coordinator: c})
-	choirv1.RegisterWithdrawalsServer(s, withdrawalsService{Coordinator: c})
-	choirv1.RegisterRostersServer(s, rostersService{Coordinator: c})
-	choirv1.RegisterPeersServer(s, peersService{Coordinator: c})
-	return s
-}
-
-// lead runs all jobs at the same time, for as long as this coordinator leads.
-func (c *Coordinator) lead(ctx context.Context, term uint64) {
-	c.deps.Log.Info("this coordinator leads", "term", term)
-	if f := c.deps.Observe.Leading; f != nil {
-		f(c.cfg.Name, term)
-	}
-	c.found(ctx)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	wg.Go(func() { c.reconcile(ctx) })
-	wg.Go(func() { c.agree(ctx) })
-	driven, ended := map[string]bool{}, make(chan string)
-	for ctx.Err() == nil {
-		changed := c.replica.Changed()
-		for name, j := range c.replica.State().Jobs {
-			if rounds.HasWork(j) && !driven[name] { // also a job that had rested and goes on
-				driven[name] = true
-				wg.Go(func() {
-					c.rounds.RunJob(ctx, term, name)
-					select {
-					case ended <- name:
-					case <-ctx.Done():
-					}
-				})
-			}
-		}
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case name := <-ended:
-			delete(driven, name)
-		}
-	}
-}
-
-// found commits the genesis if nobody has. All founding voters have the same configuration, so any
-// of them may do it.
-func (c *Coordinator) found(ctx context.Context) {
-	if c.replica.State().Cluster != "" {
-		return
-	}
-	g := &choirv1.Genesis{Cluster: c.cfg.Cluster, Root: c.certificates.Load().root.Raw,
-		TimeMs: c.deps.Now().UnixMilli(), Officers: c.cfg.Officers}
-	for _, v := range c.cfg.Voters {
-		g.Coordinators = append(g.Coordinators,
-			&choirv1.CoordinatorEntry{Name: v.Name, Address: v.Address, Chain: v.Chain})
-	}
-	err := c.proposer.Retry(ctx,
-		func() error {
-			return c.proposer.ProposeAsLeader(ctx,
-				&choirv1.Command{Body: &choirv1.Command_Genesis{Genesis: g}})
-		})
-	if err != nil && ctx.Err() == nil && !errors.Is(err, state.ErrExists) {
-		c.deps.Log.Error("federation not founded", "error", err)
-	}
 }
 
 // busy counts an update as under way, from its first byte to its outcome. Gossip tells the others

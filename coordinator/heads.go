@@ -109,3 +109,13 @@ func (c headsService) covering(
 	}
 	return s, held.Head, nil
 }
+
+// ownHead is the head of the applied log, signed by this coordinator alone.
+func (c nodesService) ownHead(s *state.State) []byte {
+	if s.Log.Size() == 0 {
+		return nil
+	}
+	h := audit.Head{Cluster: s.Cluster, Size: s.Log.Size(), Root: s.Log.Root()}
+	h.Signatures = []audit.Signature{c.signHead(h)}
+	return h.Encode()
+}

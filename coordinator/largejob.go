@@ -3,7 +3,6 @@ package coordinator
 import (
 	"context"
 
-	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
@@ -50,13 +49,4 @@ func (c *Coordinator) fitIntoLog(ctx context.Context, cmd *choirv1.SubmitJob) er
 func schemaBlob(j *state.Job) (id state.Digest) {
 	copy(id[:], j.MustSpec().SchemaBlob)
 	return id
-}
-
-// checkMemory refuses a new job that is too large for this coordinator, and returns what it needs.
-func (c *Coordinator) checkMemory(spec *choirv1.JobSpec, file uint64) (int64, error) {
-	bytes, err := c.rounds.CheckMemory(spec, int64(min(file, blobs.MaxBytes)))
-	if err != nil {
-		return 0, status.Errorf(codes.FailedPrecondition, "submit job: %v", err)
-	}
-	return bytes, nil
 }

@@ -123,21 +123,6 @@ func (c *Coordinator) admitCall(ctx context.Context, method string) (leave func(
 	return c.limits.enter(cluster.CallerName(id), callsEach)
 }
 
-// enrolling waits for a place to enrol or to ask to join: one for each address, few in all.
-func (c enrolmentService) enrolling(ctx context.Context) (done func(), err error) {
-	leave, err := c.limits.alone(ctx, hostOf(ctx))
-	if err != nil {
-		return nil, err
-	}
-	select {
-	case c.enrolments <- struct{}{}:
-		return func() { <-c.enrolments; leave() }, nil
-	case <-ctx.Done():
-		leave()
-		return nil, status.Error(codes.ResourceExhausted, "too many enrolments at once; try again")
-	}
-}
-
 // hostOf is the address a call comes from, without the port.
 func hostOf(ctx context.Context) string {
 	p, ok := peer.FromContext(ctx)

@@ -1,18 +1,11 @@
 package coordinator
 
 import (
-	"context"
 	"slices"
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
-
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/status"
 )
 
 // readers are the roles of people. All of them may read what the console shows.
@@ -98,81 +91,3 @@ var roles = map[string][]seal.Role{
 
 // allowed reports whether the role may use the RPC or protocol.
 func allowed(what string, role seal.Role) bool { return slices.Contains(roles[what], role) }
-
-// identityKey is the context key of the caller's identity.
-type identityKey struct{}
-
-// caller returns who calls. Its role is RoleNone if it presented no certificate.
-func caller(ctx context.Context) seal.Identity {
-	id, _ := ctx.Value(identityKey{}).(seal.Identity)
-	return id
-}
-
-// authorise puts the caller's identity into the context, or refuses the call. The handshake has
-// verified the certificate. Revocation is checked again here, because connections live long.
-func (c *Coordinator) authorise(ctx context.Context, method string) (context.Context, error) {
-	id := seal.Identity{Role: seal.RoleNone}
-	if p, ok := peer.FromContext(ctx); ok {
-		if info, ok := p.AuthInfo.(credentials.TLSInfo); ok && len(info.State.PeerCertificates) > 0 {
-			var err error
-			if id, err = c.identify(info.State); err != nil {
-				return nil, status.Errorf(codes.Unauthenticated, "verify certificate: %v", err)
-			}
-			if err := c.admit(id); err != nil {
-				return nil, status.Errorf(codes.Unauthenticated, "%v", err)
-			}
-		}
-	}
-	if !allowed(method, id.Role) {
-		return nil, status.Errorf(codes.PermissionDenied, "%s may not call %s", cluster.CallerName(id),
-			method)
-	}
-	if slices.Contains(readers, id.Role) {
-		ctx = cluster.For(ctx, id)
-	}
-	return context.WithValue(ctx, identityKey{}, id), nil
-}
-
-func (c *Coordinator) authoriseUnary(
-	ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler,
-) (any, error) {
-	ctx, err := c.authorise(ctx, info.FullMethod)
-	if err != nil {
-		return nil, err
-	}
-	leave, err := c.admitCall(ctx, info.FullMethod)
-	if err != nil {
-		return nil, err
-	}
-	defer leave()
-	if err := c.current(ctx, info.FullMethod); err != nil {
-		return nil, err
-	}
-	return next(ctx, req)
-}
-
-func (c *Coordinator) authoriseStream(
-	srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler,
-) error {
-	ctx, err := c.authorise(ss.Context(), info.FullMethod)
-	if err != nil {
-		return err
-	}
-	leave, err := c.admitCall(ctx, info.FullMethod)
-	if err != nil {
-		return err
-	}
-	defer leave()
-	if err := c.current(ctx, info.FullMethod); err != nil {
-		return err
-	}
-	return next(srv, &identifiedStream{ss, ctx})
-}
-
-// identifiedStream is a stream whose context knows the caller.
-type identifiedStream struct {
-	grpc.ServerStream
-	ctx context.Context
-}
-
-func (s *identifiedStream) Context() context.Context { return s.ctx }

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -97,28 +96,6 @@ func (d *damage) remark() string {
 		return ""
 	}
 	return fmt.Sprintf("%s that its disk has damaged since it started: %d, the last found at %s: %s; look after the disk", d.of, d.count, d.at.UTC().Format(time.DateTime), d.last)
-}
-
-// trouble says why this coordinator is not ready, or else what was wrong with its disk. It is empty
-// if all is well.
-func (c *Coordinator) trouble() string {
-	// The disk comes first: coordinators whose disks are full cannot elect a leader either.
-	if err := cmp.Or(c.replica.LastWriteError(), c.blobs.CheckWritable()); err != nil {
-		return fmt.Sprintf("not ready: its disk takes no more: %v; make room in %s", err, c.cfg.Dir)
-	}
-	if err := c.ready(); err != nil {
-		return "not ready: " + err.Error()
-	}
-	return c.remark()
-}
-
-// remark says what was wrong with this coordinator's disk, or nothing.
-func (c *Coordinator) remark() string {
-	blobs, log := c.damage.remark(), c.logDamage.remark()
-	if blobs != "" && log != "" {
-		return blobs + "; " + log
-	}
-	return blobs + log
 }
 
 // scrubAgain is the pause after damage that could not be repaired.

@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 
-	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
@@ -148,104 +146,6 @@ func (c peersService) Committed(
 		return nil, status.Errorf(codes.Unavailable, "committed: %v", err)
 	}
 	return &choirv1.CommittedReply{Index: index}, nil
-}
-
-// signHead signs a head with this coordinator's certified key.
-func (c *Coordinator) signHead(h audit.Head) audit.Signature {
-	return audit.Signature{Signer: c.cfg.Name,
-		Signature: seal.Sign(c.certificates.Load().key(), audit.DomainHead, h.Message())}
-}
-
-// ownHead is the head of the applied log, signed by this coordinator alone.
-func (c nodesService) ownHead(s *state.State) []byte {
-	if s.Log.Size() == 0 {
-		return nil
-	}
-	h := audit.Head{Cluster: s.Cluster, Size: s.Log.Size(), Root: s.Log.Root()}
-	h.Signatures = []audit.Signature{c.signHead(h)}
-	return h.Encode()
-}
-
-// GetBundle exports the audit log under a head that a majority of the voters has signed.
-func (c operatorsService) GetBundle(
-	_ *choirv1.BundleRequest, stream choirv1.Operators_GetBundleServer,
-) error {
-	s := c.replica.State()
-	h, err := c.signedHead(stream.Context(), s, len(s.Coordinators))
-	if err != nil {
-		return status.Errorf(codes.Unavailable, "bundle: %v", err)
-	}
-	bundle := audit.Bundle{Root: s.FoundingRoot(), Head: h}
-	for _, sig := range h.Signatures {
-		v, _ := s.Coordinator(sig.Signer)
-		bundle.Chains = append(bundle.Chains, audit.Chain{Name: v.Name, Certificates: v.Chain})
-	}
-	for i := range s.Log.Size() {
-		bundle.Records = append(bundle.Records, s.Log.Record(i))
-	}
-	return blobs.Send(nil, bundle.Encode(), stream.Send)
-}
-
-// askHeads collects the voters' signatures for a head, by name, until enough have signed or no more
-// will. The error says why others have not.
-func (c *Coordinator) askHeads(
-	ctx context.Context, s *state.State, h audit.Head, enough int,
-) (map[string][]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
-	defer cancel()
-	signers := map[string][]byte{c.cfg.Name: c.signHead(h).Signature}
-	if enough <= len(signers) {
-		return signers, nil
-	}
-	var mu sync.Mutex // guards signers and reasons
-	var reasons []error
-	var wg sync.WaitGroup
-	for _, v := range s.Coordinators {
-		if v.Name == c.cfg.Name {
-			continue
-		}
-		wg.Go(func() {
-			sig, err := c.askHead(ctx, v, h)
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				reasons = append(reasons, fmt.Errorf("%s: %w", v.Name, err))
-				if status.Code(err) == codes.DataLoss {
-					c.deps.Log.Error("coordinators disagree about the log", "coordinator", v.Name, "error", err)
-				}
-				return
-			}
-			signers[v.Name] = sig
-			if len(signers) >= enough {
-				cancel()
-			}
-		})
-	}
-	wg.Wait()
-	return signers, errors.Join(reasons...)
-}
-
-// askHead asks one voter for its signature over a head, and verifies it.
-func (c *Coordinator) askHead(
-	ctx context.Context, v state.Coordinator, h audit.Head,
-) ([]byte, error) {
-	peer, err := c.peers.Client(v.Name, v.Address)
-	if err != nil {
-		return nil, err
-	}
-	reply, err := peer.SignHead(ctx, &choirv1.SignHeadRequest{Size: h.Size, Root: h.Root[:]})
-	if err != nil {
-		return nil, err
-	}
-	key, err := keyOf(v.Chain)
-	if err != nil {
-		return nil, err
-	}
-	sig := reply.Signature.GetSignature()
-	if !seal.Verify(key, audit.DomainHead, h.Message(), sig) {
-		return nil, seal.ErrSignature
-	}
-	return sig, nil
 }
 
 // self is what this coordinator tells peers about itself.

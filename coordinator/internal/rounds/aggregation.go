@@ -3,8 +3,12 @@ package rounds
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"choir.example/coordinator/state"
+	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -99,4 +103,54 @@ func (p plain) combine(ctx context.Context) (*roundUpdates, error) {
 		err = p.charge(ctx, &choirv1.Charge{})
 	}
 	return all, err
+}
+
+// roundUpdates are the updates of a round after its cut.
+type roundUpdates struct {
+	sum  *fedavg.Sum
+	each []fedavg.Named // by name, if the algorithm needs each update
+	// by group of a masked round: whether it is in the sum
+	counted []bool
+	steps   []int32 // of the adaptive codec, that follow from a masked round's sums
+	erased  uint32  // see erasedMillionths
+}
+
+// merge adds up the committed batches of a round after its cut. It modifies the sums in own.
+func (rs *Rounds) merge(
+	ctx context.Context, s *state.State, j *state.Job, r *state.Round, own map[state.Digest]PartialSum,
+) (*roundUpdates, error) {
+	p, err := rs.ParsedJob(j)
+	if err != nil {
+		return nil, err
+	}
+	all := &roundUpdates{}
+	shape := p.RoundShape(r)
+	var each func([]byte) error
+	if p.PerUpdate(r) {
+		each = func(payload []byte) error {
+			u, err := shape.Decode(payload)
+			if err == nil {
+				all.each = append(all.each, fedavg.Named{Node: u.Node, Update: &u.Update})
+			}
+			return err
+		}
+	}
+	sum, err := rs.addBatches(ctx, s, r, encoding.Plain(shape), r.Batches, own, each)
+	if err != nil {
+		return nil, &abandonError{err.Error()}
+	}
+	all.sum = encoding.PlainSum(sum)
+	slices.SortFunc(all.each, func(a, b fedavg.Named) int { return strings.Compare(a.Node, b.Node) })
+	return all, nil
+}
+
+// adder returns what checks and adds the updates of a round that takes them.
+func (rs *Rounds) adder(
+	ctx context.Context, s *state.State, j *state.Job, r *state.Round,
+) (encoding.Adder, error) {
+	if r.Masks != nil {
+		return rs.setupOf(s, j.Name, r).masked(ctx, r)
+	}
+	shape, err := rs.Shape(j, r)
+	return encoding.Plain(shape), err
 }

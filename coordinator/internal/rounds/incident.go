@@ -2,38 +2,11 @@ package rounds
 
 import (
 	"context"
-	"errors"
 
-	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
-
-// StoreBlob stores bytes on a quorum, keeps them in memory for the nodes, and returns their id. A
-// leader whose own disk refuses them hands leadership to another coordinator, which continues from
-// the log.
-func (rs *Rounds) StoreBlob(ctx context.Context, body []byte) (state.Digest, error) {
-	id, err := rs.storeUncached(ctx, body)
-	if err == nil {
-		rs.blobs.Cache(id, body)
-	}
-	return id, err
-}
-
-// storeUncached is StoreBlob for bytes that no node fetches.
-func (rs *Rounds) storeUncached(ctx context.Context, body []byte) (id state.Digest, err error) {
-	err = rs.Retry(ctx, func() error {
-		raw, _, err := rs.blobs.PutQuorum(ctx, body)
-		id = raw
-		if own := (*blobs.OwnDiskError)(nil); errors.As(err, &own) {
-			rs.diskFailed(err)
-			_ = rs.Replica.StepDown() // a lone voter has no successor and tries again
-		}
-		return err
-	})
-	return id, err
-}
 
 // incident records a refused update in the background, so the node's answer does not wait for the
 // log. It skips incidents that the log already holds or would not record.

@@ -387,11 +387,3 @@ func (m masked) checkUnused(ctx context.Context) error {
 	return &excusedError{skip: true, abandonError: &abandonError{
 		"it was unmasked before the restore, by " + some(slices.Compact(used))}}
 }
-
-// excusedError abandons an attempt that does not count as failed; see choirv1.AbandonRound.
-type excusedError struct {
-	*abandonError
-	waits, skip, wrapped bool
-}
-
-func (e *excusedError) Unwrap() error { return e.abandonError }

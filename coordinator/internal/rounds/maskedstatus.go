@@ -97,51 +97,6 @@ func (m masked) explainZeros(ctx context.Context, r *state.Round) {
 	m.reports.edit(m.job, func(r *stepReport) { r.Evaluations = text })
 }
 
-// Describe adds to a job's status what its open round waits for and, if its rounds are masked, what
-// the leader knows of them.
-func (rs *Rounds) Describe(
-	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
-) {
-	r := j.Current()
-	if r == nil || r.Masks == nil {
-		if r != nil && r.Phase == state.PhaseOpen {
-			out.Slow, out.SlowNodes = rs.slowNodes(ctx, s, j.Name, r,
-				slices.DeleteFunc(slices.Clone(r.Cohort), func(n string) bool { return accepted(r, n) }))
-		}
-		return
-	}
-	report := rs.OwnReport(j.Name)
-	for _, reply := range rs.Peers.AskResponsive(ctx, s.Coordinators,
-		&choirv1.PresenceRequest{Masking: j.Name}) {
-		if reply.Masking.GetTerm() > report.GetTerm() {
-			report = reply.Masking
-		}
-	}
-	for _, l := range report.GetLeftOut() {
-		if !slices.ContainsFunc(out.LeftOut,
-			func(d *choirv1.NodeDecline) bool { return d.Node == l.Node }) {
-			out.LeftOut = append(out.LeftOut, l)
-		}
-	}
-	if text := report.GetEvaluations(); text != "" {
-		out.Notes = append(out.Notes, text)
-	}
-	if r.Over() || AttemptOf(report.GetKey()) != AttemptOf(r.Key(j.Name)) ||
-		report.Step != r.Masks.Step || len(report.Missing) == 0 ||
-		report.StepMs < uint64(slowFrom.Milliseconds()) {
-		return
-	}
-	if r.Masks.Step == stepKeys || r.Masks.Step == stepInput {
-		out.Slow, out.SlowNodes = rs.slowNodes(ctx, s, j.Name, r, report.Missing)
-	}
-	out.Reason = fmt.Sprintf("round %d waits in the step %s for %s", r.Number, stepName(report.Step),
-		some(report.Missing))
-	if r.Masks.Step == stepUnmask && r.Masks.Repeats {
-		out.Reason += "; its sum must not be repeated, so start these nodes, or end the job " +
-			"for good: choir job stop " + j.Name
-	}
-}
-
 // MaskingStatus describes the groups of a round. It is nil for a plain round.
 func MaskingStatus(r *state.Round) *choirv1.MaskingStatus {
 	if r.Masks == nil {

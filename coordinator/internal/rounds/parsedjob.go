@@ -11,9 +11,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/platform/memory"
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -161,100 +159,4 @@ func (p *ParsedJob) firstModel(t *data.Statistics, given *model.Model) *model.Mo
 // PerUpdate reports whether a round's batches keep each update instead of their sum.
 func (p *ParsedJob) PerUpdate(r *state.Round) bool {
 	return r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && p.Each()
-}
-
-// initial stores the first model of a job without a statistics round.
-func (rs *Rounds) initial(ctx context.Context, j *state.Job) (state.Digest, error) {
-	p, err := rs.ParsedJob(j)
-	if err != nil {
-		return state.Digest{}, &abandonError{err.Error()}
-	}
-	return rs.storeModel(ctx, p.firstModel(nil, nil))
-}
-
-// storeModel encodes a model and stores it on a quorum.
-func (rs *Rounds) storeModel(ctx context.Context, m *model.Model) (state.Digest, error) {
-	memory.Release(4 * len(m.Params)) // what it was made of
-	defer memory.Release(4 * len(m.Params))
-	body, err := m.Encode()
-	if err != nil {
-		return state.Digest{}, &abandonError{err.Error()}
-	}
-	return rs.StoreBlob(ctx, body)
-}
-
-// next combines a round's updates into the next model. It changes kept, the strategy's state.
-func (rs *Rounds) next(
-	ctx context.Context, j *state.Job, p *ParsedJob, r *state.Round, global []float32,
-	kept [][]float32,
-	all *roundUpdates,
-) ([]float32, error) {
-	a := *p.Algorithm.At(r.Steps)
-	var x, y []float32
-	var err error
-	if a.Strategy.Needs().Public || a.Trusts() {
-		if x, y, err = rs.publicExamples(ctx, j, p); err != nil {
-			return nil, err
-		}
-	}
-	if a.Strategy.Needs().Public && len(a.Public) == 0 {
-		a.Public = x
-	}
-	counted := fedavg.Counted{Sum: all.sum, Each: all.each, Fleet: int(r.Fleet), Seed: r.Seed,
-		Round: r.Number}
-	if a.Trusts() {
-		x, y = p.rootOf(x, y)
-		counted.Trusted, err = rs.trusted(ctx, &a, fedavg.Work{
-			Global: global, Shared: a.Shared(kept), X: x, Y: y, Steps: r.Steps,
-			Seed: seeds.Derive("choir/trusted/v1", r.Seed, "", r.Number),
-		})
-		if err != nil {
-			return nil, rs.stepFailed(ctx, j.Name, r, err)
-		}
-	}
-	next, err := a.Combine(global, kept, counted)
-	if err != nil {
-		return nil, rs.stepFailed(ctx, j.Name, r, err)
-	}
-	return next, nil
-}
-
-// stepFailed reports that no model could be made from an attempt's updates. It returns the error
-// that abandons the attempt.
-func (rs *Rounds) stepFailed(ctx context.Context, job string, r *state.Round, err error) error {
-	if f := rs.Config.StepFailed; f != nil && ctx.Err() == nil {
-		f(job, r, err)
-	}
-	return &abandonError{err.Error()}
-}
-
-// trusted returns the coordinators' own update.
-func (rs *Rounds) trusted(
-	ctx context.Context, a *fedavg.Algorithm, w fedavg.Work,
-) (*fedavg.Update, error) {
-	if rs.Config.Trusted != nil {
-		return rs.Config.Trusted(ctx, w)
-	}
-	client, err := fedavg.NewClient(a)
-	if err != nil {
-		return nil, err
-	}
-	return client.Update(ctx, w)
-}
-
-// kept returns the strategy's state after the previous round.
-func (rs *Rounds) kept(ctx context.Context, p *ParsedJob, id state.Digest) ([][]float32, error) {
-	if id.IsZero() {
-		return p.FirstState(), nil
-	}
-	body, err := rs.blobs.Get(ctx, id)
-	if err != nil {
-		return nil, &abandonError{fmt.Sprintf("state %v of the strategy is lost: %v", id, err)}
-	}
-	defer memory.Release(len(body))
-	kept, err := fedavg.DecodeState(body, len(p.FirstState()), p.Size())
-	if err != nil {
-		return nil, &abandonError{fmt.Sprintf("state %v of the strategy: %v", id, err)}
-	}
-	return kept, nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"choir.example/coordinator/state"
@@ -122,18 +121,11 @@ func (rs *Rounds) eligible(
 	return names
 }
 
-// abandonError carries the reason for ending a round without a result.
-type abandonError struct{ reason string }
-
-func (e *abandonError) Error() string { return "abandon: " + e.reason }
-
-// abandonReason returns the recorded reason for a round that err ended. It cuts the text to the
-// log's limit, as a refused reason would leave the round open.
-func abandonReason(err error) string {
-	text := err.Error()
-	var a *abandonError
-	if errors.As(err, &a) {
-		text = a.reason
+// initial stores the first model of a job without a statistics round.
+func (rs *Rounds) initial(ctx context.Context, j *state.Job) (state.Digest, error) {
+	p, err := rs.ParsedJob(j)
+	if err != nil {
+		return state.Digest{}, &abandonError{err.Error()}
 	}
-	return strings.ToValidUTF8(text[:min(len(text), state.MaxReason)], "")
+	return rs.storeModel(ctx, p.firstModel(nil, nil))
 }

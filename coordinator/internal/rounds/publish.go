@@ -7,13 +7,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/job/stopping"
-	"choir.example/internal/platform/memory"
-	"choir.example/model"
-	"choir.example/model/data"
-	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -99,107 +93,4 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) e
 	}
 	return rs.ProposeAsLeader(ctx,
 		&choirv1.Command{Body: &choirv1.Command_PublishRelease{PublishRelease: cmd}})
-}
-
-// evaluatePublic measures the candidates on public or made-up rows and writes into the
-// command which round's model to release.
-func (rs *Rounds) evaluatePublic(
-	ctx context.Context, j *state.Job, spec *choirv1.JobSpec, cmd *choirv1.PublishRelease,
-) error {
-	vs, err := rs.candidates(ctx, j.Name)
-	if err != nil {
-		return err
-	}
-	measure, err := rs.measurer(ctx, j, spec)
-	if err != nil {
-		return err
-	}
-	for _, v := range vs {
-		m, err := rs.LoadModel(ctx, state.Digest(v.Blob))
-		if err != nil {
-			return err
-		}
-		if m.Schema == nil {
-			return &abandonError{fmt.Sprintf("variant %s has no schema", v.Name)}
-		}
-		e, err := measure(m)
-		if err != nil {
-			return &abandonError{err.Error()}
-		}
-		v.Evaluation = evaluationSum(0, e)
-	}
-	if i := slices.IndexFunc(vs,
-		func(v *choirv1.Variant) bool { return bytes.Equal(v.Blob, j.Served[:]) }); i >= 0 {
-		cmd.Served = vs[i].Evaluation
-	}
-	n := len(jobspec.Variants(spec))
-	last, best := vs[:n], vs[n:len(vs)/n*n] // without the served model at the end
-	cmd.Validation, cmd.Round, cmd.Variants = spec.Validation, j.Trained, last
-	if len(best) > 0 && better(spec, best[0], last[0]) {
-		cmd.Round, cmd.Variants = j.Best.Round, best
-	}
-	return nil
-}
-
-// measurer returns the function that evaluates a job's candidates: on its public validation set, or
-// else on made-up rows.
-func (rs *Rounds) measurer(
-	ctx context.Context, j *state.Job, spec *choirv1.JobSpec,
-) (func(*model.Model) (model.Evaluation, error), error) {
-	if state.UsesSyntheticRows(spec) {
-		float, err := rs.LoadModel(ctx, j.Model)
-		if err != nil {
-			return nil, err
-		}
-		x, y := madeUpExamples(float, seeds.Derive("choir/gates/v1", spec.Seed, j.Name, j.Trained))
-		return func(m *model.Model) (model.Evaluation, error) {
-			t, err := task.OfModel(m)
-			if err != nil {
-				return model.Evaluation{}, err
-			}
-			x, y := x, y
-			if m.Schema.Inputs() != float.Schema.Inputs() { // the student of a model with raw inputs
-				if _, x, y, err = float.Statistics.Standardised(x, y); err != nil {
-					return model.Evaluation{}, err
-				}
-			}
-			return task.Evaluate(t, m.Predictor(), m.Network.Outputs(), x, y), nil
-		}, nil
-	}
-	schema, err := data.ParseSchema(spec.Schema)
-	if err != nil {
-		return nil, err
-	}
-	rows, err := rs.publicRows(ctx, "validation", schema, spec, spec.Validation)
-	if err != nil {
-		return nil, err
-	}
-	return func(m *model.Model) (model.Evaluation, error) {
-		return task.EvaluateRows(m, rows, data.NewHoldings(schema, rows))
-	}, nil
-}
-
-// better reports whether variant a did better than b on a public set.
-func better(spec *choirv1.JobSpec, a, b *choirv1.Variant) bool {
-	judge := jobspec.Task(spec)
-	point := func(e *choirv1.EvaluationSum) stopping.Point {
-		sum := &model.Evaluation{Examples: e.Examples, Correct: e.Correct, Loss: e.Loss,
-			Positives: e.Positives, Negatives: e.Negatives, Sums: e.Sums}
-		return stopping.PointOf(0, 0, sum, task.Values(judge, sum))
-	}
-	return jobspec.Stop(spec).Better(judge, point(a.Evaluation), point(b.Evaluation))
-}
-
-// LoadModel fetches and decodes a model, with or without a schema.
-func (rs *Rounds) LoadModel(ctx context.Context, id state.Digest) (*model.Model, error) {
-	body, err := rs.blobs.Get(ctx, id)
-	if err != nil {
-		return nil, &abandonError{fmt.Sprintf("model %v is lost: %v", id, err)}
-	}
-	defer memory.Release(len(body))
-	m, err := model.DecodeAny(body)
-	if err != nil {
-		return nil, &abandonError{fmt.Sprintf("model %v: %v", id, err)}
-	}
-	return m, nil
 }

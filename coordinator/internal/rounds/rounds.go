@@ -127,3 +127,14 @@ func (rs *Rounds) SetMemory(bytes int) {
 	defer rs.PartialSums.mu.Unlock()
 	rs.plainBudget.limit, rs.PartialSums.limit = int64(bytes), bytes
 }
+
+// Forget drops what this coordinator holds in memory for an attempt that is over.
+func (rs *Rounds) Forget(job string, r *state.Round) {
+	rs.PartialSums.Take(AttemptOf(r.Key(job)))
+	rs.mail.drop(job, r)
+	rs.setups.mu.Lock()
+	defer rs.setups.mu.Unlock()
+	if u := rs.setups.byJob[job]; u != nil && u.opened <= r.Opened {
+		delete(rs.setups.byJob, job)
+	}
+}

@@ -61,17 +61,6 @@ func (rs *Rounds) setupOf(s *state.State, job string, r *state.Round) *setup {
 	return u
 }
 
-// Forget drops what this coordinator holds in memory for an attempt that is over.
-func (rs *Rounds) Forget(job string, r *state.Round) {
-	rs.PartialSums.Take(AttemptOf(r.Key(job)))
-	rs.mail.drop(job, r)
-	rs.setups.mu.Lock()
-	defer rs.setups.mu.Unlock()
-	if u := rs.setups.byJob[job]; u != nil && u.opened <= r.Opened {
-		delete(rs.setups.byJob, job)
-	}
-}
-
 // encodingOf returns how the round's updates are encoded.
 func (u *setup) encodingOf(r *state.Round) (encoding.Round, error) {
 	p, err := u.rounds.ParsedJob(u.job)
@@ -196,41 +185,4 @@ func (u *setup) masked(ctx context.Context, r *state.Round) (*encoding.Masked, e
 		}
 		return e.Masked(k.roster, sharers)
 	})
-}
-
-// adder returns what checks and adds the updates of a round that takes them.
-func (rs *Rounds) adder(
-	ctx context.Context, s *state.State, j *state.Job, r *state.Round,
-) (encoding.Adder, error) {
-	if r.Masks != nil {
-		return rs.setupOf(s, j.Name, r).masked(ctx, r)
-	}
-	shape, err := rs.Shape(j, r)
-	return encoding.Plain(shape), err
-}
-
-// lazy makes a value when it is first needed, and again after an error. The zero value is ready.
-type lazy[T any] struct {
-	once  sync.Once
-	turn  places // has one place, which guards the fields below
-	made  bool
-	value T
-}
-
-func (l *lazy[T]) get(ctx context.Context, build func() (T, error)) (value T, err error) {
-	l.once.Do(func() { l.turn = make(places, 1) })
-	select {
-	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
-	case <-ctx.Done():
-		return value, ctx.Err()
-	}
-	if !l.made {
-		built, err := build()
-		if err != nil {
-			return value, err
-		}
-		l.value, l.made = built, true
-	}
-	return l.value, nil
 }

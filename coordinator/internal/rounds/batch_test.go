@@ -4,41 +4,11 @@ import (
 	"bytes"
 	"testing"
 
-	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/canon"
 	"choir.example/internal/job/encoding"
 	"choir.example/privacy/seal"
-	choirv1 "choir.example/proto/choir/v1"
 )
-
-// Sums of one attempt are kept by batch, within bounds, and until they are taken or another attempt
-// begins.
-func TestPartialsAreBounded(t *testing.T) {
-	const half = partialBytes / 16 // coordinates that take half of the room
-	p := PartialSums{byJob: map[string]*attemptPartials{}, limit: partialBytes}
-	first, second := AttemptOf(&choirv1.RoundKey{Job: "a", Round: 1, Attempt: 1}),
-		AttemptOf(&choirv1.RoundKey{Job: "a", Round: 1, Attempt: 2})
-	adder := encoding.Plain(fedavg.Shape{Vectors: []int{half}})
-	sum := adder.NewSum()
-	for i := range byte(3) {
-		p.Add(first, state.Digest{i}, PartialSum{Sum: sum, bytes: 8 * half})
-		p.Add(first, state.Digest{i}, PartialSum{Sum: sum, bytes: 8 * half})
-	}
-	if n := len(p.byJob["a"].batches); n != 2 || p.byJob["a"].bytes != partialBytes {
-		t.Errorf("%d batches, %d bytes", n, p.byJob["a"].bytes)
-	}
-	if p.empty(first, adder) != sum || len(p.byJob["a"].batches) != 1 {
-		t.Error("a third sum was made, for which there is no room")
-	}
-	p.Add(second, state.Digest{9}, PartialSum{Sum: sum})
-	if p.Take(first) != nil {
-		t.Error("an older attempt is still there")
-	}
-	if got := p.Take(second); len(got) != 1 || p.Take(second) != nil {
-		t.Errorf("took %d, and again", len(got))
-	}
-}
 
 // However much smaller they are, envelopes that one of the voters cannot open do not stand in a
 // batch: their sum does.

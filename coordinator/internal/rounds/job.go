@@ -1,0 +1,110 @@
+package rounds
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/jobspec"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// HasWork reports whether a job has work for the leader. An open round is always finished; a new
+// one begins only while the job runs.
+func HasWork(j *state.Job) bool {
+	return j.Active() != nil || !j.Ended() && j.State == state.JobRunning && !j.Stopping
+}
+
+// RunJob runs a job's rounds and then its release while this coordinator leads. It returns when the
+// job ends, pauses or stops.
+func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
+	log, said := rs.Config.Log.With("job", job), ""
+	for ctx.Err() == nil {
+		j := rs.Replica.State().Jobs[job]
+		if !HasWork(j) {
+			return
+		}
+		spec := j.MustSpec()
+		var err error
+		tooLarge := rs.Fits(j)
+		switch _, _, more := j.Next(spec); {
+		case j.Wakes > 0:
+			err = rs.rest(ctx, term, j)
+		case tooLarge != nil && (more || j.Active() != nil || jobspec.Publishes(spec)):
+			err = &abandonError{tooLarge.Error()} // the job fails, and an operator can continue it
+		case more || j.Active() != nil:
+			err = rs.round(ctx, term, job)
+			if spent := (*spentError)(nil); errors.As(err, &spent) {
+				err = rs.endSpent(ctx, term, job, spent.reason)
+			}
+		case jobspec.Publishes(spec):
+			err = rs.publish(ctx, term, job, "")
+		default:
+			err = rs.ProposeAsLeader(ctx, endJob(job, state.JobFinished, "it makes no release", term))
+		}
+		if err == nil || ctx.Err() != nil || errors.Is(err, state.ErrStale) {
+			said = ""
+			continue
+		}
+		if text := err.Error(); text != said { // log a repeated error once
+			said = text
+			log.Warn("round did not complete", "error", err)
+		}
+		rs.handleFailure(ctx, term, job, err)
+	}
+}
+
+func endJob(job, end, reason string, term uint64) *choirv1.Command {
+	return &choirv1.Command{Body: &choirv1.Command_EndJob{EndJob: &choirv1.EndJob{Job: job, State: end,
+		Reason: reason, Term: term}}}
+}
+
+// handleFailure abandons the active round, or ends the job, if the error is final. Otherwise it
+// pauses before the next attempt.
+func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, cause error) {
+	var err error
+	s := rs.Today(rs.Replica.State())
+	r := s.Jobs[job].Active()
+	var reason *abandonError
+	switch {
+	case errors.Is(cause, state.ErrBudget) && HasWork(s.Jobs[job]) && s.BudgetSpent(s.Jobs[job]) != "":
+		// another job took the rest of the budget; endSpent comes next
+	case r != nil && errors.As(cause, &reason):
+		c := &choirv1.AbandonRound{Key: r.Key(job), Reason: abandonReason(cause), Term: r.Term,
+			Spent: rs.invitedSpent(ctx, s, job, r)}
+		if excused := (*excusedError)(nil); errors.As(cause, &excused) {
+			c.Waits, c.Skip, c.Wrapped = excused.waits, excused.skip, excused.wrapped
+		}
+		err = rs.ProposeAsLeader(ctx,
+			&choirv1.Command{Body: &choirv1.Command_AbandonRound{AbandonRound: c}})
+	case r == nil && (errors.Is(cause, state.ErrBudget) || errors.As(cause, &reason)):
+		err = rs.ProposeAsLeader(ctx, endJob(job, state.JobFailed, abandonReason(cause), term))
+	default:
+		err = rs.Replica.Pause(ctx, 200*time.Millisecond)
+	}
+	if err != nil && ctx.Err() == nil {
+		rs.Config.Log.Warn("failure of a round not recorded", "job", job, "error", err)
+	}
+}
+
+// restingAgain is how often the leader checks whether a job's rest is over, as the clock may be
+// changed meanwhile.
+const restingAgain = time.Second
+
+// rest waits, and starts a resting job's training again when this coordinator's clock says so.
+func (rs *Rounds) rest(ctx context.Context, term uint64, j *state.Job) error {
+	now := rs.Config.Now().UnixMilli()
+	if now < j.Wakes {
+		return rs.Replica.Pause(ctx, restingAgain)
+	}
+	p, err := rs.ParsedJob(j)
+	if err != nil {
+		return err
+	}
+	cmd := state.Again(j.Name, now, term)
+	if cmd.GetControlJob().Baseline, err = rs.baseline(ctx, p); err != nil {
+		return err
+	}
+	return rs.ProposeAsLeader(ctx, cmd)
+}

@@ -1,0 +1,32 @@
+package rounds
+
+import (
+	"context"
+	"sync"
+)
+
+// lazy makes a value when it is first needed, and again after an error. The zero value is ready.
+type lazy[T any] struct {
+	once  sync.Once
+	turn  places // has one place, which guards the fields below
+	made  bool
+	value T
+}
+
+func (l *lazy[T]) get(ctx context.Context, build func() (T, error)) (value T, err error) {
+	l.once.Do(func() { l.turn = make(places, 1) })
+	select {
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
+	case <-ctx.Done():
+		return value, ctx.Err()
+	}
+	if !l.made {
+		built, err := build()
+		if err != nil {
+			return value, err
+		}
+		l.value, l.made = built, true
+	}
+	return l.value, nil
+}

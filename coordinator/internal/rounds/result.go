@@ -1,0 +1,164 @@
+package rounds
+
+import (
+	"context"
+	"fmt"
+
+	"choir.example/coordinator/state"
+	"choir.example/fedavg"
+	"choir.example/internal/canon/seeds"
+	"choir.example/internal/platform/memory"
+	"choir.example/model"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// roundResult holds the blobs that a round made. A field is zero if the round makes no such blob.
+type roundResult struct {
+	model, statistics, strategy state.Digest
+	shadow                      *choirv1.Shadow
+}
+
+// store makes and stores a round's result: the next model for a training round, or the statistics
+// and the initial model for a statistics round.
+func (rs *Rounds) store(
+	ctx context.Context, job string, r *state.Round, all *roundUpdates,
+) (m roundResult, err error) {
+	j := rs.Replica.State().Jobs[job]
+	p, err := rs.ParsedJob(j)
+	if err != nil {
+		return m, err
+	}
+	switch r.Kind {
+	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
+		return rs.storeStatistics(ctx, p, all.sum)
+	case choirv1.RoundKind_ROUND_KIND_TRAIN:
+		if m, err = rs.storeNext(ctx, j, p, r, all); err == nil {
+			m.shadow, err = rs.storeShadow(ctx, p, r, m.model)
+		}
+	}
+	return m, err
+}
+
+// storeStatistics makes and stores the federated statistics and the initial model.
+func (rs *Rounds) storeStatistics(
+	ctx context.Context, p *ParsedJob, sum *fedavg.Sum,
+) (m roundResult, err error) {
+	t, err := p.Protection.Statistics(p.Schema, sum)
+	if err != nil {
+		return m, &abandonError{err.Error()}
+	}
+	if m.statistics, err = rs.StoreBlob(ctx, t.Encode()); err != nil {
+		return m, err
+	}
+	var given *model.Model
+	if len(p.spec.StartModel) > 0 {
+		if given, err = rs.LoadModel(ctx, state.Digest(p.spec.StartModel)); err != nil {
+			return m, err
+		}
+	}
+	m.model, err = rs.storeModel(ctx, p.firstModel(t, given))
+	return m, err
+}
+
+// storeNext makes and stores the next model and the strategy's state.
+func (rs *Rounds) storeNext(
+	ctx context.Context, j *state.Job, p *ParsedJob, r *state.Round, all *roundUpdates,
+) (m roundResult, err error) {
+	memory.Release(4 * p.Network.Size()) // what the sum was made of
+	global, err := rs.LoadModel(ctx, r.Model)
+	if err != nil {
+		return m, err
+	}
+	kept, err := rs.kept(ctx, p, r.Strategy)
+	if err != nil {
+		return m, err
+	}
+	if global.Params, err = rs.next(ctx, j, p, r, global.Params, kept, all); err != nil {
+		return m, err
+	}
+	all.erased = erasedIn(p, r, all.sum)
+	if r.Masks == nil { // masked updates have no votes; unmasking found their steps
+		all.steps = p.At(r.Steps).NextSteps(r.Number, all.sum)
+	}
+	if m.model, err = rs.storeModel(ctx, global); err != nil || len(kept) == 0 {
+		return m, err
+	}
+	m.strategy, err = rs.StoreBlob(ctx, fedavg.EncodeState(kept))
+	return m, err
+}
+
+// next combines a round's updates into the next model. It changes kept, the strategy's state.
+func (rs *Rounds) next(
+	ctx context.Context, j *state.Job, p *ParsedJob, r *state.Round, global []float32,
+	kept [][]float32,
+	all *roundUpdates,
+) ([]float32, error) {
+	a := *p.Algorithm.At(r.Steps)
+	var x, y []float32
+	var err error
+	if a.Strategy.Needs().Public || a.Trusts() {
+		if x, y, err = rs.publicExamples(ctx, j, p); err != nil {
+			return nil, err
+		}
+	}
+	if a.Strategy.Needs().Public && len(a.Public) == 0 {
+		a.Public = x
+	}
+	counted := fedavg.Counted{Sum: all.sum, Each: all.each, Fleet: int(r.Fleet), Seed: r.Seed,
+		Round: r.Number}
+	if a.Trusts() {
+		x, y = p.rootOf(x, y)
+		counted.Trusted, err = rs.trusted(ctx, &a, fedavg.Work{
+			Global: global, Shared: a.Shared(kept), X: x, Y: y, Steps: r.Steps,
+			Seed: seeds.Derive("choir/trusted/v1", r.Seed, "", r.Number),
+		})
+		if err != nil {
+			return nil, rs.stepFailed(ctx, j.Name, r, err)
+		}
+	}
+	next, err := a.Combine(global, kept, counted)
+	if err != nil {
+		return nil, rs.stepFailed(ctx, j.Name, r, err)
+	}
+	return next, nil
+}
+
+// stepFailed reports that no model could be made from an attempt's updates. It returns the error
+// that abandons the attempt.
+func (rs *Rounds) stepFailed(ctx context.Context, job string, r *state.Round, err error) error {
+	if f := rs.Config.StepFailed; f != nil && ctx.Err() == nil {
+		f(job, r, err)
+	}
+	return &abandonError{err.Error()}
+}
+
+// trusted returns the coordinators' own update.
+func (rs *Rounds) trusted(
+	ctx context.Context, a *fedavg.Algorithm, w fedavg.Work,
+) (*fedavg.Update, error) {
+	if rs.Config.Trusted != nil {
+		return rs.Config.Trusted(ctx, w)
+	}
+	client, err := fedavg.NewClient(a)
+	if err != nil {
+		return nil, err
+	}
+	return client.Update(ctx, w)
+}
+
+// kept returns the strategy's state after the previous round.
+func (rs *Rounds) kept(ctx context.Context, p *ParsedJob, id state.Digest) ([][]float32, error) {
+	if id.IsZero() {
+		return p.FirstState(), nil
+	}
+	body, err := rs.blobs.Get(ctx, id)
+	if err != nil {
+		return nil, &abandonError{fmt.Sprintf("state %v of the strategy is lost: %v", id, err)}
+	}
+	defer memory.Release(len(body))
+	kept, err := fedavg.DecodeState(body, len(p.FirstState()), p.Size())
+	if err != nil {
+		return nil, &abandonError{fmt.Sprintf("state %v of the strategy: %v", id, err)}
+	}
+	return kept, nil
+}

@@ -1,0 +1,88 @@
+package rounds
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"choir.example/coordinator/state"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Describe adds to a job's status what its open round waits for and, if its rounds are masked, what
+// the leader knows of them.
+func (rs *Rounds) Describe(
+	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
+) {
+	r := j.Current()
+	if r == nil || r.Masks == nil {
+		if r != nil && r.Phase == state.PhaseOpen {
+			out.Slow, out.SlowNodes = rs.slowNodes(ctx, s, j.Name, r,
+				slices.DeleteFunc(slices.Clone(r.Cohort), func(n string) bool { return accepted(r, n) }))
+		}
+		return
+	}
+	report := rs.OwnReport(j.Name)
+	for _, reply := range rs.Peers.AskResponsive(ctx, s.Coordinators,
+		&choirv1.PresenceRequest{Masking: j.Name}) {
+		if reply.Masking.GetTerm() > report.GetTerm() {
+			report = reply.Masking
+		}
+	}
+	for _, l := range report.GetLeftOut() {
+		if !slices.ContainsFunc(out.LeftOut,
+			func(d *choirv1.NodeDecline) bool { return d.Node == l.Node }) {
+			out.LeftOut = append(out.LeftOut, l)
+		}
+	}
+	if text := report.GetEvaluations(); text != "" {
+		out.Notes = append(out.Notes, text)
+	}
+	if r.Over() || AttemptOf(report.GetKey()) != AttemptOf(r.Key(j.Name)) ||
+		report.Step != r.Masks.Step || len(report.Missing) == 0 ||
+		report.StepMs < uint64(slowFrom.Milliseconds()) {
+		return
+	}
+	if r.Masks.Step == stepKeys || r.Masks.Step == stepInput {
+		out.Slow, out.SlowNodes = rs.slowNodes(ctx, s, j.Name, r, report.Missing)
+	}
+	out.Reason = fmt.Sprintf("round %d waits in the step %s for %s", r.Number, stepName(report.Step),
+		some(report.Missing))
+	if r.Masks.Step == stepUnmask && r.Masks.Repeats {
+		out.Reason += "; its sum must not be repeated, so start these nodes, or end the job " +
+			"for good: choir job stop " + j.Name
+	}
+}
+
+const (
+	slowFrom = 5 * time.Second // age of an attempt from which the nodes that it waits for are slow
+	slowTold = 16
+)
+
+// slowNodes returns the least advanced of the silent nodes for which an open round waits, and the
+// number of all. It changes silent.
+func (rs *Rounds) slowNodes(
+	ctx context.Context, s *state.State, job string, r *state.Round, silent []string,
+) (slow []*choirv1.SlowNode, all uint32) {
+	key := r.Key(job)
+	open := rs.Config.Now().Sub(rs.Openings.Of(key).At)
+	if open < slowFrom || rs.Openings.Of(key).At.IsZero() {
+		return nil, 0
+	}
+	view := rs.look(ctx, s, key, open)
+	for _, node := range slices.DeleteFunc(silent, rs.refusers(s, AttemptOf(key), view.declined)) {
+		one := view.nodes[node]
+		slow = append(slow, &choirv1.SlowNode{Node: node, Progress: one.Progress,
+			StalledMs: uint64(one.Stalled / time.Millisecond), Away: one.Left})
+		if k := one.Progress.GetKey(); k.GetJob() == job && AttemptOf(k) != AttemptOf(key) {
+			slow[len(slow)-1] = &choirv1.SlowNode{Node: node, Away: one.Left} // of an earlier round
+		}
+	}
+	slices.SortStableFunc(slow, func(a, b *choirv1.SlowNode) int {
+		return cmp.Or(cmp.Compare(a.Progress.GetStage(), b.Progress.GetStage()),
+			cmp.Compare(a.Progress.GetDone(), b.Progress.GetDone()))
+	})
+	return slow[:min(len(slow), slowTold)], uint32(len(slow))
+}

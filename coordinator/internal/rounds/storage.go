@@ -1,0 +1,62 @@
+package rounds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"choir.example/coordinator/internal/blobs"
+	"choir.example/coordinator/state"
+	"choir.example/internal/platform/memory"
+	"choir.example/model"
+)
+
+// StoreBlob stores bytes on a quorum, keeps them in memory for the nodes, and returns their id. A
+// leader whose own disk refuses them hands leadership to another coordinator, which continues from
+// the log.
+func (rs *Rounds) StoreBlob(ctx context.Context, body []byte) (state.Digest, error) {
+	id, err := rs.storeUncached(ctx, body)
+	if err == nil {
+		rs.blobs.Cache(id, body)
+	}
+	return id, err
+}
+
+// storeUncached is StoreBlob for bytes that no node fetches.
+func (rs *Rounds) storeUncached(ctx context.Context, body []byte) (id state.Digest, err error) {
+	err = rs.Retry(ctx, func() error {
+		raw, _, err := rs.blobs.PutQuorum(ctx, body)
+		id = raw
+		if own := (*blobs.OwnDiskError)(nil); errors.As(err, &own) {
+			rs.diskFailed(err)
+			_ = rs.Replica.StepDown() // a lone voter has no successor and tries again
+		}
+		return err
+	})
+	return id, err
+}
+
+// storeModel encodes a model and stores it on a quorum.
+func (rs *Rounds) storeModel(ctx context.Context, m *model.Model) (state.Digest, error) {
+	memory.Release(4 * len(m.Params)) // what it was made of
+	defer memory.Release(4 * len(m.Params))
+	body, err := m.Encode()
+	if err != nil {
+		return state.Digest{}, &abandonError{err.Error()}
+	}
+	return rs.StoreBlob(ctx, body)
+}
+
+// LoadModel fetches and decodes a model, with or without a schema.
+func (rs *Rounds) LoadModel(ctx context.Context, id state.Digest) (*model.Model, error) {
+	body, err := rs.blobs.Get(ctx, id)
+	if err != nil {
+		return nil, &abandonError{fmt.Sprintf("model %v is lost: %v", id, err)}
+	}
+	defer memory.Release(len(body))
+	m, err := model.DecodeAny(body)
+	if err != nil {
+		return nil, &abandonError{fmt.Sprintf("model %v: %v", id, err)}
+	}
+	return m, nil
+}

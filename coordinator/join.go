@@ -1,0 +1,169 @@
+package coordinator
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"crypto/x509"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+
+	"choir.example/coordinator/internal/cluster"
+	"choir.example/internal/errkind"
+	"choir.example/internal/pause"
+	"choir.example/internal/protocol"
+	"choir.example/internal/rpc"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// Join asks a federation to admit this coordinator by a token of role coordinator, and waits until
+// an operator approves. The keys are kept, so the same call can be repeated after an interruption.
+// It returns at once if the directory already belongs to a coordinator. cfg needs Name, Dir and
+// Address; deps needs Log, Dial, Now and Rand.
+func Join(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
+	if err := cfg.checkSelf(); err != nil {
+		return err
+	}
+	if Furnished(cfg.Dir) {
+		return nil // Open checks it
+	}
+	if token.Role != seal.RoleCoordinator {
+		return errkind.Of(fmt.Errorf("join: the token is for a %s; an operator makes one for a coordinator with: choir token create --role coordinator", token.Role), seal.ErrUnfitToken)
+	}
+	box, unlock, err := openFresh(cfg, deps)
+	if err != nil {
+		return fmt.Errorf("join: %w", err)
+	}
+	defer unlock()
+	keys, err := openJoinKeys(filepath.Join(cfg.Dir, joiningFile), box, deps)
+	if err != nil {
+		return fmt.Errorf("join: %w", err)
+	}
+	reply, err := awaitApproval(ctx, cfg, deps, token, keys)
+	if err != nil {
+		return err
+	}
+	id := identity{
+		Cluster: reply.Cluster, Name: cfg.Name, Address: cfg.Address, Root: reply.Root, Key: keys.Key,
+		Chain:     reply.Chain,
+		IssuerKey: keys.Issuer, IssuerCert: reply.Issuer,
+	}
+	for _, v := range reply.Coordinators {
+		id.Voters = append(id.Voters, cluster.Voter{Name: v.Name, Address: v.Address, Chain: v.Chain})
+	}
+	if cfg.Cluster != "" && cfg.Cluster != id.Cluster {
+		return errkind.Of(fmt.Errorf("join: the token leads to federation %s, the configuration says %s",
+			id.Cluster, cfg.Cluster), seal.ErrUnfitToken)
+	}
+	if _, err := id.check(deps.Now()); err != nil {
+		return fmt.Errorf("join: %w", err)
+	}
+	if err := id.save(cfg.Dir, box); err != nil {
+		return err
+	}
+	return os.Remove(filepath.Join(cfg.Dir, joiningFile))
+}
+
+// awaitApproval sends the request to one address after the other until it is approved or refused.
+func awaitApproval(
+	ctx context.Context, cfg Config, deps Deps, token *seal.Token, keys *joinKeys,
+) (*choirv1.JoinReply, error) {
+	req := &choirv1.JoinRequest{
+		TokenId: token.ID, TokenSecret: token.Secret, Name: cfg.Name, Address: cfg.Address,
+		PublicKey: keys.public(), IssuerKey: keys.issuer(), Protocol: protocol.Current,
+	}
+	req.Proof = seal.ProveJoin(keys.key(), req.TokenId, req.Name, req.Address, keys.issuer())
+	said := ""
+	for i := 0; ; i++ {
+		address := token.Addresses[i%len(token.Addresses)]
+		reply, err := postJoin(ctx, deps, token, address, req)
+		switch code := status.Code(err); {
+		case err == nil && reply.Approved:
+			return reply, nil
+		case err == nil && said != "posted":
+			said = "posted"
+			deps.Log.Info("request to join is sent; it waits for approval",
+				"fingerprint", fmt.Sprintf("%x", sha256.Sum256(req.PublicKey)), "cure",
+				"choir cluster approve "+cfg.Name)
+		case code == codes.PermissionDenied || code == codes.InvalidArgument ||
+			code == codes.AlreadyExists:
+			return nil, fmt.Errorf("join: %w", rpc.Said(err))
+		case err != nil && ctx.Err() == nil && said != err.Error():
+			said = err.Error()
+			deps.Log.Warn("request to join is not sent; trying again", "address", address, "error", err)
+		}
+		pause.For(ctx, joinAgain)
+		if ctx.Err() != nil {
+			return nil, fmt.Errorf("join: not approved yet; the same command asks again: %w", ctx.Err())
+		}
+	}
+}
+
+// postJoin asks one coordinator. It takes a reply only if the token's root leads to the root that
+// the reply names.
+func postJoin(
+	ctx context.Context, deps Deps, token *seal.Token, address string, req *choirv1.JoinRequest,
+) (*choirv1.JoinReply, error) {
+	dial := deps.Dial
+	if dial == nil {
+		dial = dialDirect
+	}
+	var present atomic.Pointer[x509.Certificate]
+	conn, err := rpc.Dial(address, dial, seal.PinnedTLS(token.Root, deps.Now, cluster.ProtoGRPC,
+		func(l seal.Lineage) { present.Store(l.Present()) }), rpc.Client()...)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	reply, err := choirv1.NewEnrolmentClient(conn).Join(ctx, req)
+	if err == nil && reply.Approved && !bytes.Equal(reply.Root, present.Load().Raw) {
+		return nil, fmt.Errorf("the answer names another root than the coordinator's certificates: %w",
+			seal.ErrForeign)
+	}
+	return reply, err
+}
+
+// joinKeys are the seeds of a coordinator's two keys.
+type joinKeys struct{ Key, Issuer []byte }
+
+func newJoinKeys(deps Deps) (*joinKeys, error) {
+	key, err := seal.NewKey(deps.Rand)
+	if err != nil {
+		return nil, err
+	}
+	issuer, err := seal.NewKey(deps.Rand)
+	if err != nil {
+		return nil, err
+	}
+	return &joinKeys{key.Seed(), issuer.Seed()}, nil
+}
+
+func (k *joinKeys) key() ed25519.PrivateKey { return ed25519.NewKeyFromSeed(k.Key) }
+
+func (k *joinKeys) public() ed25519.PublicKey { return k.key().Public().(ed25519.PublicKey) }
+
+func (k *joinKeys) issuer() ed25519.PublicKey {
+	return ed25519.NewKeyFromSeed(k.Issuer).Public().(ed25519.PublicKey)
+}
+
+// openJoinKeys reads the keys of a request made earlier, or makes them.
+func openJoinKeys(path string, box *seal.Box, deps Deps) (*joinKeys, error) {
+	k := &joinKeys{}
+	if ok, err := readSealed(path, joiningFile, box, k); err != nil || ok {
+		return k, err
+	}
+	k, err := newJoinKeys(deps)
+	if err != nil {
+		return nil, err
+	}
+	return k, writeSealed(path, joiningFile, box, k)
+}

@@ -1,0 +1,247 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"choir.example/coordinator/internal/canary"
+	"choir.example/coordinator/internal/rounds"
+	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// Poll holds the call until there is a task or something to fetch for the node.
+func (c nodesService) Poll(
+	ctx context.Context, req *choirv1.PollRequest,
+) (*choirv1.PollReply, error) {
+	node := caller(ctx).Name
+	defer c.rounds.Presence.BeginCall(node, c.deps.Now)()
+	c.rounds.Presence.NotePoll(node, req, c.deps.Now())
+	c.rounds.Presence.NoteReport(node, req.Report, caller(ctx).Certificate.NotAfter)
+	c.canaries.Note(c.replica.State(), node, req.Serving, c.deps.Now())
+	if len(req.Declined) > 0 {
+		c.rounds.NoteDeclines(c.replica.State(), node, req.Declined)
+	}
+	if err := c.replayed(ctx); err != nil {
+		return nil, status.Errorf(codes.Unavailable, "poll: %v", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx,
+		time.Duration(min(req.WaitMs, uint64(rounds.MaxPoll/time.Millisecond)))*time.Millisecond)
+	defer cancel()
+	for {
+		turned, doubt := c.upToDate.look()
+		if doubt != nil {
+			return nil, status.Errorf(codes.Unavailable, "poll: %v", doubt)
+		}
+		news := c.rounds.News.Next()
+		reply, err := c.answer(c.replica.State(), node, req, ctx.Err() != nil)
+		if err != nil {
+			return nil, status.Errorf(codes.Internal, "poll: %v", err)
+		}
+		if reply != nil {
+			return reply, nil
+		}
+		select {
+		case <-news:
+		case <-turned:
+		case <-ctx.Done():
+		case <-c.stopping:
+			return nil, status.Error(codes.Unavailable, "this coordinator is stopping")
+		}
+	}
+}
+
+// answer returns the reply to a poll. It returns nil if there is no news, unless the reply is due.
+func (c nodesService) answer(
+	s *state.State, node string, req *choirv1.PollRequest, due bool,
+) (_ *choirv1.PollReply, err error) {
+	reply := &choirv1.PollReply{Releases: newer(s, node, req.Versions, protocol.Of(req.Protocol)),
+		Over: req.Working != nil && isOver(s, rounds.AttemptOf(req.Working.Key), node)}
+	roster := c.offerRoster(node, req, reply)
+	if protocol.Of(req.Protocol) >= protocol.V3 {
+		reply.Orders = orderNews(s.Orders, node)
+	}
+	orders := reply.Orders.GetLast() > req.LastOrder
+	if reply.Task, err = c.taskFor(s, node, req); err != nil {
+		return nil, err
+	}
+	if reply.Task != nil {
+		c.rounds.Presence.NoteTask(node, reply.Task.Key, c.deps.Now())
+	} else if len(reply.Releases) == 0 && !reply.Over && !roster && !orders && !due {
+		return nil, nil
+	}
+	reply.Addresses, reply.Head = c.addresses(s, reply.Task), c.ownHead(s)
+	reply.Ended, reply.Officers = ended(s, node, req.Uncertain), s.OfficerKeys()
+	reply.Canaries, reply.Forget = canary.Running(s), doneWith(s, req.Keeps)
+	reply.Rollback = slices.ContainsFunc(reply.Releases, func(ref *choirv1.ReleaseRef) bool {
+		r, _ := s.Release(ref.Model, ref.Version)
+		return r.From > 0
+	})
+	reply.BusyMs = uint32(c.rounds.Presence.Busy() / time.Millisecond)
+	return reply, nil
+}
+
+// isOver reports whether an attempt takes no update of a node any more. One that this replica does
+// not know yet is not over.
+func isOver(s *state.State, key rounds.Attempt, node string) bool {
+	j := s.Jobs[key.Job]
+	if gone := s.Deleted[key.Job] || lost(s, key) > 0; gone || j == nil {
+		return gone
+	}
+	r := j.Find(key.Round, key.Number)
+	return r != nil && (r.Phase != state.PhaseOpen || j.Ended() || r.Invites(node) && !r.Wants(node))
+}
+
+// maxUncertain bounds how many attempts a poll may ask about. A node asks about one for each job.
+const maxUncertain = 64
+
+// ended returns how attempts ended for a node. It leaves out those that are still open.
+func ended(s *state.State, node string, keys []*choirv1.RoundKey) (out []*choirv1.RoundEnd) {
+	for _, k := range keys[:min(len(keys), maxUncertain)] {
+		if lost(s, rounds.AttemptOf(k)) > 0 {
+			out = append(out, &choirv1.RoundEnd{Key: k})
+			continue
+		}
+		j := s.Jobs[k.GetJob()]
+		if j == nil {
+			continue
+		}
+		if r := j.Find(k.Round, k.Attempt); r != nil && r.Over() {
+			out = append(out, &choirv1.RoundEnd{Key: k, Closed: rounds.Keeps(r, node)})
+		}
+	}
+	return out
+}
+
+// newer lists the newest release of each model that the node can serve and does not have.
+func newer(
+	s *state.State, node string, held map[string]uint64, speaks uint32,
+) []*choirv1.ReleaseRef {
+	var out []*choirv1.ReleaseRef
+	for _, name := range slices.Sorted(maps.Keys(s.Releases)) {
+		for _, r := range slices.Backward(s.Releases[name]) {
+			if protocol.Of(r.Protocol) > speaks {
+				continue
+			}
+			if r.Ends(node) { // an earlier one comes back only by a rollback
+				break
+			}
+			if r.Deleted || r.Withheld() != "" || !r.Gets(node) {
+				continue
+			}
+			if r.Version > held[name] {
+				out = append(out, &choirv1.ReleaseRef{Model: name, Version: r.Version})
+			}
+			break
+		}
+	}
+	return out
+}
+
+// taskFor is the task that answers a poll, or nil if there is none or the node rests or works.
+func (c nodesService) taskFor(
+	s *state.State, node string, req *choirv1.PollRequest,
+) (*choirv1.Task, error) {
+	if req.Resting || req.Leaving || req.Working != nil {
+		return nil, nil
+	}
+	return c.task(s, node, protocol.Of(req.Protocol), append(req.Finished, req.Done))
+}
+
+// task is the node's invitation, or nil. It is an open round that invites the node, has not counted
+// it, and is later than the node's last one. If several jobs have one, the job comes first for
+// which the node has worked least recently. A node whose program is too old for the job declines.
+func (c nodesService) task(
+	s *state.State, node string, speaks uint32, finished []*choirv1.RoundKey,
+) (*choirv1.Task, error) {
+	for _, name := range byTurn(s.Jobs, finished) {
+		j := s.Jobs[name]
+		r := j.Active()
+		if j.Ended() || r == nil || !r.Wants(node) {
+			continue
+		}
+		done := func(k *choirv1.RoundKey) bool { return k.GetJob() == name && !after(r, k) }
+		if _, counted := r.Accepted[node]; counted || slices.ContainsFunc(finished, done) {
+			continue
+		}
+		t := rounds.TaskOf(s, j, r)
+		if err := rounds.CheckProtocol(t.Job, speaks); err != nil {
+			c.rounds.Declines.Note(s, node, []*choirv1.Decline{{Key: t.Key, Reason: err.Error()}})
+			continue
+		}
+		t.Keys, t.RemainingMs = epochKeys(s, r), c.rounds.RemainingMs(t.Job, t.Key, speaks)
+		t.Protocol, t.Grouped = min(speaks, protocol.Of(r.Protocol)), rounds.Grouped(r)
+		t.Next = c.rounds.Next(s, name, r)
+		if t.Grouped && !r.Adopted() { // each step has its own time
+			t.RemainingMs = max(t.Job.DurationMs, t.Job.LongestMs)
+		}
+		return t, nil
+	}
+	return nil, nil
+}
+
+// byTurn orders jobs by when the node last finished a task for them, then by name. Jobs that it has
+// not worked for come first.
+func byTurn(jobs map[string]*state.Job, finished []*choirv1.RoundKey) []string {
+	last := map[string]int{}
+	for i, k := range finished { // the latest stands last
+		last[k.GetJob()] = i + 1
+	}
+	return slices.SortedFunc(maps.Keys(jobs),
+		func(a, b string) int { return cmp.Or(cmp.Compare(last[a], last[b]), cmp.Compare(a, b)) })
+}
+
+// after reports whether an attempt is later than one that a node has finished. Rounds lost in a
+// restore may have had higher numbers.
+func after(r *state.Round, done *choirv1.RoundKey) bool {
+	if now, then := audit.RestoreOf(r.Attempt), audit.RestoreOf(done.Attempt); now != then {
+		return now > then
+	}
+	return r.Number > done.Round || r.Number == done.Round && r.Attempt > done.Attempt
+}
+
+// epochKeys are the keys to which nodes seal their updates of a round.
+func epochKeys(s *state.State, r *state.Round) []*choirv1.EpochKey {
+	var out []*choirv1.EpochKey
+	for _, k := range s.RoundKeys(r) {
+		out = append(out, &choirv1.EpochKey{
+			Coordinator: k.Coordinator, Epoch: k.Epoch, Recipient: k.Recipient, Signature: k.Signature,
+			Chain: k.Chain,
+		})
+	}
+	return out
+}
+
+// addresses orders the voters by their load, as gossip tells it. Voters that gossip does not know
+// come last, by name. A coordinator that joined after the task's round began cannot open its
+// updates, and is left out.
+func (c nodesService) addresses(s *state.State, task *choirv1.Task) []*choirv1.UploadAddress {
+	var out []*choirv1.UploadAddress
+	listed := map[string]bool{}
+	for _, m := range c.members.ByLoad() {
+		if v, ok := s.Coordinator(m.Name); ok && !listed[m.Name] {
+			listed[m.Name] = true
+			out = append(out, &choirv1.UploadAddress{Name: v.Name, Address: v.Address})
+		}
+	}
+	for _, v := range s.Coordinators {
+		if !listed[v.Name] {
+			out = append(out, &choirv1.UploadAddress{Name: v.Name, Address: v.Address})
+		}
+	}
+	if task != nil {
+		out = slices.DeleteFunc(out, func(a *choirv1.UploadAddress) bool {
+			return !slices.ContainsFunc(task.Keys,
+				func(k *choirv1.EpochKey) bool { return k.Coordinator == a.Name })
+		})
+	}
+	return out
+}

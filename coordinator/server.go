@@ -1,0 +1,153 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"choir.example/coordinator/internal/cluster"
+	"choir.example/coordinator/state"
+	"choir.example/internal/rpc"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+)
+
+// server makes the gRPC server with all services.
+func (c *Coordinator) server() *grpc.Server {
+	s := grpc.NewServer(append(rpc.Server(),
+		grpc.Creds(c.wire.ServerCredentials()),
+		grpc.UnaryInterceptor(c.authoriseUnary), grpc.StreamInterceptor(c.authoriseStream),
+		grpc.MaxConcurrentStreams(256), grpc.WaitForHandlers(true),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 30 * time.Second,
+			PermitWithoutStream: true}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 2 * time.Minute,
+			Timeout: 20 * time.Second}),
+	)...)
+	choirv1.RegisterEnrolmentServer(s, enrolmentService{Coordinator: c})
+	heads := newHeadsService(c)
+	choirv1.RegisterHeadsServer(s, heads)
+	choirv1.RegisterNodesServer(s, nodesService{Coordinator: c, heads: heads})
+	choirv1.RegisterMaskingServer(s, maskingService{Coordinator: c})
+	choirv1.RegisterSuccessionsServer(s, successionsService{Coordinator: c})
+	choirv1.RegisterRelaysServer(s, relaysService{Coordinator: c})
+	choirv1.RegisterOperatorsServer(s, operatorsService{Coordinator: c})
+	choirv1.RegisterUpkeepServer(s, upkeepService{Coordinator: c})
+	choirv1.RegisterOfficersServer(s, officersService{Coordinator: c})
+	choirv1.RegisterLineageServer(s, &lineageService{Coordinator: c})
+	choirv1.RegisterOrdersServer(s, ordersService{Coordinator: c})
+	choirv1.RegisterRolloutsServer(s, rolloutsService{Coordinator: c})
+	choirv1.RegisterRestorationsServer(s, restorationsService{Coordinator: c})
+	choirv1.RegisterWithdrawalsServer(s, withdrawalsService{Coordinator: c})
+	choirv1.RegisterRostersServer(s, rostersService{Coordinator: c})
+	choirv1.RegisterPeersServer(s, peersService{Coordinator: c})
+	return s
+}
+
+// identityKey is the context key of the caller's identity.
+type identityKey struct{}
+
+// caller returns who calls. Its role is RoleNone if it presented no certificate.
+func caller(ctx context.Context) seal.Identity {
+	id, _ := ctx.Value(identityKey{}).(seal.Identity)
+	return id
+}
+
+// authorise puts the caller's identity into the context, or refuses the call. The handshake has
+// verified the certificate. Revocation is checked again here, because connections live long.
+func (c *Coordinator) authorise(ctx context.Context, method string) (context.Context, error) {
+	id := seal.Identity{Role: seal.RoleNone}
+	if p, ok := peer.FromContext(ctx); ok {
+		if info, ok := p.AuthInfo.(credentials.TLSInfo); ok && len(info.State.PeerCertificates) > 0 {
+			var err error
+			if id, err = c.identify(info.State); err != nil {
+				return nil, status.Errorf(codes.Unauthenticated, "verify certificate: %v", err)
+			}
+			if err := c.admit(id); err != nil {
+				return nil, status.Errorf(codes.Unauthenticated, "%v", err)
+			}
+		}
+	}
+	if !allowed(method, id.Role) {
+		return nil, status.Errorf(codes.PermissionDenied, "%s may not call %s", cluster.CallerName(id),
+			method)
+	}
+	if slices.Contains(readers, id.Role) {
+		ctx = cluster.For(ctx, id)
+	}
+	return context.WithValue(ctx, identityKey{}, id), nil
+}
+
+func (c *Coordinator) authoriseUnary(
+	ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler,
+) (any, error) {
+	ctx, err := c.authorise(ctx, info.FullMethod)
+	if err != nil {
+		return nil, err
+	}
+	leave, err := c.admitCall(ctx, info.FullMethod)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	if err := c.current(ctx, info.FullMethod); err != nil {
+		return nil, err
+	}
+	return next(ctx, req)
+}
+
+func (c *Coordinator) authoriseStream(
+	srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler,
+) error {
+	ctx, err := c.authorise(ss.Context(), info.FullMethod)
+	if err != nil {
+		return err
+	}
+	leave, err := c.admitCall(ctx, info.FullMethod)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	if err := c.current(ctx, info.FullMethod); err != nil {
+		return err
+	}
+	return next(srv, &identifiedStream{ss, ctx})
+}
+
+// identifiedStream is a stream whose context knows the caller.
+type identifiedStream struct {
+	grpc.ServerStream
+	ctx context.Context
+}
+
+func (s *identifiedStream) Context() context.Context { return s.ctx }
+
+// rpcError maps the errors of commands to gRPC codes. No other function does.
+func rpcError(doing string, err error) error {
+	code := codes.Unavailable
+	switch {
+	case errors.Is(err, state.ErrToken):
+		code = codes.PermissionDenied
+	case errors.Is(err, state.ErrExists):
+		code = codes.AlreadyExists
+	case errors.Is(err, state.ErrStale), errors.Is(err, state.ErrCohort),
+		errors.Is(err, state.ErrBudget), errors.Is(err, state.ErrState),
+		errors.Is(err, state.ErrProtocol):
+		code = codes.FailedPrecondition
+	case cluster.IsRefusal(err):
+		code = codes.InvalidArgument
+	}
+	if errors.Is(err, state.ErrState) || strings.HasPrefix(err.Error(), doing) {
+		// It names the action itself. If it gives a reason too, the words of ErrState add nothing.
+		return status.Error(code, strings.Replace(err.Error(), state.ErrState.Error()+": ", "", 1))
+	}
+	return status.Errorf(code, "%s: %v", doing, err)
+}

@@ -1,0 +1,191 @@
+package coordinator
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/x509"
+	"fmt"
+	"time"
+
+	"choir.example/coordinator/internal/cluster"
+	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// enrolmentService is open to callers without a certificate.
+type enrolmentService struct {
+	choirv1.UnimplementedEnrolmentServer
+	*Coordinator
+}
+
+// Enrol admits a node that proves the secret of a token and the possession of its own key.
+func (c enrolmentService) Enrol(
+	ctx context.Context, req *choirv1.EnrolRequest,
+) (*choirv1.EnrolReply, error) {
+	if !seal.VerifyEnrolment(req.PublicKey, req.TokenId, req.Name, req.Proof) {
+		return nil, status.Error(codes.InvalidArgument, "enrol: the request is not signed by its own key")
+	}
+	secret := sha256.Sum256(req.TokenSecret)
+	cmd := &choirv1.Command{Body: &choirv1.Command_Enrol{Enrol: &choirv1.Enrol{
+		TokenId: req.TokenId, SecretHash: secret[:], Name: req.Name, PublicKey: req.PublicKey,
+		TimeMs: c.deps.Now().UnixMilli(),
+	}}}
+	if _, err := c.rehearse(ctx, req.TokenId, cmd); err != nil {
+		return nil, rpcError("enrol", err)
+	}
+	done, err := c.enrolling(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	err = c.proposer.Commit(ctx, cmd, nil)
+	if err != nil {
+		return nil, rpcError("enrol", err)
+	}
+	own := c.certificates.Load()
+	chain, err := own.issuer.CertifyNode(req.Name, req.PublicKey, c.deps.Now(), nodeCertificateLife)
+	if err != nil {
+		return nil, status.Errorf(codes.Internal, "enrol: %v", err)
+	}
+	return &choirv1.EnrolReply{Chain: chain, Root: own.root.Raw}, nil
+}
+
+// rehearse applies an enrolment or a request to join to a copy of the state. The callers have no
+// certificate yet, so a request that would be refused, or would change nothing, must not take a
+// place in the log. An unknown token passes, because another coordinator may just have made it.
+func (c enrolmentService) rehearse(
+	ctx context.Context, token string, cmd *choirv1.Command,
+) (news bool, err error) {
+	b, err := state.Encode(cmd)
+	if err != nil {
+		return false, &cluster.RefusedError{Err: err}
+	}
+	within, cancel := context.WithTimeout(ctx, newsTimeout)
+	defer cancel()
+	s, err := c.replica.Wait(within, func(s *state.State) bool { _, ok := s.Tokens[token]; return ok })
+	if err != nil {
+		s = c.replica.State()
+	}
+	next, refused := state.Apply(s, s.Index, c.replica.Term(), b)
+	if refused != nil && next.Log.Size() == s.Log.Size() {
+		return false, &cluster.RefusedError{Err: refused}
+	}
+	return next.Log.Size() != s.Log.Size(), nil
+}
+
+// Join posts a future coordinator's request, and answers it once an operator has approved it.
+func (c enrolmentService) Join(
+	ctx context.Context, req *choirv1.JoinRequest,
+) (*choirv1.JoinReply, error) {
+	if !seal.VerifyJoin(req.PublicKey, req.TokenId, req.Name, req.Address, req.IssuerKey, req.Proof) {
+		return nil, status.Error(codes.InvalidArgument, "join: the request is not signed by its own key")
+	}
+	if speaks, want := protocol.Of(req.Protocol), c.replica.State().Speaks(); speaks < want {
+		return nil, status.Errorf(codes.InvalidArgument,
+			"join: the program of %s speaks protocol %d, and the coordinators have agreed on %d: install the version that they run",
+			req.Name, speaks, want)
+	}
+	secret := sha256.Sum256(req.TokenSecret)
+	cmd := &choirv1.Command{Body: &choirv1.Command_RequestJoin{RequestJoin: &choirv1.RequestJoin{
+		TokenId: req.TokenId, SecretHash: secret[:], Name: req.Name, Address: req.Address,
+		PublicKey: req.PublicKey,
+		IssuerKey: req.IssuerKey, TimeMs: c.deps.Now().UnixMilli(),
+	}}}
+	news, err := c.rehearse(ctx, req.TokenId, cmd)
+	if err != nil {
+		return nil, rpcError("join", err)
+	}
+	if news { // a request that is already known takes no place in the log
+		done, err := c.enrolling(ctx)
+		if err != nil {
+			return nil, err
+		}
+		err = c.proposer.Commit(ctx, cmd, nil)
+		done()
+		if err != nil {
+			return nil, rpcError("join", err)
+		}
+	}
+	s := c.replica.State()
+	v, ok := s.Coordinator(req.Name)
+	if !ok || !certifies(v.Chain, req.PublicKey) {
+		return &choirv1.JoinReply{}, nil
+	}
+	return &choirv1.JoinReply{
+		Approved: true, Chain: v.Chain, Issuer: v.Issuer, Root: s.Root, Cluster: s.Cluster,
+		Coordinators: voterEntries(s),
+	}, nil
+}
+
+// Renew certifies an enrolled node's key again. The caller proves that it holds the key, so its
+// certificate may have expired.
+func (c enrolmentService) Renew(
+	_ context.Context, req *choirv1.RenewRequest,
+) (*choirv1.EnrolReply, error) {
+	s, now := c.replica.State(), c.deps.Now()
+	n, ok := s.Nodes[req.Name]
+	switch at := time.UnixMilli(req.TimeMs); {
+	case !ok || n.Revoked ||
+		!seal.VerifyRenewal(n.Key, s.Cluster, req.Name, req.TimeMs, req.Signature):
+		// The answer is the same for all three, so a caller without the key learns nothing about names.
+		return nil, status.Errorf(codes.FailedPrecondition,
+			"renew: node %q is not enrolled with this key, or was revoked", req.Name)
+	case at.Before(now.Add(-renewSkew)) || at.After(now.Add(renewSkew)):
+		return nil, status.Errorf(codes.InvalidArgument,
+			"renew: the clock of node %s says %s, this coordinator's %s; set the one that is wrong",
+			req.Name, at.UTC().Format(time.DateTime), now.UTC().Format(time.DateTime))
+	}
+	if err := c.renewable(req, now); err != nil {
+		return nil, status.Errorf(codes.FailedPrecondition, "renew: %v", err)
+	}
+	own := c.certificates.Load()
+	chain, err := own.issuer.CertifyNode(req.Name, n.Key, now, nodeCertificateLife)
+	if err != nil {
+		return nil, status.Errorf(codes.Internal, "renew: %v", err)
+	}
+	return &choirv1.EnrolReply{Chain: chain, Root: own.root.Raw}, nil
+}
+
+// renewable checks that the certificate is the node's and did not end too long ago.
+func (c enrolmentService) renewable(req *choirv1.RenewRequest, now time.Time) error {
+	if len(req.Chain) == 0 {
+		return fmt.Errorf("node %s shows no certificate", req.Name)
+	}
+	leaf, err := x509.ParseCertificate(req.Chain[0])
+	if err != nil {
+		return fmt.Errorf("certificate of node %s: %w", req.Name, err)
+	}
+	if now.After(leaf.NotAfter.Add(renewLate)) {
+		return fmt.Errorf("the certificate of node %s ended at %s, more than 30 days ago; the node needs a new token",
+			req.Name, leaf.NotAfter.UTC().Format(time.DateTime))
+	}
+	// also by a retired root: the key that signed the request is the enrolled one
+	id, err := c.roots().VerifyChain(req.Chain, whileValid(leaf, now))
+	if err != nil {
+		return fmt.Errorf("certificate of node %s: %w", req.Name, err)
+	}
+	if id.Role != seal.RoleNode || id.Name != req.Name {
+		return fmt.Errorf("node %s shows the certificate of %s", req.Name, cluster.CallerName(id))
+	}
+	return nil
+}
+
+// enrolling waits for a place to enrol or to ask to join: one for each address, few in all.
+func (c enrolmentService) enrolling(ctx context.Context) (done func(), err error) {
+	leave, err := c.limits.alone(ctx, hostOf(ctx))
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case c.enrolments <- struct{}{}:
+		return func() { <-c.enrolments; leave() }, nil
+	case <-ctx.Done():
+		leave()
+		return nil, status.Error(codes.ResourceExhausted, "too many enrolments at once; try again")
+	}
+}

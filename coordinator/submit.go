@@ -1,0 +1,107 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+
+	"choir.example/coordinator/internal/blobs"
+	"choir.example/coordinator/internal/rounds"
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/mechanism"
+	"choir.example/internal/platform/memory"
+	"choir.example/internal/protocol"
+	"choir.example/internal/rpc"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+)
+
+// checkMemory refuses a new job that is too large for this coordinator, and returns what it needs.
+func (c *Coordinator) checkMemory(spec *choirv1.JobSpec, file uint64) (int64, error) {
+	bytes, err := c.rounds.CheckMemory(spec, int64(min(file, blobs.MaxBytes)))
+	if err != nil {
+		return 0, status.Errorf(codes.FailedPrecondition, "submit job: %v", err)
+	}
+	return bytes, nil
+}
+
+// SubmitJob commits a job, which then starts by itself.
+func (c operatorsService) SubmitJob(
+	ctx context.Context, req *choirv1.SubmitJobRequest,
+) (*choirv1.SubmitJobReply, error) {
+	return c.submit(ctx, req, func() error { return c.rounds.StartFromRelease(ctx, req.Spec) })
+}
+
+// submit commits a job. start gives it the model that it starts from, if there is one.
+func (c *Coordinator) submit(
+	ctx context.Context, req *choirv1.SubmitJobRequest, start func() error,
+) (*choirv1.SubmitJobReply, error) {
+	needs, err := c.checkMemory(req.Spec, 0)
+	if err != nil {
+		return nil, err
+	}
+	sets, err := rounds.TakePublicSets(req)
+	if err == nil {
+		err = start()
+	}
+	if err == nil {
+		err = state.CheckSpec(req.Spec)
+	}
+	if err == nil {
+		err = c.rounds.CheckPublicSets(req.Spec, sets)
+	}
+	if err != nil {
+		return nil, status.Errorf(codes.InvalidArgument, "submit job: %v", err)
+	}
+	for _, s := range sets {
+		if _, err := c.rounds.StoreBlob(ctx, s.CSV); err != nil {
+			return nil, rpcError("submit job", err)
+		}
+	}
+	if req.FitDuration && c.replica.State().Speaks() >= protocol.V3 {
+		req.Spec.LongestMs = uint64(rounds.LongestAttempt.Milliseconds())
+	}
+	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli()}
+	if cmd.Baseline, err = c.rounds.FirstBaseline(ctx, req.Spec); err != nil {
+		return nil, rpcError("submit job", err)
+	}
+	if len(req.Spec.StartModel) > 0 || c.replica.State().Speaks() >= protocol.V2 {
+		cmd.By = caller(ctx).Name
+		if cmd.Prices, err = state.Prices(req.Spec); err != nil {
+			return nil, status.Errorf(codes.InvalidArgument, "submit job: %v", err)
+		}
+	}
+	if c.replica.State().Speaks() >= protocol.V3 {
+		if cmd.Reads, err = state.Reads(req.Spec); err != nil {
+			return nil, status.Errorf(codes.InvalidArgument, "submit job: %v", err)
+		}
+	}
+	if err := c.fitIntoLog(ctx, cmd); err != nil {
+		return nil, err
+	}
+	if err := c.requireOfficer(ctx); err != nil {
+		return nil, rpcError("submit job", err)
+	}
+	err = c.proposer.Commit(ctx, &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}},
+		func(s *state.State) bool { return submitted(s, cmd.Spec) })
+	if errors.Is(err, state.ErrExists) && c.replica.State().Deleted[req.Spec.Name] {
+		return nil, rpc.WithReason(rpcError("submit job", err), rpc.NameDeleted)
+	}
+	if err != nil {
+		return nil, rpcError("submit job", err)
+	}
+	if s, err := jobspec.Settings(req.Spec); err == nil {
+		c.deps.Log.Info("job has "+mechanism.Of(s.Privacy).Promise(s.Privacy), "job", req.Spec.Name,
+			"memory", memory.Size(needs))
+	}
+	return &choirv1.SubmitJobReply{Name: req.Spec.Name}, nil
+}
+
+// submitted reports whether the state holds a job with exactly this specification.
+func submitted(s *state.State, spec *choirv1.JobSpec) bool {
+	j, ok := s.Jobs[spec.Name]
+	return ok && proto.Equal(j.MustSpec(), spec)
+}

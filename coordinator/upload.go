@@ -1,0 +1,107 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"choir.example/coordinator/internal/rounds"
+	"choir.example/coordinator/state"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// Upload takes one update, and answers once the log knows its outcome.
+func (c nodesService) Upload(stream choirv1.Nodes_UploadServer) error {
+	node := caller(stream.Context()).Name
+	defer c.rounds.Presence.BeginCall(node, c.deps.Now)()
+	first, err := stream.Recv()
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	h := first.GetHeader()
+	if h == nil || len(h.Update) != 32 {
+		return status.Error(codes.InvalidArgument,
+			"upload: the first message is not a header with a digest")
+	}
+	key, digest := rounds.AttemptOf(h.Key), state.Digest(h.Update)
+	if out := c.lostOutcome(key, node, digest); out != nil {
+		return stream.Send(&choirv1.UploadReply{Body: &choirv1.UploadReply_Outcome{Outcome: out}})
+	}
+	s, err := c.known(stream.Context(), key)
+	if err != nil {
+		return status.Errorf(codes.NotFound, "upload: %v", err)
+	}
+	out := c.outcome(s, key, node, digest)
+	switch {
+	case out.GetPending() && !c.opens(s, key):
+		return status.Errorf(codes.Unavailable,
+			"upload: coordinator %s came after the round began and cannot open its updates; send to another",
+			c.cfg.Name)
+	case out.GetPending():
+		if j := s.Jobs[key.Job]; j != nil {
+			if err := c.rounds.Fits(j); err != nil {
+				return status.Errorf(codes.Unavailable, "upload: send to another coordinator: %v", err)
+			}
+		}
+		defer c.busy()()
+		u, err := c.rounds.Ingest(stream, s, key, node, h)
+		if err != nil {
+			return c.rounds.Reject(key, node, err)
+		}
+		if out, err = c.decided(stream.Context(), key, node, digest, u.Dropped); err != nil {
+			return err
+		}
+	case conflicts(s, key, node, digest):
+		if err := c.rounds.RecordConflict(stream, s, key, node, h); err != nil {
+			return c.rounds.Reject(key, node, err)
+		}
+	}
+	return stream.Send(&choirv1.UploadReply{Body: &choirv1.UploadReply_Outcome{Outcome: out}})
+}
+
+// opens reports whether updates of the round are sealed to this coordinator.
+func (c nodesService) opens(s *state.State, key rounds.Attempt) bool {
+	r := s.Jobs[key.Job].Find(key.Round, key.Number)
+	return r == nil || c.rounds.Opens(s, r)
+}
+
+// conflicts reports whether a different update of the node is counted in the attempt, and no
+// incident says so yet.
+func conflicts(s *state.State, key rounds.Attempt, node string, digest state.Digest) bool {
+	r := s.Jobs[key.Job].Find(key.Round, key.Number)
+	if r == nil || r.Incidents[node] == audit.ReasonEquivocation {
+		return false
+	}
+	a, counted := r.Accepted[node]
+	return counted && a.Update != digest
+}
+
+// decided waits for the outcome of an update that is in a batch here.
+func (c nodesService) decided(
+	ctx context.Context, key rounds.Attempt, node string, update state.Digest, dropped <-chan struct{},
+) (*choirv1.Outcome, error) {
+	for {
+		changed := c.replica.Changed()
+		if out := c.outcome(c.replica.State(), key, node, update); !out.GetPending() {
+			return out, nil
+		}
+		turned, doubt := c.upToDate.look()
+		if doubt != nil {
+			return nil, status.Errorf(codes.Unavailable, "upload: %v; send to another", doubt)
+		}
+		select {
+		case <-changed:
+		case <-turned:
+		case <-dropped:
+			return nil, status.Error(codes.Unavailable, "the batch was not committed; send again")
+		case <-c.stopping:
+			return nil, status.Error(codes.Unavailable, "this coordinator is stopping")
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
