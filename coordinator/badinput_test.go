@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/canon"
@@ -460,7 +460,7 @@ func TestNonsenseAgainAndAgain(t *testing.T) {
 	}
 	f.spoolEmpty("c1")
 	// the one that there is
-	k := m.rounds.Collector(rounds.AttemptOf(tasks[0].Key), nil, false)
+	k := m.rounds.Collector(attempt.Of(tasks[0].Key), nil, false)
 	f.eventually("the committed update is forgotten", func() bool { return k.InMemory() == 0 })
 }
 
@@ -494,7 +494,7 @@ func TestEquivocationBeforeTheBatch(t *testing.T) {
 	f.refused(t, bad.send(f.ctx()), codes.InvalidArgument, "weight 0")
 	f.incidentOf("a", audit.ReasonShape)
 	m.rounds.Config.BatchDelay = time.Minute
-	k := m.rounds.Collector(rounds.AttemptOf(tasks[0].Key), encoding.Plain(shape), false)
+	k := m.rounds.Collector(attempt.Of(tasks[0].Key), encoding.Plain(shape), false)
 	k.BeginUpload() // another upload is under way, so the batch waits
 	sent := make(chan *choirv1.Outcome, 1)
 	first, digest := n.sealed(tasks[0], n.payload(tasks[0], 1))

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"testing"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
@@ -29,7 +30,7 @@ func TestOwnBatchesAreMergedAfterTheCut(t *testing.T) {
 	}
 	add(0)
 	add(1)
-	made, key := &f.member("c1").rounds.PartialSums, rounds.AttemptOf(tasks[0].Key)
+	made, key := &f.member("c1").rounds.PartialSums, attempt.Of(tasks[0].Key)
 	// The receipts come from the applied log, a moment before the sums are kept.
 	own := map[state.Digest]rounds.PartialSum{}
 	f.eventually("two sums are kept", func() bool {

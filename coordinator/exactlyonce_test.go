@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
@@ -60,7 +60,7 @@ func TestDuplicateIsLeftOut(t *testing.T) {
 	others := slices.DeleteFunc([]string{"c1", "c2", "c3"}, func(s string) bool { return s == leader })
 	second := f.member(others[0])
 	f.round(others[0], 1, state.PhaseOpen)
-	key := rounds.AttemptOf(tasks[0].Key)
+	key := attempt.Of(tasks[0].Key)
 	s := second.replica.State()
 	j := s.Jobs["job"]
 	shape, err := second.rounds.Shape(j, j.Find(1, 1))

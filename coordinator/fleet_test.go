@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/internal/rounds"
@@ -263,13 +264,13 @@ func (f *fleet) lead() (stop func()) {
 
 // watch notes what becomes of each attempt. It gives up a fleet whose job stands still.
 func (f *fleet) watch(ctx context.Context, giveUp func()) {
-	known := map[rounds.Attempt]*fleetAttempt{}
+	known := map[attempt.ID]*fleetAttempt{}
 	still := time.AfterFunc(fleetStalls, giveUp)
 	defer still.Stop()
 	for {
 		changed, now := f.c.replica.Changed(), time.Now()
 		for _, r := range f.c.replica.State().Jobs[fleetJob].Rounds {
-			key := rounds.AttemptOf(r.Key(fleetJob))
+			key := attempt.Of(r.Key(fleetJob))
 			a := known[key]
 			if a == nil {
 				a = &fleetAttempt{Round: r, paused: f.elapsed(now), opened: now, counted: now,
@@ -299,7 +300,7 @@ func (f *fleet) watch(ctx context.Context, giveUp func()) {
 }
 
 // free are the nodes that could do a task of an attempt that has just opened, each with its life.
-func (f *fleet) free(key rounds.Attempt) map[string]int {
+func (f *fleet) free(key attempt.ID) map[string]int {
 	free := map[string]int{}
 	for name, n := range f.nodes {
 		if n.free(key) {
@@ -314,7 +315,7 @@ func (f *fleet) last(a *fleetAttempt) time.Time {
 	last := a.counted
 	for _, name := range a.Cohort {
 		if _, counted := a.Accepted[name]; !counted {
-			if until := f.nodes[name].until(rounds.AttemptOf(a.Key(fleetJob))); until.After(last) {
+			if until := f.nodes[name].until(attempt.Of(a.Key(fleetJob))); until.After(last) {
 				last = until
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
@@ -47,10 +48,10 @@ type fleetNode struct {
 
 	mu      sync.Mutex // guards the fields below
 	on      bool
-	lives   int            // counts its starts and its ends
-	open    bool           // it would do a task
-	working rounds.Attempt // the zero value between tasks
-	idle    time.Time      // since when it does nothing for an attempt, or is off
+	lives   int        // counts its starts and its ends
+	open    bool       // it would do a task
+	working attempt.ID // the zero value between tasks
+	idle    time.Time  // since when it does nothing for an attempt, or is off
 }
 
 // live runs the node, from one start to the next, until ctx ends.
@@ -67,7 +68,7 @@ func (n *fleetNode) live(ctx context.Context) {
 		killed := life.Err() != nil
 		kill()
 		n.set(func() {
-			n.on, n.open, n.working, n.idle, n.lives = false, false, rounds.Attempt{}, time.Now(),
+			n.on, n.open, n.working, n.idle, n.lives = false, false, attempt.ID{}, time.Now(),
 				n.lives+1
 		})
 		connection(n.name, false)
@@ -132,9 +133,9 @@ func (n *fleetNode) do(ctx context.Context, task *choirv1.Task) {
 	if n.rng.Float64() < n.late {
 		needed *= math.Pow(10, 1+n.rng.Float64())
 	}
-	n.set(func() { n.working = rounds.AttemptOf(task.Key) })
+	n.set(func() { n.working = attempt.Of(task.Key) })
 	pause.For(ctx, time.Duration(needed))
-	n.set(func() { n.working, n.idle = rounds.Attempt{}, time.Now() })
+	n.set(func() { n.working, n.idle = attempt.ID{}, time.Now() })
 	if ctx.Err() == nil {
 		n.send(ctx, task)
 	}
@@ -155,7 +156,7 @@ func (n *fleetNode) send(ctx context.Context, task *choirv1.Task) {
 // upload is Upload behind the door: what it makes of an envelope that was received, opened and
 // verified.
 func (n *fleetNode) upload(ctx context.Context, task *choirv1.Task) error {
-	c, key := n.f.c, rounds.AttemptOf(task.Key)
+	c, key := n.f.c, attempt.Of(task.Key)
 	service := nodesService{Coordinator: c}
 	defer c.rounds.Presence.BeginCall(n.name, time.Now)()
 	s, err := service.known(ctx, key)
@@ -201,10 +202,10 @@ func (n *fleetNode) sleeps() time.Duration {
 
 // free reports whether the node could do a task of an attempt that has just opened. One that works
 // for another is late.
-func (n *fleetNode) free(key rounds.Attempt) bool {
+func (n *fleetNode) free(key attempt.ID) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.on && n.open && (n.working == rounds.Attempt{} || n.working == key)
+	return n.on && n.open && (n.working == attempt.ID{} || n.working == key)
 }
 
 func (n *fleetNode) life() int {
@@ -214,7 +215,7 @@ func (n *fleetNode) life() int {
 }
 
 // until is since when an attempt cannot have an update of the node, and now if it still can.
-func (n *fleetNode) until(key rounds.Attempt) time.Time {
+func (n *fleetNode) until(key attempt.ID) time.Time {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.working == key {

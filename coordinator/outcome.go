@@ -1,7 +1,7 @@
 package coordinator
 
 import (
-	"choir.example/coordinator/internal/rounds"
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -12,7 +12,7 @@ import (
 // will be, pending otherwise. It reads the applied log alone, so every coordinator gives the same
 // answer, signed by itself.
 func (c nodesService) outcome(
-	s *state.State, key rounds.Attempt, node string, update state.Digest,
+	s *state.State, key attempt.ID, node string, update state.Digest,
 ) *choirv1.Outcome {
 	j, ok := s.Jobs[key.Job]
 	switch {
@@ -58,7 +58,7 @@ func pending() *choirv1.Outcome {
 }
 
 func (c nodesService) receipt(
-	s *state.State, key rounds.Attempt, node string, a state.Acceptance,
+	s *state.State, key attempt.ID, node string, a state.Acceptance,
 ) *choirv1.Outcome {
 	body := audit.Receipt{
 		Cluster: s.Cluster, Job: key.Job, Round: key.Round, Attempt: key.Number, Node: node,
@@ -70,7 +70,7 @@ func (c nodesService) receipt(
 }
 
 func (c nodesService) refusal(
-	s *state.State, key rounds.Attempt, node string, update state.Digest, index uint64, reason string,
+	s *state.State, key attempt.ID, node string, update state.Digest, index uint64, reason string,
 ) *choirv1.Outcome {
 	body := audit.Refusal{
 		Cluster: s.Cluster, Job: key.Job, Round: key.Round, Attempt: key.Number, Node: node,

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/canary"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
@@ -64,7 +65,7 @@ func (c nodesService) answer(
 	s *state.State, node string, req *choirv1.PollRequest, due bool,
 ) (_ *choirv1.PollReply, err error) {
 	reply := &choirv1.PollReply{Releases: newer(s, node, req.Versions, protocol.Of(req.Protocol)),
-		Over: req.Working != nil && isOver(s, rounds.AttemptOf(req.Working.Key), node)}
+		Over: req.Working != nil && isOver(s, attempt.Of(req.Working.Key), node)}
 	roster := c.offerRoster(node, req, reply)
 	if protocol.Of(req.Protocol) >= protocol.V3 {
 		reply.Orders = orderNews(s.Orders, node)
@@ -91,7 +92,7 @@ func (c nodesService) answer(
 
 // isOver reports whether an attempt takes no update of a node any more. One that this replica does
 // not know yet is not over.
-func isOver(s *state.State, key rounds.Attempt, node string) bool {
+func isOver(s *state.State, key attempt.ID, node string) bool {
 	j := s.Jobs[key.Job]
 	if gone := s.Deleted[key.Job] || lost(s, key) > 0; gone || j == nil {
 		return gone
@@ -106,7 +107,7 @@ const maxUncertain = 64
 // ended returns how attempts ended for a node. It leaves out those that are still open.
 func ended(s *state.State, node string, keys []*choirv1.RoundKey) (out []*choirv1.RoundEnd) {
 	for _, k := range keys[:min(len(keys), maxUncertain)] {
-		if lost(s, rounds.AttemptOf(k)) > 0 {
+		if lost(s, attempt.Of(k)) > 0 {
 			out = append(out, &choirv1.RoundEnd{Key: k})
 			continue
 		}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"choir.example/coordinator/internal/rounds"
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -34,7 +34,7 @@ func (c restorationsService) Restoration(
 }
 
 // lost returns the number of the restore that lost an attempt, or 0.
-func lost(s *state.State, key rounds.Attempt) uint64 {
+func lost(s *state.State, key attempt.ID) uint64 {
 	if j := s.Jobs[key.Job]; s.Deleted[key.Job] || j != nil && j.Find(key.Round, key.Number) != nil {
 		return 0
 	}
@@ -44,7 +44,7 @@ func lost(s *state.State, key rounds.Attempt) uint64 {
 // lostOutcome refuses an update for an attempt that a restore lost. It returns nil for other
 // attempts.
 func (c nodesService) lostOutcome(
-	key rounds.Attempt, node string, update state.Digest,
+	key attempt.ID, node string, update state.Digest,
 ) *choirv1.Outcome {
 	s := c.replica.State()
 	n := lost(s, key)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
@@ -83,8 +84,8 @@ type exchange struct {
 func (e *exchange) advance(
 	ctx context.Context, s *state.State, reign context.Context,
 ) (reply *choirv1.ExchangeReply, again <-chan time.Time, err error) {
-	key := rounds.AttemptOf(e.req.Key)
-	r := s.Jobs[key.Job].Find(key.Round, key.Number)
+	key := attempt.Of(e.req.Key)
+	r := key.In(s)
 	if r == nil || !r.Over() && s.Jobs[key.Job].Ended() {
 		if isOver(s, key, e.node) {
 			reply = &choirv1.ExchangeReply{Step: e.req.Step, Over: true,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/privacy/audit"
@@ -49,7 +50,7 @@ func (c nodesService) replayed(ctx context.Context) error {
 
 // known waits a moment until this replica has heard that the attempt takes updates. The node may
 // have learnt of it from another.
-func (c nodesService) known(ctx context.Context, key rounds.Attempt) (*state.State, error) {
+func (c nodesService) known(ctx context.Context, key attempt.ID) (*state.State, error) {
 	ctx, cancel := context.WithTimeout(ctx, newsTimeout)
 	defer cancel()
 	s, err := c.replica.Wait(ctx, func(s *state.State) bool {
@@ -72,7 +73,7 @@ func (c nodesService) GetOutcome(
 	if len(req.Update) != 32 {
 		return nil, status.Error(codes.InvalidArgument, "get outcome: the update's digest is missing")
 	}
-	key := rounds.AttemptOf(req.Key)
+	key := attempt.Of(req.Key)
 	if out := c.lostOutcome(key, caller(ctx).Name, state.Digest(req.Update)); out != nil {
 		return out, nil
 	}

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
@@ -83,9 +83,9 @@ func (c peersService) Presence(
 		return reply, nil
 	}
 	if req.Declined != nil {
-		reply.Used = c.rounds.Declines.Used(rounds.AttemptOf(req.Declined))
-		reply.Declined = c.rounds.Declines.Of(rounds.AttemptOf(req.Declined))
-		reply.Declining = c.rounds.Declines.Nodes(rounds.AttemptOf(req.Declined))
+		reply.Used = c.rounds.Declines.Used(attempt.Of(req.Declined))
+		reply.Declined = c.rounds.Declines.Of(attempt.Of(req.Declined))
+		reply.Declining = c.rounds.Declines.Nodes(attempt.Of(req.Declined))
 	} else if req.Job == "" { // rounds ask often, and do not need it
 		reply.Trouble, reply.DiskBytes = c.trouble(), c.usage.look(c.deps.Now()).bytes
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
@@ -70,7 +71,7 @@ func startStreamed(t *testing.T, nodes int, s fedavg.Settings) *streamed {
 	if f.shape, err = m.rounds.Shape(j, j.Find(1, 1)); err != nil {
 		t.Fatal(err)
 	}
-	f.collector = m.rounds.Collector(rounds.AttemptOf(f.tasks[0].Key), encoding.Plain(f.shape), false)
+	f.collector = m.rounds.Collector(attempt.Of(f.tasks[0].Key), encoding.Plain(f.shape), false)
 	return f
 }
 

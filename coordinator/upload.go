@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 
-	"choir.example/coordinator/internal/rounds"
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -27,7 +27,7 @@ func (c nodesService) Upload(stream choirv1.Nodes_UploadServer) error {
 		return status.Error(codes.InvalidArgument,
 			"upload: the first message is not a header with a digest")
 	}
-	key, digest := rounds.AttemptOf(h.Key), state.Digest(h.Update)
+	key, digest := attempt.Of(h.Key), state.Digest(h.Update)
 	if out := c.lostOutcome(key, node, digest); out != nil {
 		return stream.Send(&choirv1.UploadReply{Body: &choirv1.UploadReply_Outcome{Outcome: out}})
 	}
@@ -64,15 +64,15 @@ func (c nodesService) Upload(stream choirv1.Nodes_UploadServer) error {
 }
 
 // opens reports whether updates of the round are sealed to this coordinator.
-func (c nodesService) opens(s *state.State, key rounds.Attempt) bool {
-	r := s.Jobs[key.Job].Find(key.Round, key.Number)
+func (c nodesService) opens(s *state.State, key attempt.ID) bool {
+	r := key.In(s)
 	return r == nil || c.rounds.Opens(s, r)
 }
 
 // conflicts reports whether a different update of the node is counted in the attempt, and no
 // incident says so yet.
-func conflicts(s *state.State, key rounds.Attempt, node string, digest state.Digest) bool {
-	r := s.Jobs[key.Job].Find(key.Round, key.Number)
+func conflicts(s *state.State, key attempt.ID, node string, digest state.Digest) bool {
+	r := key.In(s)
 	if r == nil || r.Incidents[node] == audit.ReasonEquivocation {
 		return false
 	}
@@ -82,7 +82,7 @@ func conflicts(s *state.State, key rounds.Attempt, node string, digest state.Dig
 
 // decided waits for the outcome of an update that is in a batch here.
 func (c nodesService) decided(
-	ctx context.Context, key rounds.Attempt, node string, update state.Digest, dropped <-chan struct{},
+	ctx context.Context, key attempt.ID, node string, update state.Digest, dropped <-chan struct{},
 ) (*choirv1.Outcome, error) {
 	for {
 		changed := c.replica.Changed()

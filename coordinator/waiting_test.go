@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/coordinator/internal/rounds"
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -113,7 +113,7 @@ func TestAbandonedRoundTellsWhyNodesDeclined(t *testing.T) {
 		f.wait(c, "the job fails", func(s *state.State) bool { return s.Jobs["job"].Ended() })
 		key := &choirv1.RoundKey{Job: "job"}
 		m.rounds.Declines.Note(m.replica.State(), "a", []*choirv1.Decline{{Key: key}})
-		if len(m.rounds.Declines.Nodes(rounds.AttemptOf(key))) > 0 {
+		if len(m.rounds.Declines.Nodes(attempt.Of(key))) > 0 {
 			t.Errorf("%s remembers what nodes said of a job that has ended", c)
 		}
 	}

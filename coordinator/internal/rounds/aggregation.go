@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
@@ -26,25 +27,25 @@ type aggregation interface {
 // aggregationOf returns the aggregation of a job's active round.
 func (rs *Rounds) aggregationOf(job string, r *state.Round) aggregation {
 	s := rs.Replica.State()
-	a := attempt{rs, job, r, s.Jobs[job].MustSpec()}
+	a := ledAttempt{rs, job, r, s.Jobs[job].MustSpec()}
 	if r.Masks != nil {
 		return masked{a, rs.setupOf(s, job, r)}
 	}
 	return plain{a}
 }
 
-// attempt is an attempt that this coordinator leads.
-type attempt struct {
+// ledAttempt is an attempt that this coordinator leads.
+type ledAttempt struct {
 	*Rounds
 	job   string
 	found *state.Round // as it was when this leader took it up
 	spec  *choirv1.JobSpec
 }
 
-func (a attempt) key() *choirv1.RoundKey { return a.found.Key(a.job) }
+func (a ledAttempt) key() *choirv1.RoundKey { return a.found.Key(a.job) }
 
 // now returns the attempt as the log has it now.
-func (a attempt) now() *state.Round {
+func (a ledAttempt) now() *state.Round {
 	if r := a.Latest(a.job, a.found); r != nil {
 		return r
 	}
@@ -52,19 +53,19 @@ func (a attempt) now() *state.Round {
 }
 
 // charge commits the charge, whose fields about groups the caller sets.
-func (a attempt) charge(ctx context.Context, c *choirv1.Charge) error {
+func (a ledAttempt) charge(ctx context.Context, c *choirv1.Charge) error {
 	c.Key, c.Mechanism, c.Term = a.key(), state.Mechanism(a.spec), a.found.Term
 	return a.ProposeAsLeader(ctx, &choirv1.Command{Body: &choirv1.Command_Charge{Charge: c}})
 }
 
 // tooFew abandons an attempt that misses the minimum cohort. have says what it has.
-func (a attempt) tooFew(ctx context.Context, have string) *abandonError {
+func (a ledAttempt) tooFew(ctx context.Context, have string) *abandonError {
 	return &abandonError{fmt.Sprintf("%s, the minimum cohort is %d%s", have, a.spec.MinimumCohort,
 		a.declined(ctx, a.Replica.State(), a.key()))}
 }
 
 // plain adds updates that coordinators can read.
-type plain struct{ attempt }
+type plain struct{ ledAttempt }
 
 // collect waits until the goal is reached, no node is left to wait for, or the time is over.
 func (p plain) collect(ctx context.Context) error {
@@ -98,7 +99,7 @@ func accepted(r *state.Round, node string) bool {
 // combine merges the committed batches and charges the round.
 func (p plain) combine(ctx context.Context) (*roundUpdates, error) {
 	s, r := p.Replica.State(), p.now()
-	all, err := p.merge(ctx, s, s.Jobs[p.job], r, p.ownSums(ctx, AttemptOf(p.key())))
+	all, err := p.merge(ctx, s, s.Jobs[p.job], r, p.ownSums(ctx, attempt.Of(p.key())))
 	if err == nil && r.Phase == state.PhaseCut {
 		err = p.charge(ctx, &choirv1.Charge{})
 	}

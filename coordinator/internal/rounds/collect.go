@@ -7,32 +7,20 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/encoding"
 	"choir.example/privacy/audit"
-	choirv1 "choir.example/proto/choir/v1"
 
 	"golang.org/x/sync/errgroup"
 )
-
-// Attempt names one attempt at one round of a job.
-type Attempt struct {
-	Job    string
-	Round  uint64
-	Number uint32
-}
-
-// AttemptOf returns the attempt that a key names.
-func AttemptOf(k *choirv1.RoundKey) Attempt {
-	return Attempt{k.GetJob(), k.GetRound(), k.GetAttempt()}
-}
 
 // Collector collects the verified updates that this coordinator receives for one attempt, and
 // commits them in batches. Each coordinator has its own collector; the log brings their batches
 // together.
 type Collector struct {
 	rounds *Rounds
-	key    Attempt
+	key    attempt.ID
 	adder  encoding.Adder
 	each   bool   // batches keep each update, not their sum
 	room   places // for verified updates; more wait in the spool
@@ -47,7 +35,7 @@ type Collector struct {
 }
 
 // Collector returns this coordinator's collector for an attempt. It starts one if there is none.
-func (rs *Rounds) Collector(key Attempt, adder encoding.Adder, each bool) *Collector {
+func (rs *Rounds) Collector(key attempt.ID, adder encoding.Adder, each bool) *Collector {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if k, ok := rs.collectors[key]; ok {
@@ -271,10 +259,6 @@ func (k *Collector) take(n int) []*VerifiedUpdate {
 
 // open reports whether the attempt still accepts batches, according to this replica.
 func (k *Collector) open() bool {
-	j, ok := k.rounds.Replica.State().Jobs[k.key.Job]
-	if !ok {
-		return false
-	}
-	r := j.Find(k.key.Round, k.key.Number)
+	r := k.key.In(k.rounds.Replica.State())
 	return r != nil && r.Phase == state.PhaseOpen
 }

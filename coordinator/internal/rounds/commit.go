@@ -61,7 +61,7 @@ func (k *Collector) commit(ctx context.Context, batch []*VerifiedUpdate) error {
 
 // underWay reports whether the attempt is not over, according to this replica.
 func (k *Collector) underWay() bool {
-	r := k.rounds.Replica.State().Jobs[k.key.Job].Find(k.key.Round, k.key.Number)
+	r := k.key.In(k.rounds.Replica.State())
 	return r != nil && !r.Over()
 }
 
@@ -86,11 +86,7 @@ func (k *Collector) addUp(ctx context.Context, sum encoding.Sum, batch []*Verifi
 
 // equivocation records an incident if a node's update differs from the counted one.
 func (k *Collector) equivocation(u *VerifiedUpdate) {
-	j := k.rounds.Replica.State().Jobs[k.key.Job]
-	if j == nil {
-		return
-	}
-	if r := j.Find(k.key.Round, k.key.Number); r != nil {
+	if r := k.key.In(k.rounds.Replica.State()); r != nil {
 		if a, ok := r.Accepted[u.Node]; ok && a.Update != u.Digest {
 			k.rounds.incident(k.key, u.Node, audit.ReasonEquivocation, a.Update[:], u.Digest[:])
 		}
@@ -104,13 +100,13 @@ func (k *Collector) propose(
 ) (id, digest state.Digest, err error) {
 	digest, size := encoding.Digest(sum)
 	s := k.rounds.Replica.State()
-	r := s.Jobs[k.key.Job].Find(k.key.Round, k.key.Number)
+	r := k.key.In(s)
 	if r == nil || r.Over() {
 		return id, digest, k.stale()
 	}
 	body := k.rounds.batchBody(batch, sum, size, k.each, recipients(s, r))
 	cmd := &choirv1.AcceptBatch{
-		Key:    &choirv1.RoundKey{Job: k.key.Job, Round: k.key.Round, Attempt: k.key.Number},
+		Key:    k.key.Key(),
 		Weight: sum.Weight(), Coordinator: k.rounds.Name, Sum: digest[:],
 	}
 	for _, u := range batch {
@@ -171,11 +167,7 @@ func (k *Collector) accept(ctx context.Context, cmd *choirv1.AcceptBatch) error 
 
 // committed reports whether this replica's log holds the batch.
 func (k *Collector) committed(id [32]byte) bool {
-	j := k.rounds.Replica.State().Jobs[k.key.Job]
-	if j == nil {
-		return false
-	}
-	r := j.Find(k.key.Round, k.key.Number)
+	r := k.key.In(k.rounds.Replica.State())
 	return r != nil && slices.ContainsFunc(r.Batches, func(b state.Batch) bool { return b.ID == id })
 }
 

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"unicode"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -33,7 +34,7 @@ func newDeclines() Declines {
 }
 
 type decline struct {
-	Attempt
+	id     attempt.ID
 	reason string
 	used   bool // the node has helped to unmask the round before
 }
@@ -46,7 +47,7 @@ func (d *Declines) Note(s *state.State, node string, told []*choirv1.Decline) {
 		return s.Jobs[job] == nil || s.Jobs[job].Ended()
 	})
 	for _, t := range told[:min(len(told), declineTold)] {
-		key := AttemptOf(t.Key)
+		key := attempt.Of(t.Key)
 		if j := s.Jobs[key.Job]; j == nil || j.Ended() {
 			continue
 		}
@@ -67,11 +68,11 @@ func (d *Declines) changed() <-chan struct{} {
 }
 
 // Nodes lists the nodes that declined an attempt.
-func (d *Declines) Nodes(key Attempt) (nodes []string) {
+func (d *Declines) Nodes(key attempt.ID) (nodes []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for node, told := range d.jobs[key.Job] {
-		if told.Attempt == key {
+		if told.id == key {
 			nodes = append(nodes, node)
 		}
 	}
@@ -79,11 +80,11 @@ func (d *Declines) Nodes(key Attempt) (nodes []string) {
 }
 
 // Used lists the nodes that declined an attempt because they have unmasked its round before.
-func (d *Declines) Used(key Attempt) (nodes []string) {
+func (d *Declines) Used(key attempt.ID) (nodes []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for node, told := range d.jobs[key.Job] {
-		if told.Attempt == key && told.used {
+		if told.id == key && told.used {
 			nodes = append(nodes, node)
 		}
 	}
@@ -91,11 +92,11 @@ func (d *Declines) Used(key Attempt) (nodes []string) {
 }
 
 // Of lists the declines of an attempt, by node.
-func (d *Declines) Of(key Attempt) (out []*choirv1.NodeDecline) {
+func (d *Declines) Of(key attempt.ID) (out []*choirv1.NodeDecline) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, node := range slices.Sorted(maps.Keys(d.jobs[key.Job])) {
-		if told := d.jobs[key.Job][node]; told.Attempt == key && len(out) < declineTold {
+		if told := d.jobs[key.Job][node]; told.id == key && len(out) < declineTold {
 			out = append(out, &choirv1.NodeDecline{Node: node, Reason: told.reason})
 		}
 	}
@@ -116,7 +117,7 @@ func printable(text string) string {
 // declined describes why nodes declined an attempt, as any coordinator heard it. The most frequent
 // reasons come first. It is empty if no node declined.
 func (rs *Rounds) declined(ctx context.Context, s *state.State, key *choirv1.RoundKey) string {
-	all := rs.Declines.Of(AttemptOf(key))
+	all := rs.Declines.Of(attempt.Of(key))
 	for _, reply := range rs.Peers.AskResponsive(ctx, s.Coordinators,
 		&choirv1.PresenceRequest{Declined: key}) {
 		all = append(all, reply.Declined...)

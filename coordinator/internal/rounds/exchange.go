@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/privacy/audit"
@@ -259,7 +260,7 @@ func (rs *Rounds) read(
 		wrong = check(l.message)
 	}
 	if wrong != nil {
-		rs.incident(AttemptOf(req.Key), node, audit.ReasonSignature, nil, nil)
+		rs.incident(attempt.Of(req.Key), node, audit.ReasonSignature, nil, nil)
 		return l, status.Errorf(codes.InvalidArgument, "node %s, round %d, step %s: %v", node, r.Number,
 			stepName(req.Step), wrong)
 	}
@@ -297,8 +298,8 @@ func (rs *Rounds) Opens(s *state.State, r *state.Round) bool {
 func (rs *Rounds) NoteDeclines(s *state.State, node string, told []*choirv1.Decline) {
 	rs.Declines.Note(s, node, told)
 	for _, d := range told[:min(len(told), declineTold)] {
-		key := AttemptOf(d.Key)
-		r := s.Jobs[key.Job].Find(key.Round, key.Number)
+		key := attempt.Of(d.Key)
+		r := key.In(s)
 		if d.BadBox == 0 || d.BadBox > secagg.MaxGroup || r == nil || r.Incidents[node] != "" {
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -56,7 +57,7 @@ func (rs *Rounds) gather(
 		q.step = choirv1.Step_STEP_KEYS
 	}
 	began, key, timed := time.Now(), r.Key(job), timedStep{job, r.Kind, q.step}
-	p := patience{key: AttemptOf(key), busy: time.Duration(len(q.asked)) * nodeLoad,
+	p := patience{key: attempt.Of(key), busy: time.Duration(len(q.asked)) * nodeLoad,
 		duration: duration, grouped: q.step > choirv1.Step_STEP_KEYS, adopted: q.adopted,
 		allNeeded: len(q.asked) <= int(spec.MinimumCohort),
 		lastTime:  func(node string) time.Duration { return rs.responseTimes.of(timed, node) }}
@@ -143,7 +144,7 @@ func (rs *Rounds) openFor(key *choirv1.RoundKey, began time.Time) time.Duration 
 
 // refusers returns a function that reports whether a node has declined an attempt or been revoked.
 func (rs *Rounds) refusers(
-	s *state.State, key Attempt, declinedElsewhere []string,
+	s *state.State, key attempt.ID, declinedElsewhere []string,
 ) func(node string) bool {
 	declined := map[string]bool{}
 	for _, node := range append(rs.Declines.Nodes(key), declinedElsewhere...) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
@@ -17,7 +18,7 @@ import (
 // masked adds updates that only their group's sum reveals (privacy/secagg). Each step ends with a
 // command; until then its messages are in the mailbox.
 type masked struct {
-	attempt
+	ledAttempt
 	setup *setup
 }
 
@@ -84,7 +85,7 @@ func (m masked) fixGroups(ctx context.Context, r *state.Round) error {
 			if len(pending) == 0 {
 				m.reports.miss(m.job, silent)
 			}
-			nodes := m.announced(r, m.refusers(m.Replica.State(), AttemptOf(m.key()), nil))
+			nodes := m.announced(r, m.refusers(m.Replica.State(), attempt.Of(m.key()), nil))
 			if len(nodes) < least || enough && len(nodes) < int(r.Goal) {
 				return pending, enough // arranging costs more than counting
 			}
@@ -374,7 +375,7 @@ func (m masked) checkUnused(ctx context.Context) error {
 	if j := s.Jobs[m.job]; j == nil || j.Past == 0 {
 		return nil
 	}
-	used := m.Declines.Used(AttemptOf(m.key()))
+	used := m.Declines.Used(attempt.Of(m.key()))
 	for _, reply := range m.Peers.AskResponsive(ctx, s.Coordinators,
 		&choirv1.PresenceRequest{Declined: m.key()}) {
 		used = append(used, reply.Used...)

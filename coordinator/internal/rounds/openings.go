@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -16,7 +17,7 @@ type Openings struct {
 }
 
 type Opening struct {
-	Attempt
+	id   attempt.ID
 	At   time.Time
 	term uint64
 }
@@ -27,7 +28,7 @@ func (o *Openings) Note(key *choirv1.RoundKey, now time.Time, term uint64) {
 	if o.byJob == nil {
 		o.byJob = map[string]Opening{}
 	}
-	o.byJob[key.Job] = Opening{AttemptOf(key), now, term}
+	o.byJob[key.Job] = Opening{attempt.Of(key), now, term}
 }
 
 func (o *Openings) Forget(job string) {
@@ -40,7 +41,7 @@ func (o *Openings) Forget(job string) {
 func (o *Openings) Of(key *choirv1.RoundKey) Opening {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if open := o.byJob[key.Job]; open.Attempt == AttemptOf(key) {
+	if open := o.byJob[key.Job]; open.id == attempt.Of(key) {
 		return open
 	}
 	return Opening{}

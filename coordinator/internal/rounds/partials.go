@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/encoding"
 )
@@ -19,7 +20,7 @@ type PartialSums struct {
 
 // attemptPartials are the batches of a job's latest attempt, within the limit.
 type attemptPartials struct {
-	key     Attempt
+	key     attempt.ID
 	bytes   int
 	batches map[state.Digest]PartialSum
 }
@@ -47,7 +48,7 @@ func (p *PartialSums) fit(adder encoding.Adder) int {
 }
 
 // Add keeps the sum of a committed batch if there is room. p then owns the sum.
-func (p *PartialSums) Add(key Attempt, batch state.Digest, one PartialSum) {
+func (p *PartialSums) Add(key attempt.ID, batch state.Digest, one PartialSum) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	known := p.byJob[key.Job]
@@ -65,7 +66,7 @@ func (p *PartialSums) Add(key Attempt, batch state.Digest, one PartialSum) {
 
 // empty returns an empty sum for the next batch. If there is no room for one more, it gives up a
 // sum that it keeps, whose batch is then read back.
-func (p *PartialSums) empty(key Attempt, adder encoding.Adder) encoding.Sum {
+func (p *PartialSums) empty(key attempt.ID, adder encoding.Adder) encoding.Sum {
 	if sum := p.evict(key, adder.SumBytes()); sum != nil {
 		sum.Clear()
 		return sum
@@ -73,7 +74,7 @@ func (p *PartialSums) empty(key Attempt, adder encoding.Adder) encoding.Sum {
 	return adder.NewSum()
 }
 
-func (p *PartialSums) evict(key Attempt, bytes int) encoding.Sum {
+func (p *PartialSums) evict(key attempt.ID, bytes int) encoding.Sum {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	known := p.byJob[key.Job]
@@ -92,7 +93,7 @@ func (p *PartialSums) evict(key Attempt, bytes int) encoding.Sum {
 }
 
 // Take removes and returns the sums of an attempt, by batch.
-func (p *PartialSums) Take(key Attempt) map[state.Digest]PartialSum {
+func (p *PartialSums) Take(key attempt.ID) map[state.Digest]PartialSum {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	known := p.byJob[key.Job]
@@ -105,7 +106,7 @@ func (p *PartialSums) Take(key Attempt) map[state.Digest]PartialSum {
 
 // ownSums takes the sums of an attempt that is cut. If there is room for only one, it first waits
 // until the collector has given that back.
-func (rs *Rounds) ownSums(ctx context.Context, key Attempt) map[state.Digest]PartialSum {
+func (rs *Rounds) ownSums(ctx context.Context, key attempt.ID) map[state.Digest]PartialSum {
 	rs.mu.Lock()
 	k := rs.collectors[key]
 	rs.mu.Unlock()

@@ -3,6 +3,7 @@ package rounds
 import (
 	"testing"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
@@ -14,8 +15,8 @@ import (
 func TestPartialsAreBounded(t *testing.T) {
 	const half = partialBytes / 16 // coordinates that take half of the room
 	p := PartialSums{byJob: map[string]*attemptPartials{}, limit: partialBytes}
-	first, second := AttemptOf(&choirv1.RoundKey{Job: "a", Round: 1, Attempt: 1}),
-		AttemptOf(&choirv1.RoundKey{Job: "a", Round: 1, Attempt: 2})
+	first, second := attempt.Of(&choirv1.RoundKey{Job: "a", Round: 1, Attempt: 1}),
+		attempt.Of(&choirv1.RoundKey{Job: "a", Round: 1, Attempt: 2})
 	adder := encoding.Plain(fedavg.Shape{Vectors: []int{half}})
 	sum := adder.NewSum()
 	for i := range byte(3) {

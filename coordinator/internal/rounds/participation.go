@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -13,11 +14,11 @@ import (
 // Participation counts each node's training rounds from the audit log. Each call continues where
 // the last one stopped.
 type Participation struct {
-	mu       sync.Mutex           // guards the fields below
-	read     uint64               // number of records
-	enrolled map[string]uint64    // by node: record of its first enrolment
-	counted  map[Attempt][]string // nodes of training rounds that are still open
-	closed   map[string]*closings // by the jobs' condition on nodes
+	mu       sync.Mutex              // guards the fields below
+	read     uint64                  // number of records
+	enrolled map[string]uint64       // by node: record of its first enrolment
+	counted  map[attempt.ID][]string // nodes of training rounds that are still open
+	closed   map[string]*closings    // by the jobs' condition on nodes
 }
 
 // closings are the log records of closed training rounds of jobs with the same condition on nodes,
@@ -35,7 +36,7 @@ func (t *Participation) Counts(s *state.State) (took, all map[string]uint64, err
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.enrolled == nil {
-		t.enrolled, t.counted, t.closed = map[string]uint64{}, map[Attempt][]string{},
+		t.enrolled, t.counted, t.closed = map[string]uint64{}, map[attempt.ID][]string{},
 			map[string]*closings{}
 	}
 	for ; t.read < s.Log.Size(); t.read++ {
@@ -69,30 +70,30 @@ func (t *Participation) take(s *state.State, r audit.Record) {
 		}
 	case *audit.RoundOpened:
 		if choirv1.RoundKind(r.RoundKind) == choirv1.RoundKind_ROUND_KIND_TRAIN {
-			t.counted[Attempt{r.Job, r.Round, r.Attempt}] = []string{}
+			t.counted[attempt.ID{Job: r.Job, Round: r.Round, Number: r.Attempt}] = []string{}
 		}
 	case *audit.BatchAccepted:
-		key := Attempt{r.Job, r.Round, r.Attempt}
+		key := attempt.ID{Job: r.Job, Round: r.Round, Number: r.Attempt}
 		for _, a := range r.Accepted {
 			if t.counted[key] != nil {
 				t.counted[key] = append(t.counted[key], a.Node)
 			}
 		}
 	case *audit.GroupsCounted:
-		if key := (Attempt{r.Job, r.Round, r.Attempt}); t.counted[key] != nil {
+		if key := (attempt.ID{Job: r.Job, Round: r.Round, Number: r.Attempt}); t.counted[key] != nil {
 			t.counted[key] = slices.DeleteFunc(t.counted[key], func(node string) bool {
 				_, leftOut := slices.BinarySearch(r.LeftOut, node)
 				return leftOut
 			})
 		}
 	case *audit.RoundAbandoned:
-		delete(t.counted, Attempt{r.Job, r.Round, r.Attempt})
+		delete(t.counted, attempt.ID{Job: r.Job, Round: r.Round, Number: r.Attempt})
 	case *audit.RoundClosed:
-		t.close(s, Attempt{r.Job, r.Round, r.Attempt})
+		t.close(s, attempt.ID{Job: r.Job, Round: r.Round, Number: r.Attempt})
 	}
 }
 
-func (t *Participation) close(s *state.State, key Attempt) {
+func (t *Participation) close(s *state.State, key attempt.ID) {
 	nodes, training := t.counted[key]
 	if !training {
 		return

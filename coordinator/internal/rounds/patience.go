@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -22,7 +23,7 @@ const (
 // attempt's opening, or from the beginning of a masked round's step.
 type patience struct {
 	cohortView
-	key       Attempt
+	key       attempt.ID
 	busy      time.Duration                   // how long coordinators may need for a call of each invited node
 	lastTime  func(node string) time.Duration // that it needed; 0 if unknown
 	duration  time.Duration                   // the job's
@@ -89,7 +90,7 @@ func (p *patience) advances(node string) bool {
 	if one.Progress == nil {
 		return false
 	}
-	own := AttemptOf(one.Progress.Key) == p.key
+	own := attempt.Of(one.Progress.Key) == p.key
 	if p.grouped && own && !p.enough {
 		one.Stalled = min(one.Stalled, p.open)
 	}

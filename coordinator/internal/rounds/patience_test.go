@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -26,7 +27,7 @@ func TestWhoIsWaitedFor(t *testing.T) {
 		"it never began":                 {"job", 0, 31 * s, 31 * s, false, false},
 	} {
 		for enough, want := range map[bool]bool{true: c.spare, false: c.needed} {
-			p := patience{key: Attempt{Job: "job"}, open: c.open, enough: enough, enoughAt: 10 * s,
+			p := patience{key: attempt.ID{Job: "job"}, open: c.open, enough: enough, enoughAt: 10 * s,
 				lastTime: func(string) time.Duration { return 20 * s }}
 			p.nodes = Sightings{"a": {Stalled: c.stalled,
 				Progress: &choirv1.Progress{Key: &choirv1.RoundKey{Job: c.job}, Stage: c.stage}}}
@@ -80,7 +81,7 @@ func TestPatienceWithMembers(t *testing.T) {
 		{"it works for another job", other, time.Second, false, true, true},
 		{"it hangs in another job", other, time.Minute, false, true, false},
 	} {
-		p := patience{key: AttemptOf(own), grouped: true, duration: time.Minute, open: 2 * time.Second,
+		p := patience{key: attempt.Of(own), grouped: true, duration: time.Minute, open: 2 * time.Second,
 			enough: tt.enough, cohortView: cohortView{nodes: Sightings{"a": {Left: tt.left,
 				Stalled:  tt.stalled,
 				Progress: &choirv1.Progress{Key: tt.key, Stage: choirv1.Stage_STAGE_COMPUTING}}}}}

@@ -3,6 +3,7 @@ package rounds
 import (
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -15,7 +16,7 @@ type taskProgress struct {
 
 // begin starts anew if the attempt is another than before.
 func (t *taskProgress) begin(key *choirv1.RoundKey, now time.Time) {
-	if t.last == nil || AttemptOf(t.last.Key) != AttemptOf(key) {
+	if t.last == nil || attempt.Of(t.last.Key) != attempt.Of(key) {
 		own := &choirv1.RoundKey{Job: printable(key.GetJob()), Round: key.GetRound(),
 			Attempt: key.GetAttempt()}
 		*t = taskProgress{last: &choirv1.Progress{Key: own}, advanced: now}
@@ -81,7 +82,7 @@ func (s Sighting) knowsProgressBetter(than Sighting) bool {
 		return s.Progress != nil
 	}
 	begun := s.Progress.Stage != choirv1.Stage_STAGE_UNSPECIFIED
-	if AttemptOf(s.Progress.Key) == AttemptOf(than.Progress.Key) &&
+	if attempt.Of(s.Progress.Key) == attempt.Of(than.Progress.Key) &&
 		begun != (than.Progress.Stage != choirv1.Stage_STAGE_UNSPECIFIED) {
 		return begun
 	}

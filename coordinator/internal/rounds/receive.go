@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/encoding"
 	"choir.example/privacy/audit"
@@ -16,7 +17,7 @@ import (
 // RecordConflict receives an update that differs from the counted one. If the node really signed
 // both, that is an incident.
 func (rs *Rounds) RecordConflict(
-	stream choirv1.Nodes_UploadServer, s *state.State, key Attempt, node string,
+	stream choirv1.Nodes_UploadServer, s *state.State, key attempt.ID, node string,
 	h *choirv1.UploadHeader,
 ) error {
 	j := s.Jobs[key.Job]
@@ -34,7 +35,7 @@ func (rs *Rounds) RecordConflict(
 
 // Ingest receives, verifies and spools one update, and gives it to the collector.
 func (rs *Rounds) Ingest(
-	stream choirv1.Nodes_UploadServer, s *state.State, key Attempt, node string,
+	stream choirv1.Nodes_UploadServer, s *state.State, key attempt.ID, node string,
 	h *choirv1.UploadHeader,
 ) (*VerifiedUpdate, error) {
 	j := s.Jobs[key.Job]
@@ -101,7 +102,7 @@ func (rs *Rounds) envelopeLimit(adder encoding.Adder) int64 {
 
 // Reject returns the error for a node whose upload failed. It also records an incident if the
 // update was refused.
-func (rs *Rounds) Reject(key Attempt, node string, err error) error {
+func (rs *Rounds) Reject(key attempt.ID, node string, err error) error {
 	var r *refusedUpdate
 	if !errors.As(err, &r) {
 		if _, ok := status.FromError(err); ok {

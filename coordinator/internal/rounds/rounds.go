@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/disk"
@@ -88,7 +89,7 @@ type Rounds struct {
 	diskFailed    func(error) // logs, at a limited rate, that the disk takes no blob
 
 	mu         sync.Mutex // guards the fields below
-	collectors map[Attempt]*Collector
+	collectors map[attempt.ID]*Collector
 	offences   map[offence]bool  // being recorded
 	leftOut    map[string]string // by job: the nodes left out, as last logged
 }
@@ -103,7 +104,7 @@ func New(
 		PartialSums: PartialSums{byJob: map[string]*attemptPartials{}, limit: partialBytes},
 		plainBudget: plainBudget{limit: plainBytes},
 		jobs:        jobCache{byJob: map[string]*cachedJob{}},
-		verifying:   make(places, cfg.MaxUploads), collectors: map[Attempt]*Collector{},
+		verifying:   make(places, cfg.MaxUploads), collectors: map[attempt.ID]*Collector{},
 		steps:    semaphore.NewWeighted(cfg.forSteps()),
 		offences: map[offence]bool{}, leftOut: map[string]string{},
 	}
@@ -130,7 +131,7 @@ func (rs *Rounds) SetMemory(bytes int) {
 
 // Forget drops what this coordinator holds in memory for an attempt that is over.
 func (rs *Rounds) Forget(job string, r *state.Round) {
-	rs.PartialSums.Take(AttemptOf(r.Key(job)))
+	rs.PartialSums.Take(attempt.Of(r.Key(job)))
 	rs.mail.drop(job, r)
 	rs.setups.mu.Lock()
 	defer rs.setups.mu.Unlock()

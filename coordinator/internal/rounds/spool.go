@@ -11,10 +11,12 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/disk"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
+
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -45,7 +47,7 @@ type spool struct {
 
 // sender is a node in an attempt.
 type sender struct {
-	Attempt
+	id   attempt.ID
 	node string
 }
 
@@ -234,12 +236,12 @@ func (s *spool) dropLocked(from sender) {
 }
 
 // dropAttempt is drop for all senders of an attempt.
-func (s *spool) dropAttempt(key Attempt) {
+func (s *spool) dropAttempt(key attempt.ID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.evicted, func(from sender, _ bool) bool { return from.Attempt == key })
+	maps.DeleteFunc(s.evicted, func(from sender, _ bool) bool { return from.id == key })
 	for from := range s.partials {
-		if from.Attempt == key {
+		if from.id == key {
 			s.dropLocked(from)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/disk"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
@@ -79,7 +80,7 @@ func TestOnlyTheSameEnvelopeResumes(t *testing.T) {
 		if got, err := s.read(w); got != "0123456789" || s.stopped["a"] != errTakenOver {
 			t.Errorf("%q, %v; the first stream ended with %v", got, err, s.stopped["a"])
 		}
-		s.dropAttempt(Attempt{})
+		s.dropAttempt(attempt.ID{})
 		w.end(true)
 		s.holds(0)
 	})
@@ -103,7 +104,7 @@ func TestHeldEnvelopeStaysAsItIs(t *testing.T) {
 			t.Fatal(err)
 		}
 		anew.end(false)
-		s.dropAttempt(Attempt{})
+		s.dropAttempt(attempt.ID{})
 		s.holds(1)
 		var got strings.Builder
 		if err := e.copyTo(&got); err != nil || got.String() != "0123456789" {

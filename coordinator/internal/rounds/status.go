@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -40,7 +41,7 @@ func (rs *Rounds) Describe(
 	if text := report.GetEvaluations(); text != "" {
 		out.Notes = append(out.Notes, text)
 	}
-	if r.Over() || AttemptOf(report.GetKey()) != AttemptOf(r.Key(j.Name)) ||
+	if r.Over() || attempt.Of(report.GetKey()) != attempt.Of(r.Key(j.Name)) ||
 		report.Step != r.Masks.Step || len(report.Missing) == 0 ||
 		report.StepMs < uint64(slowFrom.Milliseconds()) {
 		return
@@ -72,11 +73,11 @@ func (rs *Rounds) slowNodes(
 		return nil, 0
 	}
 	view := rs.look(ctx, s, key, open)
-	for _, node := range slices.DeleteFunc(silent, rs.refusers(s, AttemptOf(key), view.declined)) {
+	for _, node := range slices.DeleteFunc(silent, rs.refusers(s, attempt.Of(key), view.declined)) {
 		one := view.nodes[node]
 		slow = append(slow, &choirv1.SlowNode{Node: node, Progress: one.Progress,
 			StalledMs: uint64(one.Stalled / time.Millisecond), Away: one.Left})
-		if k := one.Progress.GetKey(); k.GetJob() == job && AttemptOf(k) != AttemptOf(key) {
+		if k := one.Progress.GetKey(); k.GetJob() == job && attempt.Of(k) != attempt.Of(key) {
 			slow[len(slow)-1] = &choirv1.SlowNode{Node: node, Away: one.Left} // of an earlier round
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/privacy/audit"
@@ -45,7 +46,7 @@ func (m masked) unmask(ctx context.Context, r *state.Round) (*roundUpdates, erro
 		return nil, err
 	}
 	u := &unmasking{masked: m, round: r, needs: m.needs(r),
-		own: m.ownSums(ctx, AttemptOf(m.key()))}
+		own: m.ownSums(ctx, attempt.Of(m.key()))}
 	u.all.counted = make([]bool, len(u.needs))
 	for most := time.Duration(0); most == 0 || u.more; most = grace {
 		if _, err := m.askGroups(ctx, r, u.needs, most); err != nil {

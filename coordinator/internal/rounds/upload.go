@@ -8,9 +8,11 @@ import (
 	"io/fs"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/internal/rpc"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
+
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -38,7 +40,7 @@ func (u *upload) take(
 ) (*VerifiedUpdate, error) {
 	ctx, stop := context.WithCancelCause(u.stream.Context())
 	defer stop(nil)
-	w, err := u.rounds.spool.begin(sender{AttemptOf(u.header.Key), u.node}, u.header, stop)
+	w, err := u.rounds.spool.begin(sender{attempt.Of(u.header.Key), u.node}, u.header, stop)
 	if errors.Is(err, errNoRoom) {
 		u.rounds.Presence.noteWait(u.node, u.progress(0), u.rounds.Config.Now())
 	}
