@@ -125,7 +125,7 @@ func (c consoleSource) Nodes(ctx context.Context, s *state.State) []*choirv1.Nod
 // Present returns the nodes that a coordinator heard lately.
 func (c consoleSource) Present(ctx context.Context) map[string]bool {
 	names := map[string]bool{}
-	for name := range c.rounds.PresentNodes(ctx, c.replica.State()) {
+	for name := range c.presence.PresentNodes(ctx, c.replica.State()) {
 		names[name] = true
 	}
 	return names

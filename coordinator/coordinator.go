@@ -32,6 +32,7 @@ import (
 	"choir.example/coordinator/internal/canary"
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/disk"
+	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/internal/tasks"
 	"choir.example/internal/metrics/scrape"
@@ -65,6 +66,7 @@ type Coordinator struct {
 	members       *cluster.Members
 	peers         *cluster.Peers
 	proposer      *cluster.Proposer
+	presence      *presence.Tracker
 	rounds        *rounds.Rounds
 	canaries      canary.Reports
 	confirmations confirmations
@@ -190,7 +192,12 @@ func (c *Coordinator) openDir() (err error) {
 		c.tasks.Spawn)
 	c.proposer = &cluster.Proposer{Name: c.cfg.Name, Replica: c.replica, Peers: c.peers,
 		Now: c.deps.Now}
-	c.rounds, err = rounds.New(c.roundsConfig(), c.proposer, c.blobs, c.epochs, &c.tasks)
+	c.presence = presence.New(presence.Config{
+		Log: c.deps.Log, Now: c.deps.Now, Peers: c.peers, Experiment: c.deps.Available != nil,
+		Dir: c.cfg.Dir, Gate: c.gate, Box: c.box,
+	})
+	c.presence.Load()
+	c.rounds, err = rounds.New(c.roundsConfig(), c.proposer, c.blobs, c.epochs, &c.tasks, c.presence)
 	return err
 }
 
@@ -245,7 +252,7 @@ func (c *Coordinator) start() (err error) {
 	}
 	c.wire = &cluster.Wire{
 		Listener: listener, DialTCP: c.deps.Dial, Log: c.deps.Log, CountRefused: c.metrics.refused.Inc,
-		NodeConnected: c.rounds.Presence.OnConnection(c.deps.Now),
+		NodeConnected: c.presence.NoteConnection,
 		Address:       cluster.Address(c.cfg.Address),
 		ServerTLS:     c.serverTLS(), ClientTLS: c.clientTLS, Identify: c.identifyAndNote,
 		Allowed: allowed,
@@ -282,7 +289,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	server := c.server()
 	for _, task := range []func(context.Context){c.watch, c.keepCurrent, c.takeOver, c.warnOfExpiry,
 		c.announce, c.countersign, c.attest, c.upkeep.repair, c.upkeep.scrub, c.scrubLog,
-		c.rounds.SavePresenceLoop, c.upkeep.retain, c.commitConfirmations,
+		c.presence.SaveLoop, c.upkeep.retain, c.commitConfirmations,
 		c.signChain, c.members.Run, c.serveConsole, c.announceOfficer, c.handOverIfUnreachable,
 		func(ctx context.Context) { c.replica.RunWhileLeader(ctx, c.lead) }} {
 		c.tasks.Spawn(task)

@@ -56,7 +56,7 @@ type fleetNode struct {
 
 // live runs the node, from one start to the next, until ctx ends.
 func (n *fleetNode) live(ctx context.Context) {
-	connection := n.f.c.rounds.Presence.OnConnection(time.Now)
+	connection := n.f.c.presence.NoteConnection
 	for ctx.Err() == nil {
 		life, kill := context.WithCancel(ctx)
 		if n.alive > 0 {
@@ -158,7 +158,7 @@ func (n *fleetNode) send(ctx context.Context, task *choirv1.Task) {
 func (n *fleetNode) upload(ctx context.Context, task *choirv1.Task) error {
 	c, key := n.f.c, attempt.Of(task.Key)
 	service := nodesService{Coordinator: c}
-	defer c.rounds.Presence.BeginCall(n.name, time.Now)()
+	defer c.presence.BeginCall(n.name)()
 	s, err := service.known(ctx, key)
 	if err != nil {
 		return nil // the round is over

@@ -26,7 +26,7 @@ const (
 func (c *Coordinator) nodeStatuses(
 	ctx context.Context, s *state.State, names, models []string,
 ) (out []*choirv1.NodeStatus) {
-	fleet, now := c.rounds.Fleet(ctx, s), c.deps.Now()
+	fleet, now := c.presence.Fleet(ctx, s), c.deps.Now()
 	models = slices.DeleteFunc(slices.Clone(models), func(m string) bool { return !servable(s, m) })
 	spending := s.Ledger.Spending(names, protect.TotalsDelta(s.Policy.Delta))
 	for i, name := range names {

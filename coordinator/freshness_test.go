@@ -99,7 +99,7 @@ func testCoordinatorThatIsBehindAnswersNobody(t *testing.T) {
 		polled <- err
 	}()
 	f.eventually("the node polls",
-		func() bool { return m.rounds.Presence.Recent(time.Now(), 0, "").Present("a") })
+		func() bool { return m.presence.Recent(time.Now(), 0, "").Present("a") })
 
 	m.replica.RaftLog.ReadOnly.Store(true)
 	for range 5 {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/rounds"
 )
 
@@ -13,11 +14,11 @@ func TestCoordinatorRemembersNodes(t *testing.T) {
 	f := startFederation(t, 1, nil, Observer{})
 	f.enrol("a")[0].look("c1")
 	m := f.member("c1")
-	if err := m.rounds.SavePresence(); err != nil {
+	if err := m.presence.Save(); err != nil {
 		t.Fatal(err)
 	}
 	f.restart(f.kill("c1"))
-	known := f.member("c1").rounds.Presence.Recent(time.Now().Add(rounds.ReturnWindow+time.Second),
+	known := f.member("c1").presence.Recent(time.Now().Add(presence.ReturnWindow+time.Second),
 		rounds.DefaultSeenWindow, "")
 	if one, ok := known["a"]; !ok || one.Present() {
 		t.Errorf("after a restart the node is %+v, known %v", one, ok)

@@ -40,7 +40,7 @@ func (c *Coordinator) addOlder(ctx context.Context, out *choirv1.StatusReply) {
 func (c *Coordinator) olderNodes(
 	ctx context.Context, s *state.State,
 ) (names []string, oldest uint32) {
-	all := c.rounds.Fleet(ctx, s)
+	all := c.presence.Fleet(ctx, s)
 	for _, name := range s.NodeNames() {
 		n, one := s.Nodes[name], all[name]
 		older := one.Protocol < protocol.Current

@@ -33,7 +33,7 @@ func TestStatusNamesOlderNodes(t *testing.T) {
 	poll(nodes[0], protocol.Current)
 	poll(nodes[1], protocol.V2)
 	check("old")
-	if err := f.member("c1").rounds.SavePresence(); err != nil {
+	if err := f.member("c1").presence.Save(); err != nil {
 		t.Fatal(err)
 	}
 	f.restart(f.kill("c1"))

@@ -208,7 +208,7 @@ func (c *Coordinator) statuses(
 			status.Patience, status.MinGainPpm = spec.Patience, spec.MinGainPpm
 		}
 		if rounds.HasWork(j) || len(jobs) == 1 {
-			all := c.rounds.Sightings(ctx, s, j.Name, rounds.SeenWindow(spec))
+			all := c.presence.Survey(ctx, s, j.Name, rounds.SeenWindow(spec))
 			status.LeftOut = rounds.LeftOut(c.rounds.Today(s), spec, all)
 			c.rounds.Describe(ctx, s, j, status)
 			if rounds.WaitsForNodes(j) {

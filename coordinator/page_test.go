@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/coordinator/internal/rounds"
+	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/internal/present/jobwatch"
 	choirv1 "choir.example/proto/choir/v1"
@@ -21,10 +21,8 @@ import (
 // list changes meanwhile.
 func TestListsHavePages(t *testing.T) {
 	t.Parallel()
-	c := &Coordinator{replica: cluster.NewReplica(), rounds: &rounds.Rounds{
-		Proposer: &cluster.Proposer{Peers: cluster.NewPeers("c1", nil, nil)},
-		Presence: rounds.NewPresence(), Config: rounds.Config{Now: time.Now},
-	}}
+	c := &Coordinator{replica: cluster.NewReplica(),
+		presence: presence.New(presence.Config{Now: time.Now, Peers: cluster.NewPeers("c1", nil, nil)})}
 	s := state.New()
 	for i := range 1000 {
 		s.Tokens[fmt.Sprintf("t%04d", i)] = state.Token{Expires: int64(7 - i%7)}

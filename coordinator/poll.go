@@ -9,6 +9,7 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/canary"
+	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
@@ -24,9 +25,9 @@ func (c nodesService) Poll(
 	ctx context.Context, req *choirv1.PollRequest,
 ) (*choirv1.PollReply, error) {
 	node := caller(ctx).Name
-	defer c.rounds.Presence.BeginCall(node, c.deps.Now)()
-	c.rounds.Presence.NotePoll(node, req, c.deps.Now())
-	c.rounds.Presence.NoteReport(node, req.Report, caller(ctx).Certificate.NotAfter)
+	defer c.presence.BeginCall(node)()
+	c.presence.NotePoll(node, req)
+	c.presence.NoteReport(node, req.Report, caller(ctx).Certificate.NotAfter)
 	c.canaries.Note(c.replica.State(), node, req.Serving, c.deps.Now())
 	if len(req.Declined) > 0 {
 		c.rounds.NoteDeclines(c.replica.State(), node, req.Declined)
@@ -35,7 +36,7 @@ func (c nodesService) Poll(
 		return nil, status.Errorf(codes.Unavailable, "poll: %v", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx,
-		time.Duration(min(req.WaitMs, uint64(rounds.MaxPoll/time.Millisecond)))*time.Millisecond)
+		time.Duration(min(req.WaitMs, uint64(presence.MaxPoll/time.Millisecond)))*time.Millisecond)
 	defer cancel()
 	for {
 		turned, doubt := c.upToDate.look()
@@ -75,7 +76,7 @@ func (c nodesService) answer(
 		return nil, err
 	}
 	if reply.Task != nil {
-		c.rounds.Presence.NoteTask(node, reply.Task.Key, c.deps.Now())
+		c.presence.NoteTask(node, reply.Task.Key)
 	} else if len(reply.Releases) == 0 && !reply.Over && !roster && !orders && !due {
 		return nil, nil
 	}
@@ -86,7 +87,7 @@ func (c nodesService) answer(
 		r, _ := s.Release(ref.Model, ref.Version)
 		return r.From > 0
 	})
-	reply.BusyMs = uint32(c.rounds.Presence.Busy() / time.Millisecond)
+	reply.BusyMs = uint32(c.presence.Busy() / time.Millisecond)
 	return reply, nil
 }
 
@@ -175,7 +176,7 @@ func (c nodesService) task(
 		}
 		t := rounds.TaskOf(s, j, r)
 		if err := rounds.CheckProtocol(t.Job, speaks); err != nil {
-			c.rounds.Declines.Note(s, node, []*choirv1.Decline{{Key: t.Key, Reason: err.Error()}})
+			c.presence.Declines.Note(s, node, []*choirv1.Decline{{Key: t.Key, Reason: err.Error()}})
 			continue
 		}
 		t.Keys, t.RemainingMs = epochKeys(s, r), c.rounds.RemainingMs(t.Job, t.Key, speaks)

@@ -125,7 +125,7 @@ func TestPollWaitsForWork(t *testing.T) {
 		reply, err := client.Poll(ctx, &choirv1.PollRequest{Roster: 1, WaitMs: math.MaxUint64})
 		answers <- answer{reply, err}
 	}()
-	p := f.member("c1").rounds.Presence
+	p := f.member("c1").presence
 	f.eventually("the poll has come", func() bool {
 		return p.Recent(time.Now(), 0, "").Present("a")
 	})
@@ -353,11 +353,11 @@ func TestRestingNodeGetsNoTask(t *testing.T) {
 	}
 	c := f.running["c1"]
 	if reply := poll(&choirv1.PollRequest{Resting: true}); reply.Task != nil ||
-		c.rounds.Presence.Recent(time.Now(), 0, "").Present("a") {
+		c.presence.Recent(time.Now(), 0, "").Present("a") {
 		t.Errorf("a node that rests is present, or gets %v", reply.Task)
 	}
 	if reply := poll(&choirv1.PollRequest{Finished: []*choirv1.RoundKey{{Job: "other",
-		Round: 9}}}); reply.Task == nil || !c.rounds.Presence.Recent(time.Now(), 0, "").Present("a") {
+		Round: 9}}}); reply.Task == nil || !c.presence.Recent(time.Now(), 0, "").Present("a") {
 		t.Error("awake again it is not present, or gets no task")
 	}
 	if reply := poll(&choirv1.PollRequest{Finished: []*choirv1.RoundKey{tasks[0].Key,

@@ -41,7 +41,7 @@ func testRevocationClosesOpenConnections(t *testing.T) {
 		polled <- err
 	}()
 	f.eventually("the node polls",
-		func() bool { return f.member("c1").rounds.Presence.Recent(time.Now(), 0, "").Present("a") })
+		func() bool { return f.member("c1").presence.Recent(time.Now(), 0, "").Present("a") })
 	f.submit(testJob(t, 1))
 	eve := f.certify(seal.RoleOperator, "eve")
 	watch, err := choirv1.NewOperatorsClient(f.connect("c1", eve)).WatchJob(f.ctx(),

@@ -29,6 +29,6 @@ func (c *Coordinator) roundsConfig() rounds.Config {
 		CountUpdates: func(outcome string, updates int) {
 			c.metrics.updates.WithLabelValues(outcome).Add(float64(updates))
 		},
-		Dir: c.cfg.Dir, Gate: c.gate, Box: c.box,
+		Dir: c.cfg.Dir, Gate: c.gate,
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
+	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
@@ -32,13 +33,13 @@ func (c maskingService) Exchange(
 	}
 	e := &exchange{Coordinator: c.Coordinator, node: caller(ctx).Name, req: req}
 	if !req.Ahead { // held between rounds, it would get a resting node invited
-		defer c.rounds.Presence.BeginExchange(e.node, c.deps.Now)()
+		defer c.presence.BeginExchange(e.node)()
 	}
 	if err := (nodesService{Coordinator: c.Coordinator}).replayed(ctx); err != nil {
 		return nil, status.Errorf(codes.Unavailable, "exchange: %v", err)
 	}
 	due := time.NewTimer(
-		time.Duration(min(req.WaitMs, uint64(rounds.MaxPoll/time.Millisecond))) * time.Millisecond)
+		time.Duration(min(req.WaitMs, uint64(presence.MaxPoll/time.Millisecond))) * time.Millisecond)
 	defer due.Stop()
 	for {
 		turned, doubt := c.upToDate.look()
@@ -65,7 +66,7 @@ func (c maskingService) Exchange(
 			}
 		}
 		if reply != nil {
-			reply.BusyMs = uint32(c.rounds.Presence.Busy() / time.Millisecond)
+			reply.BusyMs = uint32(c.presence.Busy() / time.Millisecond)
 			return reply, nil
 		}
 	}

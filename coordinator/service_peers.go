@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 
-	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
@@ -82,11 +81,7 @@ func (c peersService) Presence(
 		reply.Masking = c.rounds.OwnReport(req.Masking)
 		return reply, nil
 	}
-	if req.Declined != nil {
-		reply.Used = c.rounds.Declines.Used(attempt.Of(req.Declined))
-		reply.Declined = c.rounds.Declines.Of(attempt.Of(req.Declined))
-		reply.Declining = c.rounds.Declines.Nodes(attempt.Of(req.Declined))
-	} else if req.Job == "" { // rounds ask often, and do not need it
+	if req.Declined == nil && req.Job == "" { // rounds ask often, and do not need it
 		reply.Trouble, reply.DiskBytes = c.trouble(), c.usage.look(c.deps.Now()).bytes
 	}
 	if req.Resign {
@@ -101,7 +96,7 @@ func (c peersService) Presence(
 		reply.Roster, reply.RosterSignature = r.Version,
 			r.Sign(c.cfg.Name, c.certificates.Load().key()).Signature
 	}
-	c.rounds.Presence.Tell(c.deps.Now(), req, reply)
+	c.presence.Answer(req, reply)
 	return reply, nil
 }
 

@@ -37,7 +37,7 @@ func testLeaderStopsInGoodOrder(t *testing.T) {
 		polled <- err
 	}()
 	f.eventually("the node polls",
-		func() bool { return m.rounds.Presence.Recent(time.Now(), 0, "").Present("a") })
+		func() bool { return m.presence.Recent(time.Now(), 0, "").Present("a") })
 	f.mu.Lock()
 	delete(f.running, leader)
 	f.mu.Unlock()

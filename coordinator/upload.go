@@ -17,7 +17,7 @@ import (
 // Upload takes one update, and answers once the log knows its outcome.
 func (c nodesService) Upload(stream choirv1.Nodes_UploadServer) error {
 	node := caller(stream.Context()).Name
-	defer c.rounds.Presence.BeginCall(node, c.deps.Now)()
+	defer c.presence.BeginCall(node)()
 	first, err := stream.Recv()
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err

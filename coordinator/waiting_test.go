@@ -112,8 +112,8 @@ func TestAbandonedRoundTellsWhyNodesDeclined(t *testing.T) {
 		m := f.member(c)
 		f.wait(c, "the job fails", func(s *state.State) bool { return s.Jobs["job"].Ended() })
 		key := &choirv1.RoundKey{Job: "job"}
-		m.rounds.Declines.Note(m.replica.State(), "a", []*choirv1.Decline{{Key: key}})
-		if len(m.rounds.Declines.Nodes(attempt.Of(key))) > 0 {
+		m.presence.Declines.Note(m.replica.State(), "a", []*choirv1.Decline{{Key: key}})
+		if len(m.presence.Declines.Nodes(attempt.Of(key))) > 0 {
 			t.Errorf("%s remembers what nodes said of a job that has ended", c)
 		}
 	}

@@ -61,7 +61,7 @@ func (a ledAttempt) charge(ctx context.Context, c *choirv1.Charge) error {
 // tooFew abandons an attempt that misses the minimum cohort. have says what it has.
 func (a ledAttempt) tooFew(ctx context.Context, have string) *abandonError {
 	return &abandonError{fmt.Sprintf("%s, the minimum cohort is %d%s", have, a.spec.MinimumCohort,
-		a.declined(ctx, a.Replica.State(), a.key()))}
+		a.presence.WhyDeclined(ctx, a.Replica.State(), attempt.Of(a.key())))}
 }
 
 // plain adds updates that coordinators can read.

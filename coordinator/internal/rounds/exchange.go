@@ -8,6 +8,7 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/cluster"
+	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -296,8 +297,8 @@ func (rs *Rounds) Opens(s *state.State, r *state.Round) bool {
 // NoteDeclines records what a node declined. If it blames a peer's sealed shares, the log names
 // both, as nobody else can tell which of them is broken.
 func (rs *Rounds) NoteDeclines(s *state.State, node string, told []*choirv1.Decline) {
-	rs.Declines.Note(s, node, told)
-	for _, d := range told[:min(len(told), declineTold)] {
+	rs.presence.Declines.Note(s, node, told)
+	for _, d := range told[:min(len(told), presence.MaxDeclines)] {
 		key := attempt.Of(d.Key)
 		r := key.In(s)
 		if d.BadBox == 0 || d.BadBox > secagg.MaxGroup || r == nil || r.Incidents[node] != "" {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/secagg"
@@ -17,8 +18,7 @@ import (
 const (
 	// default percentage of recently seen nodes that a round without a goal needs
 	defaultPresentPercent = 50
-	DefaultSeenWindow     = 24 * time.Hour  // default age limit of recently seen nodes
-	moveTime              = 3 * time.Second // a node finds another coordinator within this time
+	DefaultSeenWindow     = 24 * time.Hour // default age limit of recently seen nodes
 )
 
 // SeenWindow returns how long ago a recently seen node may have been heard.
@@ -46,7 +46,7 @@ func (n *selection) enough(job *choirv1.JobSpec, waited time.Duration) bool {
 
 // selection classifies the nodes that a job may invite by what the coordinators know of them.
 func (rs *Rounds) selection(
-	s *state.State, j *state.Job, job *choirv1.JobSpec, key *choirv1.RoundKey, all Sightings,
+	s *state.State, j *state.Job, job *choirv1.JobSpec, key *choirv1.RoundKey, all presence.Statuses,
 	waited time.Duration,
 ) selection {
 	out := selection{need: int(job.MinimumCohort)}
@@ -61,7 +61,7 @@ func (rs *Rounds) selection(
 			}
 			continue
 		}
-		if known && one.Ago <= max(SeenWindow(job), presenceWindow) {
+		if known && one.Ago <= max(SeenWindow(job), presence.Window) {
 			out.seen++
 		}
 		switch {
@@ -70,7 +70,7 @@ func (rs *Rounds) selection(
 				out.coming++
 			}
 		case one.Working == job.Name: // still at an earlier round
-			if j.Current().Adopted() && key.Attempt > j.Past+1 && waited < moveTime {
+			if j.Current().Adopted() && key.Attempt > j.Past+1 && waited < presence.MoveTime {
 				out.coming++ // it is about to hear that the adopted groups have failed
 			}
 		case tried[name]:
@@ -132,7 +132,7 @@ func share(job *choirv1.JobSpec, seen int) int {
 }
 
 // exclusionReason returns why a job does not invite a present node, or an empty string if it may.
-func exclusionReason(job *choirv1.JobSpec, one Sighting) string {
+func exclusionReason(job *choirv1.JobSpec, one presence.Status) string {
 	if err := CheckProtocol(job, one.Protocol); err != nil {
 		return err.Error()
 	}
@@ -178,13 +178,13 @@ func awaited(last *state.Round, node string, known bool, waited time.Duration) b
 		return !known
 	}
 	_, counted := last.Accepted[node]
-	return counted && waited < moveTime
+	return counted && waited < presence.MoveTime
 }
 
 // tellLeftOut logs which nodes a job does not invite, and why, when that changes.
 func (rs *Rounds) tellLeftOut(job string, nodes []*choirv1.NodeDecline) {
 	var texts []string
-	for _, n := range nodes[:min(len(nodes), declineTold)] {
+	for _, n := range nodes[:min(len(nodes), presence.MaxDeclines)] {
 		texts = append(texts, n.Node+": "+n.Reason)
 	}
 	text := strings.Join(texts, "; ")
@@ -211,12 +211,12 @@ func bitmap(roster, names []string) []byte {
 // survey asks the coordinators about the nodes for a job's next round.
 func (rs *Rounds) survey(
 	ctx context.Context, s *state.State, j *state.Job, job *choirv1.JobSpec,
-) Sightings {
+) presence.Statuses {
 	within := SeenWindow(job)
 	if lastClosed(j) == nil {
-		within = memoryWindow // separates absent nodes from new ones
+		within = presence.Remembered // separates absent nodes from new ones
 	}
-	return rs.Sightings(ctx, s, job.Name, within)
+	return rs.presence.Survey(ctx, s, job.Name, within)
 }
 
 // CheckProtocol returns an error if a node's program is too old for a job. speaks is 0 for an

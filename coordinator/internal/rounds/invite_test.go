@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
@@ -13,9 +14,9 @@ import (
 
 // Who is asked: letters are nodes of one fleet. Each case says what the coordinators know of them.
 func TestSelection(t *testing.T) {
-	here := Sighting{Protocol: protocol.V2}
-	gone := Sighting{Protocol: protocol.V2, Ago: time.Minute, Left: true}
-	lost := Sighting{Protocol: protocol.V2, Ago: 30 * time.Hour, Left: true}
+	here := presence.Status{Protocol: protocol.V2}
+	gone := presence.Status{Protocol: protocol.V2, Ago: time.Minute, Left: true}
+	lost := presence.Status{Protocol: protocol.V2, Ago: 30 * time.Hour, Left: true}
 	busy, unfit := here, here
 	busy.Working, unfit.Unfit = "job", "it has no data"
 	closed := &state.Round{Number: 1, Phase: state.PhaseClosed,
@@ -24,41 +25,41 @@ func TestSelection(t *testing.T) {
 		Cohort: []string{"a", "b"}, Accepted: map[string]state.Acceptance{"a": {}}}
 	for _, tt := range []struct {
 		name   string
-		known  map[string]Sighting
+		known  map[string]presence.Status
 		rounds []*state.Round
 		goal   uint32
 		waited time.Duration
 		free   string
 		opens  bool
 	}{
-		{"all are there", map[string]Sighting{"a": here, "b": here, "c": here, "d": here}, nil, 0, 0,
+		{"all are there", map[string]presence.Status{"a": here, "b": here, "c": here, "d": here}, nil, 0, 0,
 			"abcd", true},
-		{"before the first round nodes may be starting", map[string]Sighting{"a": here, "b": here}, nil,
+		{"before the first round nodes may be starting", map[string]presence.Status{"a": here, "b": here}, nil,
 			0, 0, "ab", false},
-		{"but not for ever", map[string]Sighting{"a": here, "b": here}, nil, 0, time.Minute, "ab", true},
-		{"one was switched off", map[string]Sighting{"a": here, "b": here, "c": here, "d": gone}, nil, 0,
+		{"but not for ever", map[string]presence.Status{"a": here, "b": here}, nil, 0, time.Minute, "ab", true},
+		{"one was switched off", map[string]presence.Status{"a": here, "b": here, "c": here, "d": gone}, nil, 0,
 			0, "abc", true},
 		{"one was switched off last week",
-			map[string]Sighting{"a": here, "b": here, "c": here, "d": lost}, nil, 0, 0, "abc", true},
+			map[string]presence.Status{"a": here, "b": here, "c": here, "d": lost}, nil, 0, 0, "abc", true},
 		{"who was away all day does not count",
-			map[string]Sighting{"a": here, "b": here, "c": lost, "d": lost}, nil, 0, 0, "ab", true},
-		{"two shops at night are not the fleet", map[string]Sighting{"a": here, "b": gone, "c": gone,
+			map[string]presence.Status{"a": here, "b": here, "c": lost, "d": lost}, nil, 0, 0, "ab", true},
+		{"two shops at night are not the fleet", map[string]presence.Status{"a": here, "b": gone, "c": gone,
 			"d": gone}, nil, 0, time.Hour, "a", false},
 		{"one cannot take part, and is not waited for",
-			map[string]Sighting{"a": here, "b": here, "c": unfit, "d": unfit}, nil, 0, 0, "ab", true},
-		{"one is still at its old task", map[string]Sighting{"a": here, "b": here, "c": here, "d": busy},
+			map[string]presence.Status{"a": here, "b": here, "c": unfit, "d": unfit}, nil, 0, 0, "ab", true},
+		{"one is still at its old task", map[string]presence.Status{"a": here, "b": here, "c": here, "d": busy},
 			nil, 0, 0, "abc", true},
 		{"who took part in the last round may be moving",
-			map[string]Sighting{"a": here, "b": here, "c": gone, "d": gone}, []*state.Round{closed}, 0, 0,
+			map[string]presence.Status{"a": here, "b": here, "c": gone, "d": gone}, []*state.Round{closed}, 0, 0,
 			"ab", false},
-		{"for a moment", map[string]Sighting{"a": here, "b": here, "c": gone, "d": gone},
+		{"for a moment", map[string]presence.Status{"a": here, "b": here, "c": gone, "d": gone},
 			[]*state.Round{closed}, 0, 4 * time.Second, "ab", true},
 		{"a further attempt leaves out who was late",
-			map[string]Sighting{"a": here, "b": here, "c": here, "d": here}, []*state.Round{closed, tried},
+			map[string]presence.Status{"a": here, "b": here, "c": here, "d": here}, []*state.Round{closed, tried},
 			2, 0, "acd", true},
-		{"unless there are too few others", map[string]Sighting{"a": here, "b": here, "c": gone,
+		{"unless there are too few others", map[string]presence.Status{"a": here, "b": here, "c": gone,
 			"d": gone}, []*state.Round{tried}, 2, 2 * time.Second, "ab", true},
-		{"and not at once", map[string]Sighting{"a": here, "b": here, "c": gone, "d": gone},
+		{"and not at once", map[string]presence.Status{"a": here, "b": here, "c": gone, "d": gone},
 			[]*state.Round{tried}, 2, 0, "a", false},
 	} {
 		s := &state.State{Nodes: map[string]state.Node{"a": {}, "b": {}, "c": {}, "d": {}}}
@@ -78,8 +79,8 @@ func TestSelection(t *testing.T) {
 
 // A job sets how many of the nodes heard lately its rounds need, and how long ago lately is.
 func TestShareOfNodesIsSet(t *testing.T) {
-	here, gone := Sighting{Protocol: protocol.V2},
-		Sighting{Protocol: protocol.V2, Ago: 2 * time.Hour, Left: true}
+	here, gone := presence.Status{Protocol: protocol.V2},
+		presence.Status{Protocol: protocol.V2, Ago: 2 * time.Hour, Left: true}
 	s := &state.State{Nodes: map[string]state.Node{"a": {}, "b": {}, "c": {}, "d": {}}}
 	for _, tt := range []struct {
 		percent uint32
@@ -90,7 +91,7 @@ func TestShareOfNodesIsSet(t *testing.T) {
 			SeenMs: uint64(tt.seen / time.Millisecond)}
 		j := &state.Job{Name: "job", State: state.JobRunning}
 		got := (&Rounds{}).selection(s, j, job, &choirv1.RoundKey{Job: "job", Round: 1, Attempt: 1},
-			Sightings{"a": here, "b": here, "c": gone, "d": gone}, 0)
+			presence.Statuses{"a": here, "b": here, "c": gone, "d": gone}, 0)
 		if got.need != tt.need {
 			t.Errorf("%d %% of those heard in %v: %d nodes are needed, want %d", tt.percent, tt.seen,
 				got.need, tt.need)

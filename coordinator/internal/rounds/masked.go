@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
+	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
@@ -68,7 +69,7 @@ func (m masked) ask(ctx context.Context, r *state.Round, q question) (gathered, 
 	}
 	switch {
 	case r.Adopted() && q.step == stepShares: // they were sent ahead, and are only relayed now
-		q.fresh, q.most = false, grace+time.Duration(len(q.asked))*nodeLoad
+		q.fresh, q.most = false, grace+time.Duration(len(q.asked))*presence.NodeLoad
 	case r.Adopted() && q.step == stepInput:
 		q.adopted = true
 	}
@@ -85,7 +86,8 @@ func (m masked) fixGroups(ctx context.Context, r *state.Round) error {
 			if len(pending) == 0 {
 				m.reports.miss(m.job, silent)
 			}
-			nodes := m.announced(r, m.refusers(m.Replica.State(), attempt.Of(m.key()), nil))
+			refuses := m.presence.Declines.Refusers(m.Replica.State(), attempt.Of(m.key()), nil)
+			nodes := m.announced(r, refuses)
 			if len(nodes) < least || enough && len(nodes) < int(r.Goal) {
 				return pending, enough // arranging costs more than counting
 			}
@@ -375,11 +377,7 @@ func (m masked) checkUnused(ctx context.Context) error {
 	if j := s.Jobs[m.job]; j == nil || j.Past == 0 {
 		return nil
 	}
-	used := m.Declines.Used(attempt.Of(m.key()))
-	for _, reply := range m.Peers.AskResponsive(ctx, s.Coordinators,
-		&choirv1.PresenceRequest{Declined: m.key()}) {
-		used = append(used, reply.Used...)
-	}
+	used := m.presence.Unmasked(ctx, s, attempt.Of(m.key()))
 	used = slices.DeleteFunc(used, func(node string) bool { return !m.found.Invites(node) })
 	if len(used) == 0 {
 		return nil

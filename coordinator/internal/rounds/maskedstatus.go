@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
@@ -57,7 +58,7 @@ func (m *maskingReports) miss(job string, nodes []string) {
 func (m *maskingReports) leaveOut(job string, nodes []secagg.LeftOut) {
 	m.edit(job, func(r *stepReport) {
 		r.LeftOut = nil
-		for _, l := range nodes[:min(len(nodes), declineTold)] {
+		for _, l := range nodes[:min(len(nodes), presence.MaxDeclines)] {
 			r.LeftOut = append(r.LeftOut, &choirv1.NodeDecline{Node: l.Name, Reason: l.Reason})
 		}
 	})

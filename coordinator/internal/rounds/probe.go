@@ -2,7 +2,6 @@ package rounds
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"choir.example/coordinator/state"
@@ -124,31 +123,4 @@ func brokenClause(j *state.Job) string {
 		return ""
 	}
 	return " (wrong masks: " + some(j.Broken) + ")"
-}
-
-// markBroken makes the nodes that a job has found broken unfit for it. j may be nil.
-func (all Sightings) markBroken(j *state.Job) {
-	if j == nil {
-		return
-	}
-	for _, node := range j.Broken {
-		if one, ok := all[node]; ok {
-			one.Unfit = whyBroken(j, node)
-			all[node] = one
-		}
-	}
-}
-
-// whyBroken says why a job leaves out a broken node, and the cure.
-func whyBroken(j *state.Job, node string) string {
-	const fault = "it computes wrong masks; check its hardware and install the program again, then "
-	again := fmt.Sprintf("stop and continue job %s", j.Name)
-	switch {
-	case j.Final != "":
-		return fault + "submit a new job"
-	case !j.Whole([]string{node}):
-		return fault + again + ". Its fixed group waits for it; to go on without it, revoke it and " +
-			"submit a new job"
-	}
-	return fault + again
 }

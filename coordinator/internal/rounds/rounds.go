@@ -22,11 +22,11 @@ import (
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/disk"
+	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/tasks"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/privacy/seal"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -59,34 +59,31 @@ type Config struct {
 
 	Dir  string // the coordinator's directory
 	Gate *disk.Gate
-	Box  *seal.Box
 }
 
 // Rounds runs the rounds of a federation's jobs. Every coordinator receives updates from nodes. The
 // leader also plans rounds and makes the next model.
 type Rounds struct {
 	*cluster.Proposer
-	Config Config
-	blobs  *blobs.Store
-	epochs *Keyring // decrypt what nodes seal to this coordinator
-	tasks  *tasks.Group
+	Config   Config
+	blobs    *blobs.Store
+	epochs   *Keyring // decrypt what nodes seal to this coordinator
+	tasks    *tasks.Group
+	presence *presence.Tracker
 
-	Presence      *Presence
-	News          News
-	Declines      Declines
-	responseTimes responseTimes
-	Openings      Openings
-	spool         *spool
-	verifying     places       // one for each update being verified
-	turns         atomic.Int64 // counts the updates that had their turn at that
-	plainBudget   plainBudget
-	PartialSums   PartialSums
-	jobs          jobCache
-	steps         *semaphore.Weighted // bytes of the steps under way
-	mail          mailbox
-	setups        setups
-	reports       maskingReports
-	diskFailed    func(error) // logs, at a limited rate, that the disk takes no blob
+	News        News
+	Openings    Openings
+	spool       *spool
+	verifying   places       // one for each update being verified
+	turns       atomic.Int64 // counts the updates that had their turn at that
+	plainBudget plainBudget
+	PartialSums PartialSums
+	jobs        jobCache
+	steps       *semaphore.Weighted // bytes of the steps under way
+	mail        mailbox
+	setups      setups
+	reports     maskingReports
+	diskFailed  func(error) // logs, at a limited rate, that the disk takes no blob
 
 	mu         sync.Mutex // guards the fields below
 	collectors map[attempt.ID]*Collector
@@ -94,13 +91,14 @@ type Rounds struct {
 	leftOut    map[string]string // by job: the nodes left out, as last logged
 }
 
-// New empties the spool of updates and loads when nodes were last heard.
+// New empties the spool of updates.
 func New(
 	cfg Config, log *cluster.Proposer, store *blobs.Store, epochs *Keyring, tasks *tasks.Group,
+	nodes *presence.Tracker,
 ) (*Rounds, error) {
 	rs := &Rounds{
 		Proposer: log, Config: cfg, blobs: store, epochs: epochs, tasks: tasks,
-		Presence: NewPresence(), Declines: newDeclines(),
+		presence:    nodes,
 		PartialSums: PartialSums{byJob: map[string]*attemptPartials{}, limit: partialBytes},
 		plainBudget: plainBudget{limit: plainBytes},
 		jobs:        jobCache{byJob: map[string]*cachedJob{}},
@@ -115,7 +113,6 @@ func New(
 	if err != nil {
 		return nil, err
 	}
-	rs.loadPresence()
 	return rs, nil
 }
 

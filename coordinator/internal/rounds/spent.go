@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/privacy/dp"
@@ -27,7 +28,7 @@ func (rs *Rounds) Today(s *state.State) *state.State { return s.On(dp.DayOf(rs.C
 // are too few. A node that is away counts if it was heard lately. So does any other at first,
 // because it may be coming from a coordinator that died.
 func checkBudgets(
-	s *state.State, j *state.Job, spec *choirv1.JobSpec, all Sightings, waited time.Duration,
+	s *state.State, j *state.Job, spec *choirv1.JobSpec, all presence.Statuses, waited time.Duration,
 ) error {
 	if s.Ledger.Accounts[j.Name] == nil || lastClosed(j) == nil {
 		return nil
@@ -37,7 +38,7 @@ func checkBudgets(
 		switch one, heard := all[name]; {
 		case one.Spent || overBudget(s, spec, name) != "":
 			spent++
-		case exclusionReason(spec, one) == "" && (heard || waited < presenceWindow):
+		case exclusionReason(spec, one) == "" && (heard || waited < presence.Window):
 			able++
 		}
 	}
@@ -56,7 +57,7 @@ func (rs *Rounds) invitedSpent(
 	if s.Ledger.Accounts[job] == nil {
 		return false
 	}
-	all := rs.Sightings(ctx, s, job, 0)
+	all := rs.presence.Survey(ctx, s, job, 0)
 	return slices.ContainsFunc(r.Cohort, func(name string) bool { return all[name].Spent })
 }
 

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -15,18 +16,18 @@ func TestSpentJobWaitsOnlyForNodesThatMayCome(t *testing.T) {
 	capped := &audit.Account{Most: 5, Paid: map[string]audit.Paid{"a": {Rounds: 5}}}
 	for name, c := range map[string]struct {
 		account *audit.Account
-		all     Sightings
+		all     presence.Statuses
 		waited  time.Duration
 		ends    bool
 	}{
-		"b is there":       {capped, Sightings{"b": {}}, time.Hour, false},
-		"b was heard":      {capped, Sightings{"b": {Ago: time.Hour}}, time.Hour, false},
+		"b is there":       {capped, presence.Statuses{"b": {}}, time.Hour, false},
+		"b was heard":      {capped, presence.Statuses{"b": {Ago: time.Hour}}, time.Hour, false},
 		"b may be moving":  {capped, nil, time.Second, false},
 		"b is gone":        {capped, nil, time.Minute, true},
-		"b has other data": {capped, Sightings{"b": {Unfit: "x"}}, 0, true},
-		"b is spent, too":  {capped, Sightings{"b": {Unfit: "x", Spent: true}}, 0, true},
+		"b has other data": {capped, presence.Statuses{"b": {Unfit: "x"}}, 0, true},
+		"b is spent, too":  {capped, presence.Statuses{"b": {Unfit: "x", Spent: true}}, 0, true},
 		"nobody is spent":  {&audit.Account{Most: 5}, nil, time.Hour, false},
-		"no private job":   {nil, Sightings{"b": {Unfit: "x", Spent: true}}, time.Hour, false},
+		"no private job":   {nil, presence.Statuses{"b": {Unfit: "x", Spent: true}}, time.Hour, false},
 	} {
 		s := &state.State{Jobs: map[string]*state.Job{"j": j},
 			Nodes:  map[string]state.Node{"a": {}, "b": {}},

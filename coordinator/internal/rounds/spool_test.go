@@ -9,6 +9,7 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/disk"
+	"choir.example/coordinator/internal/presence"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -168,7 +169,7 @@ func (r *replies) Send(m *choirv1.UploadReply) error {
 // An update in the queue hears "wait" while the queue moves, and not when it is stuck.
 func TestQueuedUpdateIsToldToWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		rs, stream := &Rounds{Presence: NewPresence(), Config: Config{Now: time.Now}}, &replies{}
+		rs, stream := &Rounds{presence: presence.New(presence.Config{Now: time.Now})}, &replies{}
 		u := &upload{rounds: rs, stream: stream, header: &choirv1.UploadHeader{Envelope: []byte("e")}}
 		full := make(places)
 		go func() {

@@ -1,7 +1,6 @@
 package rounds
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -57,33 +56,18 @@ func (rs *Rounds) Describe(
 	}
 }
 
-const (
-	slowFrom = 5 * time.Second // age of an attempt from which the nodes that it waits for are slow
-	slowTold = 16
-)
+// slowFrom is the age of an attempt from which the nodes that it waits for count as slow.
+const slowFrom = 5 * time.Second
 
 // slowNodes returns the least advanced of the silent nodes for which an open round waits, and the
 // number of all. It changes silent.
 func (rs *Rounds) slowNodes(
 	ctx context.Context, s *state.State, job string, r *state.Round, silent []string,
 ) (slow []*choirv1.SlowNode, all uint32) {
-	key := r.Key(job)
-	open := rs.Config.Now().Sub(rs.Openings.Of(key).At)
-	if open < slowFrom || rs.Openings.Of(key).At.IsZero() {
+	opened := rs.Openings.Of(r.Key(job)).At
+	open := rs.Config.Now().Sub(opened)
+	if opened.IsZero() || open < slowFrom {
 		return nil, 0
 	}
-	view := rs.look(ctx, s, key, open)
-	for _, node := range slices.DeleteFunc(silent, rs.refusers(s, attempt.Of(key), view.declined)) {
-		one := view.nodes[node]
-		slow = append(slow, &choirv1.SlowNode{Node: node, Progress: one.Progress,
-			StalledMs: uint64(one.Stalled / time.Millisecond), Away: one.Left})
-		if k := one.Progress.GetKey(); k.GetJob() == job && attempt.Of(k) != attempt.Of(key) {
-			slow[len(slow)-1] = &choirv1.SlowNode{Node: node, Away: one.Left} // of an earlier round
-		}
-	}
-	slices.SortStableFunc(slow, func(a, b *choirv1.SlowNode) int {
-		return cmp.Or(cmp.Compare(a.Progress.GetStage(), b.Progress.GetStage()),
-			cmp.Compare(a.Progress.GetDone(), b.Progress.GetDone()))
-	})
-	return slow[:min(len(slow), slowTold)], uint32(len(slow))
+	return rs.presence.Slow(ctx, s, attempt.Of(r.Key(job)), open, silent)
 }

@@ -42,7 +42,7 @@ func (u *upload) take(
 	defer stop(nil)
 	w, err := u.rounds.spool.begin(sender{attempt.Of(u.header.Key), u.node}, u.header, stop)
 	if errors.Is(err, errNoRoom) {
-		u.rounds.Presence.noteWait(u.node, u.progress(0), u.rounds.Config.Now())
+		u.rounds.presence.NoteWait(u.node, u.progress(0))
 	}
 	if err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func (u *upload) receive(ctx context.Context, w *spooling) error {
 		if err := w.write(chunk); err != nil {
 			return err
 		}
-		u.rounds.Presence.noteReceived(u.node, u.progress(w.offset), u.rounds.Config.Now())
+		u.rounds.presence.NoteReceived(u.node, u.progress(w.offset))
 		ack := &choirv1.UploadReply_Acknowledged{Acknowledged: uint64(w.offset)}
 		if err := u.stream.Send(&choirv1.UploadReply{Body: ack}); err != nil {
 			return err
@@ -124,7 +124,7 @@ func (u *upload) await(ctx context.Context, p places) error {
 			continue
 		}
 		before = now
-		u.rounds.Presence.noteWait(u.node, u.progress(int64(u.header.Size)), u.rounds.Config.Now())
+		u.rounds.presence.NoteWait(u.node, u.progress(int64(u.header.Size)))
 		wait := &choirv1.UploadReply{Body: &choirv1.UploadReply_Wait{Wait: true}}
 		if err := u.stream.Send(wait); err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"
@@ -17,7 +18,7 @@ import (
 const WaitReasonInterval = 2 * time.Second
 
 // LeftOut lists the present nodes that a job does not invite.
-func LeftOut(s *state.State, spec *choirv1.JobSpec, all Sightings) (out []*choirv1.NodeDecline) {
+func LeftOut(s *state.State, spec *choirv1.JobSpec, all presence.Statuses) (out []*choirv1.NodeDecline) {
 	for _, name := range s.Eligible(spec) {
 		reason := cmp.Or(exclusionReason(spec, all[name]), overBudget(s, spec, name))
 		if reason != "" && all.Present(name) {
@@ -77,7 +78,7 @@ type attendance struct {
 // attend counts the nodes for a job's next round and finds the other jobs whose open rounds use
 // them.
 func attend(
-	s *state.State, job string, spec *choirv1.JobSpec, kind choirv1.RoundKind, all Sightings,
+	s *state.State, job string, spec *choirv1.JobSpec, kind choirv1.RoundKind, all presence.Statuses,
 ) attendance {
 	a := attendance{reservers: map[string]bool{}, employers: map[string]bool{}}
 	for _, name := range s.Eligible(spec) {
@@ -160,7 +161,7 @@ func rivals(
 }
 
 // WaitReason says what a job's next round lacks. It is empty if the round lacks nothing.
-func WaitReason(s *state.State, j *state.Job, all Sightings) string {
+func WaitReason(s *state.State, j *state.Job, all presence.Statuses) string {
 	spec, kind, more := next(j)
 	spent := s.BudgetSpent(j)
 	if !more || spent != "" && spec.EveryMs == 0 || s.AwaitsApproval(j) || s.LacksMasks(j) != "" {

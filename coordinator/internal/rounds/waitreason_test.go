@@ -3,9 +3,11 @@ package rounds
 import (
 	"testing"
 
+	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
+
 	"google.golang.org/protobuf/proto"
 )
 
@@ -71,9 +73,9 @@ func TestWhatAJobWaitsFor(t *testing.T) {
 			Jobs: map[string]*state.Job{"mine": j,
 				"other": {Name: "other", State: state.JobRunning, Rounds: []*state.Round{c.other}}},
 		}
-		present := Sightings{}
+		present := presence.Statuses{}
 		for _, r := range c.present {
-			present[string(r)] = Sighting{Protocol: protocol.V1}
+			present[string(r)] = presence.Status{Protocol: protocol.V1}
 		}
 		if got := WaitReason(s, j, present); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)

@@ -1,9 +1,13 @@
-package rounds
+package presence
 
 import (
+	"cmp"
+	"context"
+	"slices"
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
+	"choir.example/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -55,8 +59,9 @@ func (t *taskProgress) at(now time.Time) (*choirv1.Progress, time.Duration) {
 	return t.last, max(now.Sub(t.advanced), 0)
 }
 
-// noteReceived records a chunk of an upload. Bytes that came before are no progress.
-func (p *Presence) noteReceived(node string, upload *choirv1.Progress, now time.Time) {
+// NoteReceived records a chunk of an upload. Bytes that came before are no progress.
+func (p *Tracker) NoteReceived(node string, upload *choirv1.Progress) {
+	now := p.cfg.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := &p.of(node).task
@@ -65,8 +70,9 @@ func (p *Presence) noteReceived(node string, upload *choirv1.Progress, now time.
 	t.received = max(t.received, upload.Done)
 }
 
-// noteWait records that this coordinator makes an upload wait. That is not held against the node.
-func (p *Presence) noteWait(node string, upload *choirv1.Progress, now time.Time) {
+// NoteWait records that this coordinator makes an upload wait. That is not held against the node.
+func (p *Tracker) NoteWait(node string, upload *choirv1.Progress) {
+	now := p.cfg.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := &p.of(node).task
@@ -75,16 +81,26 @@ func (p *Presence) noteWait(node string, upload *choirv1.Progress, now time.Time
 	t.received = upload.Done
 }
 
-// knowsProgressBetter reports whether a sighting has later progress than another. That a node got
-// the same task again says less than how far it was.
-func (s Sighting) knowsProgressBetter(than Sighting) bool {
-	if s.Progress == nil || than.Progress == nil {
-		return s.Progress != nil
+// maxSlow is the most slow nodes that a status names.
+const maxSlow = 16
+
+// Slow returns the least advanced of the silent nodes for which an attempt waits, and the number of
+// all. The attempt has been open for the given time. Slow changes silent.
+func (p *Tracker) Slow(
+	ctx context.Context, s *state.State, id attempt.ID, open time.Duration, silent []string,
+) (slow []*choirv1.SlowNode, all uint32) {
+	view := p.surveyCohort(ctx, s, id, open)
+	for _, node := range slices.DeleteFunc(silent, p.Declines.Refusers(s, id, view.declined)) {
+		one := view.nodes[node]
+		told := &choirv1.SlowNode{Node: node, Away: one.Left}
+		if at := attempt.Of(one.Progress.GetKey()); at.Job != id.Job || at == id { // not an earlier round
+			told.Progress, told.StalledMs = one.Progress, uint64(one.Stalled/time.Millisecond)
+		}
+		slow = append(slow, told)
 	}
-	begun := s.Progress.Stage != choirv1.Stage_STAGE_UNSPECIFIED
-	if attempt.Of(s.Progress.Key) == attempt.Of(than.Progress.Key) &&
-		begun != (than.Progress.Stage != choirv1.Stage_STAGE_UNSPECIFIED) {
-		return begun
-	}
-	return s.Stalled < than.Stalled
+	slices.SortStableFunc(slow, func(a, b *choirv1.SlowNode) int {
+		return cmp.Or(cmp.Compare(a.Progress.GetStage(), b.Progress.GetStage()),
+			cmp.Compare(a.Progress.GetDone(), b.Progress.GetDone()))
+	})
+	return slow[:min(len(slow), maxSlow)], uint32(len(slow))
 }

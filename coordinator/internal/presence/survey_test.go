@@ -1,11 +1,13 @@
-package rounds
+package presence
 
 import (
+	"context"
 	"testing"
 	"time"
 
-	"choir.example/coordinator/internal/cluster"
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -33,30 +35,38 @@ func TestAbsent(t *testing.T) {
 		{"gRPC closed its connection", record{last: before(40 * time.Minute),
 			ended: before(10 * time.Minute)}, 40 * time.Minute, false},
 	} {
-		rs := &Rounds{Proposer: &cluster.Proposer{Peers: cluster.NewPeers("c1", nil, nil)},
-			Presence: NewPresence(), Config: Config{Now: func() time.Time { return now }}}
-		rs.Presence.nodes["a"] = &tt.record
-		got := rs.look(t.Context(), state.New(), &choirv1.RoundKey{Job: "job"}, tt.open)
+		p := New(Config{Now: func() time.Time { return now }, Peers: peers{}})
+		p.nodes["a"] = &tt.record
+		got := p.surveyCohort(t.Context(), state.New(), attempt.ID{Job: "job"}, tt.open)
 		if got.nodes["a"].Left != tt.absent {
 			t.Errorf("%s: %+v", tt.name, got.nodes)
 		}
 	}
 }
 
-// A node that has become slower is cut off once, and waited for longer the next time.
-func TestPatienceGrows(t *testing.T) {
-	s := &state.State{Jobs: map[string]*state.Job{"job": {State: state.JobRunning}}}
-	train, p := timedStep{job: "job", kind: choirv1.RoundKind_ROUND_KIND_TRAIN}, &responseTimes{}
-	patience := func() time.Duration { return p.waitLimit(train, []string{"a"}, time.Hour) }
-	p.note(s, train, []string{"a"}, 5*time.Second)
-	if got := patience(); got != 20*time.Second {
-		t.Errorf("%v for a node that needed 5s", got)
+// The coordinator that a node uploads to may have an older report than the one that it polls.
+func TestLatestReportCounts(t *testing.T) {
+	uploaded := Status{Report: &choirv1.NodeReport{Version: "old"}, Expires: 1, reportAgo: time.Hour}
+	polled := Status{Ago: time.Second, Report: &choirv1.NodeReport{Version: "new"}, Expires: 2}
+	for _, pair := range [][2]Status{{uploaded, polled}, {polled, uploaded}} {
+		all := Statuses{"a": pair[0]}
+		all.add("a", pair[1])
+		if all["a"].Ago != 0 || all["a"].Report.Version != "new" {
+			t.Errorf("%+v", all)
+		}
 	}
-	p.cut(train, []string{"a", "b"}, 20*time.Second)
-	if got := patience(); got != 80*time.Second {
-		t.Errorf("%v for a node that needed more than 20s", got)
+}
+
+// peers are other coordinators, by name.
+type peers map[string]*Tracker
+
+func (all peers) AskResponsive(
+	_ context.Context, _ []state.Coordinator, req *choirv1.PresenceRequest,
+) map[string]*choirv1.PresenceReply {
+	replies := map[string]*choirv1.PresenceReply{}
+	for name, p := range all {
+		replies[name] = &choirv1.PresenceReply{Protocol: protocol.Current}
+		p.Answer(req, replies[name])
 	}
-	if got := p.waitLimit(train, []string{"b"}, time.Hour); got != time.Hour {
-		t.Errorf("%v for a node that never sent an update", got)
-	}
+	return replies
 }

@@ -1,4 +1,4 @@
-package rounds
+package presence
 
 import (
 	"cmp"
@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	maxDecline  = 200 // longest reason that is kept, in bytes
-	declineTold = 64  // most declines in one poll or one answer to a peer
+	maxText = 200 // longest text of a node that is kept, in bytes
+	// MaxDeclines is the most declines in one poll or in one answer to a peer.
+	MaxDeclines = 64
 )
 
 // Declines remembers which nodes told this coordinator that they declined a task: the latest
@@ -46,7 +47,7 @@ func (d *Declines) Note(s *state.State, node string, told []*choirv1.Decline) {
 	maps.DeleteFunc(d.jobs, func(job string, _ map[string]decline) bool {
 		return s.Jobs[job] == nil || s.Jobs[job].Ended()
 	})
-	for _, t := range told[:min(len(told), declineTold)] {
+	for _, t := range told[:min(len(told), MaxDeclines)] {
 		key := attempt.Of(t.Key)
 		if j := s.Jobs[key.Job]; j == nil || j.Ended() {
 			continue
@@ -60,8 +61,8 @@ func (d *Declines) Note(s *state.State, node string, told []*choirv1.Decline) {
 	d.news = make(chan struct{})
 }
 
-// changed returns a channel that is closed at the next decline.
-func (d *Declines) changed() <-chan struct{} {
+// Changed returns a channel that is closed at the next decline.
+func (d *Declines) Changed() <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.news
@@ -79,8 +80,8 @@ func (d *Declines) Nodes(key attempt.ID) (nodes []string) {
 	return nodes
 }
 
-// Used lists the nodes that declined an attempt because they have unmasked its round before.
-func (d *Declines) Used(key attempt.ID) (nodes []string) {
+// unmasked lists the nodes that declined an attempt because they have unmasked its round before.
+func (d *Declines) unmasked(key attempt.ID) (nodes []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for node, told := range d.jobs[key.Job] {
@@ -91,12 +92,12 @@ func (d *Declines) Used(key attempt.ID) (nodes []string) {
 	return nodes
 }
 
-// Of lists the declines of an attempt, by node.
-func (d *Declines) Of(key attempt.ID) (out []*choirv1.NodeDecline) {
+// reasons lists the declines of an attempt, by node.
+func (d *Declines) reasons(key attempt.ID) (out []*choirv1.NodeDecline) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, node := range slices.Sorted(maps.Keys(d.jobs[key.Job])) {
-		if told := d.jobs[key.Job][node]; told.id == key && len(out) < declineTold {
+		if told := d.jobs[key.Job][node]; told.id == key && len(out) < MaxDeclines {
 			out = append(out, &choirv1.NodeDecline{Node: node, Reason: told.reason})
 		}
 	}
@@ -110,16 +111,16 @@ func printable(text string) string {
 			return r
 		}
 		return -1
-	}, text[:min(len(text), maxDecline)])
+	}, text[:min(len(text), maxText)])
 	return strings.ToValidUTF8(text, "")
 }
 
-// declined describes why nodes declined an attempt, as any coordinator heard it. The most frequent
+// WhyDeclined describes why nodes declined an attempt, as any coordinator heard it. The most frequent
 // reasons come first. It is empty if no node declined.
-func (rs *Rounds) declined(ctx context.Context, s *state.State, key *choirv1.RoundKey) string {
-	all := rs.Declines.Of(attempt.Of(key))
-	for _, reply := range rs.Peers.AskResponsive(ctx, s.Coordinators,
-		&choirv1.PresenceRequest{Declined: key}) {
+func (p *Tracker) WhyDeclined(ctx context.Context, s *state.State, id attempt.ID) string {
+	all := p.Declines.reasons(id)
+	for _, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
+		&choirv1.PresenceRequest{Declined: id.Key()}) {
 		all = append(all, reply.Declined...)
 	}
 	nodes := map[string][]string{} // by reason
@@ -143,4 +144,26 @@ func (rs *Rounds) declined(ctx context.Context, s *state.State, key *choirv1.Rou
 		fmt.Fprintf(&text, "; %s%s declined: %s", strings.Join(names, ", "), more, reason)
 	}
 	return text.String()
+}
+
+// Refusers returns a function that reports whether a node has declined an attempt or been revoked.
+func (d *Declines) Refusers(
+	s *state.State, key attempt.ID, declinedElsewhere []string,
+) func(node string) bool {
+	declined := map[string]bool{}
+	for _, node := range append(d.Nodes(key), declinedElsewhere...) {
+		declined[node] = true
+	}
+	return func(node string) bool { return declined[node] || s.Nodes[node].Revoked }
+}
+
+// Unmasked lists the nodes that told any coordinator that they have unmasked an attempt's round
+// before. A node may be listed twice.
+func (p *Tracker) Unmasked(ctx context.Context, s *state.State, id attempt.ID) []string {
+	nodes := p.Declines.unmasked(id)
+	for _, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
+		&choirv1.PresenceRequest{Declined: id.Key()}) {
+		nodes = append(nodes, reply.Used...)
+	}
+	return nodes
 }

@@ -1,10 +1,8 @@
-package rounds
+package presence
 
 import (
-	"context"
 	"time"
 
-	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -13,7 +11,7 @@ import (
 const maxModels = 64
 
 // NoteReport records when a node's certificate expires and, unless it is nil, the node's report.
-func (p *Presence) NoteReport(node string, report *choirv1.NodeReport, expires time.Time) {
+func (p *Tracker) NoteReport(node string, report *choirv1.NodeReport, expires time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := p.of(node)
@@ -38,14 +36,4 @@ func cleanReport(r *choirv1.NodeReport) *choirv1.NodeReport {
 		out.OnlyModels = append(out.OnlyModels, printable(name))
 	}
 	return out
-}
-
-// Fleet asks all coordinators for every node that they remember, with its report.
-func (rs *Rounds) Fleet(ctx context.Context, s *state.State) Sightings {
-	all := rs.Presence.Recent(rs.Config.Now(), memoryWindow, "")
-	for _, reply := range rs.Peers.AskResponsive(ctx, s.Coordinators,
-		&choirv1.PresenceRequest{Reports: true, SeenMs: uint64(memoryWindow / time.Millisecond)}) {
-		all.take(reply)
-	}
-	return all
 }

@@ -1,4 +1,4 @@
-package rounds
+package presence
 
 import (
 	"cmp"
@@ -22,52 +22,52 @@ const (
 	seenEvery   = time.Minute // how often they are written
 )
 
-// SavePresenceLoop saves regularly, and at the end, when nodes were last heard. Without that, the
+// SaveLoop saves regularly, and at the end, when nodes were last heard. Without that, the
 // few nodes that call first after a full restart would look like the whole fleet.
-func (rs *Rounds) SavePresenceLoop(ctx context.Context) {
+func (p *Tracker) SaveLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		pause.For(ctx, seenEvery)
-		if err := rs.SavePresence(); err != nil && !errors.Is(err, disk.ErrKilled) {
-			rs.Config.Log.Warn("the times of the nodes' last calls were not saved", "error", err)
+		if err := p.Save(); err != nil && !errors.Is(err, disk.ErrKilled) {
+			p.cfg.Log.Warn("the times of the nodes' last calls were not saved", "error", err)
 		}
 	}
 }
 
-// SavePresence saves when nodes were last heard, and what they reported.
-func (rs *Rounds) SavePresence() error {
-	return cmp.Or(rs.save(seenFile, rs.Presence.times(rs.Config.Now())),
-		rs.save(reportsFile, rs.Presence.reports()))
+// Save saves when nodes were last heard, and what they reported.
+func (p *Tracker) Save() error {
+	return cmp.Or(p.save(seenFile, p.times(p.cfg.Now())),
+		p.save(reportsFile, p.reports()))
 }
 
-func (rs *Rounds) save(file string, v any) error {
+func (p *Tracker) save(file string, v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return err
 	}
-	return rs.Config.Gate.Write(func() error {
-		return seal.WriteFile(filepath.Join(rs.Config.Dir, file),
-			rs.Config.Box.Sub("seen").Seal([]byte(file), b))
+	return p.cfg.Gate.Write(func() error {
+		return seal.WriteFile(filepath.Join(p.cfg.Dir, file),
+			p.cfg.Box.Sub("seen").Seal([]byte(file), b))
 	})
 }
 
-// loadPresence reads the files of SavePresence. A damaged file does not prevent the start, as nodes
+// Load reads the files of Save. A damaged file does not prevent the start, as nodes
 // will call again.
-func (rs *Rounds) loadPresence() {
+func (p *Tracker) Load() {
 	times, reports := map[string]time.Time{}, map[string]savedReport{}
-	if err := cmp.Or(rs.load(seenFile, &times), rs.load(reportsFile, &reports)); err != nil {
-		rs.Config.Log.Warn("the times of the nodes' last calls cannot be read", "error", err)
+	if err := cmp.Or(p.load(seenFile, &times), p.load(reportsFile, &reports)); err != nil {
+		p.cfg.Log.Warn("the times of the nodes' last calls cannot be read", "error", err)
 	}
-	rs.Presence.recall(times)
-	rs.Presence.recallReports(reports)
+	p.recall(times)
+	p.recallReports(reports)
 }
 
-func (rs *Rounds) load(file string, into any) error {
-	b, err := os.ReadFile(filepath.Join(rs.Config.Dir, file))
+func (p *Tracker) load(file string, into any) error {
+	b, err := os.ReadFile(filepath.Join(p.cfg.Dir, file))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	if err == nil {
-		b, err = rs.Config.Box.Sub("seen").Open([]byte(file), b)
+		b, err = p.cfg.Box.Sub("seen").Open([]byte(file), b)
 	}
 	if err == nil {
 		err = json.Unmarshal(b, into)
@@ -79,7 +79,7 @@ func (rs *Rounds) load(file string, into any) error {
 }
 
 // times returns when each node was last heard.
-func (p *Presence) times(now time.Time) map[string]time.Time {
+func (p *Tracker) times(now time.Time) map[string]time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	out := map[string]time.Time{}
@@ -93,7 +93,7 @@ func (p *Presence) times(now time.Time) map[string]time.Time {
 }
 
 // recall adds times from an earlier process. Those nodes are absent until they call.
-func (p *Presence) recall(times map[string]time.Time) {
+func (p *Tracker) recall(times map[string]time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for name, t := range times {
@@ -109,7 +109,7 @@ type savedReport struct {
 	Report   *choirv1.NodeReport `json:",omitempty"`
 }
 
-func (p *Presence) reports() map[string]savedReport {
+func (p *Tracker) reports() map[string]savedReport {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	out := map[string]savedReport{}
@@ -120,7 +120,7 @@ func (p *Presence) reports() map[string]savedReport {
 }
 
 // recallReports adds reports from an earlier process to the nodes that recall has added.
-func (p *Presence) recallReports(reports map[string]savedReport) {
+func (p *Tracker) recallReports(reports map[string]savedReport) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for name, r := range p.nodes {

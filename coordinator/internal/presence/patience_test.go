@@ -1,15 +1,18 @@
-package rounds
+package presence
 
 import (
 	"testing"
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
+	"choir.example/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 func TestWhoIsWaitedFor(t *testing.T) {
 	const s, computing, trainer = time.Second, choirv1.Stage_STAGE_COMPUTING, choirv1.Stage_STAGE_TRAINER
+	tracker := New(Config{})
+	tracker.responseTimes.note(&state.State{}, timedStep{}, []string{"a"}, 20*s)
 	for name, c := range map[string]struct {
 		job           string
 		stage         choirv1.Stage
@@ -27,40 +30,13 @@ func TestWhoIsWaitedFor(t *testing.T) {
 		"it never began":                 {"job", 0, 31 * s, 31 * s, false, false},
 	} {
 		for enough, want := range map[bool]bool{true: c.spare, false: c.needed} {
-			p := patience{key: attempt.ID{Job: "job"}, open: c.open, enough: enough, enoughAt: 10 * s,
-				lastTime: func(string) time.Duration { return 20 * s }}
-			p.nodes = Sightings{"a": {Stalled: c.stalled,
+			p := Patience{key: attempt.ID{Job: "job"}, open: c.open, enough: enough, enoughAt: 10 * s,
+				tracker: tracker}
+			p.nodes = Statuses{"a": {Stalled: c.stalled,
 				Progress: &choirv1.Progress{Key: &choirv1.RoundKey{Job: c.job}, Stage: c.stage}}}
 			if got := p.lasts([]string{"a", "unknown"}); got != want {
 				t.Errorf("%s, enough %v: %v", name, enough, got)
 			}
-		}
-	}
-}
-
-// An update that is refused again and again does not keep a round open.
-func TestRepeatedBytesAreNoProgress(t *testing.T) {
-	p, began := NewPresence(), time.Now()
-	for i, done := range []uint64{5, 10, 5, 10, 5} {
-		at := began.Add(time.Duration(i) * time.Second)
-		one := &choirv1.Progress{Stage: choirv1.Stage_STAGE_UPLOADING, Done: done, Total: 10}
-		p.noteReceived("a", one, at)
-		p.NotePoll("a", &choirv1.PollRequest{Working: one}, at)
-	}
-	if _, stalled := p.nodes["a"].task.at(began.Add(time.Minute)); stalled != 59*time.Second {
-		t.Errorf("stalled for %v", stalled)
-	}
-}
-
-// The coordinator that a node uploads to may have an older report than the one that it polls.
-func TestLatestReportCounts(t *testing.T) {
-	uploaded := Sighting{Report: &choirv1.NodeReport{Version: "old"}, Expires: 1, reportAgo: time.Hour}
-	polled := Sighting{Ago: time.Second, Report: &choirv1.NodeReport{Version: "new"}, Expires: 2}
-	for _, pair := range [][2]Sighting{{uploaded, polled}, {polled, uploaded}} {
-		all := Sightings{"a": pair[0]}
-		all.add("a", pair[1])
-		if all["a"].Ago != 0 || all["a"].Report.Version != "new" {
-			t.Errorf("%+v", all)
 		}
 	}
 }
@@ -81,12 +57,30 @@ func TestPatienceWithMembers(t *testing.T) {
 		{"it works for another job", other, time.Second, false, true, true},
 		{"it hangs in another job", other, time.Minute, false, true, false},
 	} {
-		p := patience{key: attempt.Of(own), grouped: true, duration: time.Minute, open: 2 * time.Second,
-			enough: tt.enough, cohortView: cohortView{nodes: Sightings{"a": {Left: tt.left,
+		p := Patience{key: attempt.Of(own), grouped: true, duration: time.Minute, open: 2 * time.Second,
+			enough: tt.enough, cohortView: cohortView{nodes: Statuses{"a": {Left: tt.left,
 				Stalled:  tt.stalled,
 				Progress: &choirv1.Progress{Key: tt.key, Stage: choirv1.Stage_STAGE_COMPUTING}}}}}
 		if got := p.advances("a"); got != tt.want {
 			t.Errorf("%s: %t", tt.name, got)
 		}
+	}
+}
+
+// A node that has become slower is cut off once, and waited for longer the next time.
+func TestPatienceGrows(t *testing.T) {
+	s := &state.State{Jobs: map[string]*state.Job{"job": {State: state.JobRunning}}}
+	train, p := timedStep{job: "job", kind: choirv1.RoundKind_ROUND_KIND_TRAIN}, &responseTimes{}
+	patience := func() time.Duration { return p.waitLimit(train, []string{"a"}, time.Hour) }
+	p.note(s, train, []string{"a"}, 5*time.Second)
+	if got := patience(); got != 20*time.Second {
+		t.Errorf("%v for a node that needed 5s", got)
+	}
+	p.cut(train, []string{"a", "b"}, 20*time.Second)
+	if got := patience(); got != 80*time.Second {
+		t.Errorf("%v for a node that needed more than 20s", got)
+	}
+	if got := p.waitLimit(train, []string{"b"}, time.Hour); got != time.Hour {
+		t.Errorf("%v for a node that never sent an update", got)
 	}
 }

@@ -1,0 +1,132 @@
+package presence
+
+import (
+	"context"
+	"time"
+
+	"choir.example/coordinator/internal/attempt"
+	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Peers asks the other coordinators. It returns their replies by name, and does not wait for a
+// coordinator that hangs.
+type Peers interface {
+	AskResponsive(
+		ctx context.Context, voters []state.Coordinator, req *choirv1.PresenceRequest,
+	) map[string]*choirv1.PresenceReply
+}
+
+// Survey asks all coordinators which nodes they heard within a time and which cannot take part
+// in a job.
+func (p *Tracker) Survey(
+	ctx context.Context, s *state.State, job string, within time.Duration,
+) Statuses {
+	all := p.Recent(p.cfg.Now(), within, job)
+	for _, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
+		&choirv1.PresenceRequest{Job: job, SeenMs: uint64(within / time.Millisecond)}) {
+		all.take(reply)
+	}
+	all.markBroken(s.Jobs[job])
+	return all
+}
+
+// PresentNodes returns the present nodes and the newest protocol version that each speaks.
+func (p *Tracker) PresentNodes(ctx context.Context, s *state.State) map[string]uint32 {
+	out := map[string]uint32{}
+	for name, one := range p.Survey(ctx, s, "", 0) {
+		if one.Present() {
+			out[name] = one.Protocol
+		}
+	}
+	return out
+}
+
+// Fleet asks all coordinators for every node that they remember, with its report.
+func (p *Tracker) Fleet(ctx context.Context, s *state.State) Statuses {
+	all := p.Recent(p.cfg.Now(), Remembered, "")
+	for _, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
+		&choirv1.PresenceRequest{Reports: true, SeenMs: uint64(Remembered / time.Millisecond)}) {
+		all.take(reply)
+	}
+	return all
+}
+
+// cohortView is what coordinators know of the nodes of an open attempt.
+type cohortView struct {
+	declined []string // at other coordinators
+	nodes    Statuses
+}
+
+// surveyCohort asks the other coordinators which nodes declined an open attempt, how far the others
+// are, and which have left since it opened. Calls from before the attempt do not count: the node
+// may have got its task from a coordinator that is gone.
+func (p *Tracker) surveyCohort(
+	ctx context.Context, s *state.State, id attempt.ID, open time.Duration,
+) cohortView {
+	within := open + ReturnWindow
+	v := cohortView{nodes: p.Recent(p.cfg.Now(), within, id.Job)}
+	for _, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
+		&choirv1.PresenceRequest{Declined: id.Key(), Job: id.Job,
+			SeenMs: uint64(within / time.Millisecond)}) {
+		v.declined = append(v.declined, reply.Declining...)
+		v.nodes.take(reply)
+	}
+	for name, one := range v.nodes {
+		if one.Left && (one.Recalled || one.Ago > within || p.cfg.Experiment) {
+			one.Left = false
+			v.nodes[name] = one
+		}
+	}
+	return v
+}
+
+// Answer adds to a reply what another coordinator asks about nodes and their declines.
+func (p *Tracker) Answer(req *choirv1.PresenceRequest, reply *choirv1.PresenceReply) {
+	if req.Declined != nil {
+		id := attempt.Of(req.Declined)
+		reply.Used, reply.Declined = p.Declines.unmasked(id), p.Declines.reasons(id)
+		reply.Declining = p.Declines.Nodes(id)
+	}
+	within := time.Duration(req.SeenMs) * time.Millisecond
+	for name, one := range p.Recent(p.cfg.Now(), within, req.Job) {
+		if req.Declined != nil && one.Recalled {
+			continue // an earlier process heard the node, so that says nothing about this attempt
+		}
+		told := &choirv1.Sighting{
+			Node: name, AgoMs: uint64((one.Ago + time.Millisecond - 1) / time.Millisecond),
+			Protocol: one.Protocol, Working: one.Working, Left: one.Left, Unfit: one.Unfit,
+			Spent: one.Spent,
+		}
+		if req.Job != "" {
+			told.Progress, told.StalledMs = one.Progress, uint64(one.Stalled/time.Millisecond)
+		}
+		if req.Reports {
+			told.Report, told.CertificateExpiresMs = one.Report, one.Expires
+			told.ReportAgoMs = uint64(one.reportAgo.Milliseconds())
+		}
+		reply.Sightings = append(reply.Sightings, told)
+		if one.Present() {
+			reply.Nodes = append(reply.Nodes, name) // older coordinators read this
+		}
+	}
+}
+
+// take merges everything that another coordinator knows.
+func (s Statuses) take(reply *choirv1.PresenceReply) {
+	for _, x := range reply.Sightings {
+		s.add(x.Node, Status{
+			Ago: time.Duration(x.AgoMs) * time.Millisecond, Protocol: protocol.Of(x.Protocol),
+			Working: x.Working, Left: x.Left, Unfit: printable(x.Unfit), Spent: x.Spent,
+			Report: x.Report, Expires: x.CertificateExpiresMs,
+			reportAgo: time.Duration(x.ReportAgoMs) * time.Millisecond,
+			Progress:  x.Progress, Stalled: time.Duration(x.StalledMs) * time.Millisecond,
+		})
+	}
+	if reply.Protocol == 0 { // older coordinators only list the present nodes
+		for _, name := range reply.Nodes {
+			s.add(name, Status{Protocol: protocol.V1})
+		}
+	}
+}
