@@ -32,6 +32,7 @@ import (
 	"choir.example/coordinator/internal/canary"
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/disk"
+	"choir.example/coordinator/internal/keyring"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/internal/tasks"
@@ -53,7 +54,7 @@ type Coordinator struct {
 	onDisk bool      // the identity lies in the directory
 	// this coordinator starts raft's log with the founding voters; others get the log from them
 	founder       bool
-	epochs        *rounds.Keyring // keys that open what nodes seal to this voter
+	epochs        *keyring.Keyring // keys that open what nodes seal to this voter
 	removedKeys   removedKeys
 	roster        atomic.Pointer[signedRoster] // the latest that a majority has signed
 	rosterOffers  rosterOffers
@@ -170,7 +171,7 @@ func open(cfg Config, deps Deps) (*Coordinator, error) {
 
 // openDir opens what lies on disk.
 func (c *Coordinator) openDir() (err error) {
-	if c.epochs, err = rounds.OpenKeyring(filepath.Join(c.cfg.Dir, "keys"), c.box, c.gate,
+	if c.epochs, err = keyring.Open(filepath.Join(c.cfg.Dir, "keys"), c.box, c.gate,
 		c.deps.Now); err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/coordinator/internal/rounds"
+	"choir.example/coordinator/internal/keyring"
 	"choir.example/coordinator/state"
 	"choir.example/internal/testutil/freeport"
 	"choir.example/privacy/seal"
@@ -167,7 +167,7 @@ func TestCapturedEnvelopeCannotBeOpenedLater(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			ring, err := rounds.OpenKeyring(filepath.Join(m.cfg.Dir, "keys"), box, &disk.Gate{}, time.Now)
+			ring, err := keyring.Open(filepath.Join(m.cfg.Dir, "keys"), box, &disk.Gate{}, time.Now)
 			if err != nil {
 				t.Log("a key is going just now:", err)
 				return -1

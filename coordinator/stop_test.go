@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/coordinator/internal/rounds"
+	"choir.example/coordinator/internal/keyring"
 	"choir.example/coordinator/state"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -147,7 +147,7 @@ func TestKeyThatWasBeingDestroyed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ring, err := rounds.OpenKeyring(dir, box, &disk.Gate{}, time.Now)
+	ring, err := keyring.Open(dir, box, &disk.Gate{}, time.Now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +163,7 @@ func TestKeyThatWasBeingDestroyed(t *testing.T) {
 	if err := os.WriteFile(path, make([]byte, info.Size()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	again, err := rounds.OpenKeyring(dir, box, &disk.Gate{}, time.Now)
+	again, err := keyring.Open(dir, box, &disk.Gate{}, time.Now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -176,7 +176,7 @@ func TestKeyThatWasBeingDestroyed(t *testing.T) {
 	if err := os.WriteFile(again.Path(again.Newest().Epoch), []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := rounds.OpenKeyring(dir, box, &disk.Gate{}, time.Now); err == nil {
+	if _, err := keyring.Open(dir, box, &disk.Gate{}, time.Now); err == nil {
 		t.Error("a damaged key is passed over")
 	}
 }

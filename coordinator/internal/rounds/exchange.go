@@ -245,8 +245,7 @@ func (rs *Rounds) read(
 	case stepProbe:
 		return u.readProbe(ctx, r, node, req.Message)
 	case stepUnmask:
-		l.message, wrong = openBy(rs.epochs,
-			func(k *seal.EpochKey) ([]byte, error) { return seal.OpenFrom(req.Message, k) })
+		l.message, wrong = rs.epochs.Unseal(req.Message)
 		// It came after the round began, or after the node's last roster.
 		if !rs.Opens(s, r) || errors.Is(wrong, seal.ErrRecipient) {
 			return l, status.Errorf(codes.Unavailable,

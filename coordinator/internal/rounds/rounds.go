@@ -22,6 +22,7 @@ import (
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/disk"
+	"choir.example/coordinator/internal/keyring"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/tasks"
 	"choir.example/coordinator/state"
@@ -67,7 +68,7 @@ type Rounds struct {
 	*cluster.Proposer
 	Config   Config
 	blobs    *blobs.Store
-	epochs   *Keyring // decrypt what nodes seal to this coordinator
+	epochs   *keyring.Keyring // decrypt what nodes seal to this coordinator
 	tasks    *tasks.Group
 	presence *presence.Tracker
 
@@ -93,7 +94,7 @@ type Rounds struct {
 
 // New empties the spool of updates.
 func New(
-	cfg Config, log *cluster.Proposer, store *blobs.Store, epochs *Keyring, tasks *tasks.Group,
+	cfg Config, log *cluster.Proposer, store *blobs.Store, epochs *keyring.Keyring, tasks *tasks.Group,
 	nodes *presence.Tracker,
 ) (*Rounds, error) {
 	rs := &Rounds{

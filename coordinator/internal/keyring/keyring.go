@@ -1,4 +1,7 @@
-package rounds
+// Package keyring keeps a coordinator's epoch keys, to which nodes seal their updates. Once a key is
+// destroyed, updates that were captured before can no longer be opened. Package coordinator decides
+// when to make and destroy keys.
+package keyring
 
 import (
 	"bytes"
@@ -34,8 +37,8 @@ type Keyring struct {
 	made time.Time // creation time of the newest key, from its file
 }
 
-// OpenKeyring reads the keys in a directory, or creates the first.
-func OpenKeyring(dir string, box *seal.Box, g *disk.Gate, now func() time.Time) (*Keyring, error) {
+// Open reads the keys in a directory, or creates the first.
+func Open(dir string, box *seal.Box, g *disk.Gate, now func() time.Time) (*Keyring, error) {
 	r := &Keyring{gate: g, dir: dir, box: box, now: now}
 	if err := r.adopt(); err != nil {
 		return nil, err
@@ -165,14 +168,14 @@ func (r *Keyring) All() []*seal.EpochKey {
 	return out
 }
 
-// openBy tries to open sealed data with each key, newest first.
-func openBy[T any](r *Keyring, f func(*seal.EpochKey) (T, error)) (out T, err error) {
+// Unseal opens sealed data with the newest key that fits.
+func (r *Keyring) Unseal(sealed []byte) (plain []byte, err error) {
 	for _, k := range r.All() {
-		if out, err = f(k); err == nil {
-			return out, nil
+		if plain, err = seal.OpenFrom(sealed, k); err == nil {
+			return plain, nil
 		}
 	}
-	return out, err
+	return plain, err
 }
 
 // Destroy overwrites, deletes and forgets the keys that are no longer needed. It keeps the newest.
