@@ -193,13 +193,7 @@ func (c *Coordinator) openDir() (err error) {
 		c.tasks.Spawn)
 	c.proposer = &cluster.Proposer{Name: c.cfg.Name, Replica: c.replica, Peers: c.peers,
 		Now: c.deps.Now}
-	c.presence = presence.New(presence.Config{
-		Log: c.deps.Log, Now: c.deps.Now, Peers: c.peers, Experiment: c.deps.Available != nil,
-		Dir: c.cfg.Dir, Gate: c.gate, Box: c.box,
-	})
-	c.presence.Load()
-	c.rounds, err = rounds.New(c.roundsConfig(), c.proposer, c.blobs, c.epochs, &c.tasks, c.presence)
-	return err
+	return c.openRounds()
 }
 
 // foundingVoters are the voters with which raft's empty log begins. It is nil for a coordinator

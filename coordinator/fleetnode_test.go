@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
-	"choir.example/coordinator/internal/rounds"
+	"choir.example/coordinator/internal/intake"
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/pause"
@@ -163,7 +163,7 @@ func (n *fleetNode) upload(ctx context.Context, task *choirv1.Task) error {
 	if err != nil {
 		return nil // the round is over
 	}
-	u := &rounds.VerifiedUpdate{
+	u := &intake.Update{
 		Digest: sha256.Sum256(fmt.Append(nil, n.name, key)), Dropped: make(chan struct{}),
 		Node: n.name, Weight: n.f.update.Weight,
 		Plain: (&fedavg.Payload{Header: fedavg.Header{Node: n.name}, Update: n.f.update}).Encode(),

@@ -1,9 +1,36 @@
 package coordinator
 
 import (
+	"path/filepath"
+
+	"choir.example/coordinator/internal/intake"
+	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 )
+
+// openRounds opens what runs rounds: the presence of nodes, the intake of updates, and the rounds.
+func (c *Coordinator) openRounds() error {
+	c.presence = presence.New(presence.Config{
+		Log: c.deps.Log, Now: c.deps.Now, Peers: c.peers, Experiment: c.deps.Available != nil,
+		Dir: c.cfg.Dir, Gate: c.gate, Box: c.box,
+	})
+	c.presence.Load()
+	updates, err := intake.Open(intake.Config{
+		Dir: filepath.Join(c.cfg.Dir, "spool"), Gate: c.gate, Keys: c.epochs.All,
+		MaxBytes: c.cfg.MaxUpdate, MaxVerifying: c.cfg.Uploads, Progress: c.presence,
+		Reserve: func(node string, bytes int64) (func(), error) {
+			return c.limits.carry(node, bytes, c.cfg.MaxUpdate)
+		},
+		CountBytes: func(bytes int) { c.metrics.bytes.Add(float64(bytes)) },
+	})
+	if err != nil {
+		return err
+	}
+	c.rounds = rounds.New(c.roundsConfig(), rounds.Deps{Proposer: c.proposer, Blobs: c.blobs,
+		Epochs: c.epochs, Tasks: &c.tasks, Presence: c.presence, Intake: updates})
+	return nil
+}
 
 // roundsConfig is what the rounds of this coordinator need to know.
 func (c *Coordinator) roundsConfig() rounds.Config {
@@ -16,11 +43,7 @@ func (c *Coordinator) roundsConfig() rounds.Config {
 				f(c.cfg.Name, roundEvent(job, r), err)
 			}
 		},
-		MaxUpdateBytes: c.cfg.MaxUpdate, MaxUploads: c.cfg.Uploads, Memory: memory,
-		ReserveUpload: func(node string, bytes int64) (func(), error) {
-			return c.limits.carry(node, bytes, c.cfg.MaxUpdate)
-		},
-		CountBytes: func(bytes int) { c.metrics.bytes.Add(float64(bytes)) },
+		Memory: memory,
 		Spooled: func(job string, r *state.Round, node string) {
 			if f := c.deps.Observe.Spooled; f != nil {
 				f(c.cfg.Name, roundEvent(job, r), node)
@@ -29,6 +52,5 @@ func (c *Coordinator) roundsConfig() rounds.Config {
 		CountUpdates: func(outcome string, updates int) {
 			c.metrics.updates.WithLabelValues(outcome).Add(float64(updates))
 		},
-		Dir: c.cfg.Dir, Gate: c.gate,
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"choir.example/coordinator/internal/intake"
 	"choir.example/internal/job/encoding"
 	"choir.example/privacy/seal"
 )
@@ -30,16 +31,16 @@ type batchBody struct {
 	write func(io.Writer) error
 }
 
-// batchBody returns the smaller form that all recipients, the voters' epoch recipients, can open.
+// newBatchBody returns the smaller form that the epoch recipients of all voters can open.
 // sumSize is the size of the sum's encoding. each says that the algorithm needs each update.
-func (rs *Rounds) batchBody(
-	updates []*VerifiedUpdate, sum encoding.Sum, sumSize int64, each bool, recipients []string,
+func newBatchBody(
+	updates []*intake.Update, sum encoding.Sum, sumSize int64, each bool, recipients []string,
 ) batchBody {
 	switch size, open := envelopesSize(updates, recipients); {
 	case open && (each || size <= sumSize):
 		return batchBody{size + 16, func(w io.Writer) error { return writeEnvelopes(w, updates) }}
 	case each:
-		return rs.payloadsBody(updates, recipients)
+		return payloadsBody(updates, recipients)
 	}
 	return sealedBody(batchPartial, sumSize, recipients, func(w io.Writer) error {
 		_, err := sum.WriteTo(w)
@@ -49,26 +50,26 @@ func (rs *Rounds) batchBody(
 
 // envelopesSize returns the approximate size of all envelopes, and whether every recipient can open
 // them.
-func envelopesSize(updates []*VerifiedUpdate, recipients []string) (size int64, open bool) {
+func envelopesSize(updates []*intake.Update, recipients []string) (size int64, open bool) {
 	for _, u := range updates {
 		if !u.SealedTo(recipients) {
 			return 0, false
 		}
-		size += u.envelope.size() + 4
+		size += u.EnvelopeSize() + 4
 	}
 	return size, true
 }
 
 // writeEnvelopes writes the envelopes as received.
-func writeEnvelopes(w io.Writer, updates []*VerifiedUpdate) error {
+func writeEnvelopes(w io.Writer, updates []*intake.Update) error {
 	if _, err := w.Write(append(varint(batchEnvelopes), varint(int64(len(updates)))...)); err != nil {
 		return err
 	}
 	for _, u := range updates {
-		if _, err := w.Write(varint(u.envelope.size())); err != nil {
+		if _, err := w.Write(varint(u.EnvelopeSize())); err != nil {
 			return err
 		}
-		if err := u.envelope.copyTo(w); err != nil {
+		if err := u.WriteEnvelope(w); err != nil {
 			return err
 		}
 	}
@@ -76,17 +77,17 @@ func writeEnvelopes(w io.Writer, updates []*VerifiedUpdate) error {
 }
 
 // payloadsBody returns the payloads, sealed again.
-func (rs *Rounds) payloadsBody(updates []*VerifiedUpdate, recipients []string) batchBody {
+func payloadsBody(updates []*intake.Update, recipients []string) batchBody {
 	count := varint(int64(len(updates)))
 	total := int64(len(count))
 	for _, u := range updates {
-		size := max(u.size, int64(len(u.Plain)))
+		size := u.PayloadSize()
 		total += int64(len(varint(size))) + size
 	}
 	return sealedBody(batchPayloads, total, recipients, func(w io.Writer) error {
 		_, err := w.Write(count)
 		for i := 0; i < len(updates) && err == nil; i++ {
-			err = rs.readPayload(updates[i], func(r io.Reader, size int64) error {
+			err = updates[i].ReadPayload(func(r io.Reader, size int64) error {
 				_, err := io.Copy(w, io.MultiReader(bytes.NewReader(varint(size)), r))
 				return err
 			})

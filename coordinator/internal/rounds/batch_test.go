@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"testing"
 
+	"choir.example/coordinator/internal/intake"
+	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/canon"
 	"choir.example/internal/job/encoding"
@@ -19,32 +21,37 @@ func TestBatchIsOpenToAllVoters(t *testing.T) {
 	}
 	sum := encoding.Plain(fedavg.Shape{Vectors: []int{1000}}).NewSum()
 	_, size := encoding.Digest(sum)
-	withSpool(t, func(t *testing.T, s testSpool) {
-		w := s.send("a", "", 0, "0123456789")
-		envelope, _ := w.hold()
-		defer w.end(false)
+	withOpenRound(t, func(t *testing.T, l *testLeader, r *state.Round) {
+		payload := l.payload(r, "a", l.update(r, 1, 1000))
+		stream, h := l.seal(r, "a", payload)
+		envelope := stream.Chunks[0]
+		adder, err := l.adder(t.Context(), l.Replica.State(), l.job(), r)
+		l.must(err)
+		u, err := l.intake.Receive(stream, h, "a",
+			intake.Round{State: l.Replica.State(), Job: testJob, Round: r, Adder: adder},
+			make(intake.Slots, 1))
+		l.must(err)
+		defer u.Release()
 		for _, c := range []struct {
 			open, each bool
 			form       byte
 		}{{true, false, batchEnvelopes}, {false, false, batchPartial}, {true, true, batchEnvelopes},
 			{false, true, batchPayloads}} {
-			u := &VerifiedUpdate{envelope: envelope, Plain: []byte{1},
-				SealedTo: func([]string) bool { return c.open }}
+			u.SealedTo = func([]string) bool { return c.open }
 			var b bytes.Buffer
-			body := new(Rounds).batchBody([]*VerifiedUpdate{u}, sum, size, c.each,
-				[]string{key.Recipient()})
+			body := newBatchBody([]*intake.Update{u}, sum, size, c.each, []string{key.Recipient()})
 			if err := body.write(&b); err != nil || int64(b.Len()) > body.about {
 				t.Fatalf("%+v: %d bytes of about %d: %v", c, b.Len(), body.about, err)
 			}
 			// read as coordinators of versions 1 and 2 do
-			r, want := canon.NewReader(b.Bytes()), []byte("0123456789")
+			r, want := canon.NewReader(b.Bytes()), envelope
 			form, got := r.Uint(), []byte(nil)
 			if form == batchEnvelopes && r.Uint() == 1 {
 				got = r.Bytes()
 			} else {
 				got, err = seal.OpenFrom(r.Bytes(), key)
 				if c.each {
-					want = []byte{1, 1, 1}
+					want = append([]byte{1}, append(varint(int64(len(payload))), payload...)...)
 				} else {
 					want = encoding.PlainSum(sum).Encode()
 				}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
+	"choir.example/coordinator/internal/intake"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/encoding"
 	"choir.example/privacy/audit"
@@ -22,16 +23,16 @@ type Collector struct {
 	rounds *Rounds
 	key    attempt.ID
 	adder  encoding.Adder
-	each   bool   // batches keep each update, not their sum
-	room   places // for verified updates; more wait in the spool
-	busy   places // has one place, which is taken while batches are committed
+	each   bool          // batches keep each update, not their sum
+	queue  intake.Slots  // for verified updates; more wait in the spool
+	busy   chan struct{} // is full while batches are committed
 
 	mu        sync.Mutex // guards the fields below
 	receiving int        // uploads that are not verified yet
-	pending   []*VerifiedUpdate
-	taken     map[string]*VerifiedUpdate // by node: pending, being committed, or committed here
-	ended     bool                       // no batch follows
-	wake      chan struct{}              // signals a change; buffers one
+	pending   []*intake.Update
+	taken     map[string]*intake.Update // by node: pending, being committed, or committed here
+	ended     bool                      // no batch follows
+	wake      chan struct{}             // signals a change; buffers one
 }
 
 // Collector returns this coordinator's collector for an attempt. It starts one if there is none.
@@ -42,15 +43,15 @@ func (rs *Rounds) Collector(key attempt.ID, adder encoding.Adder, each bool) *Co
 		return k
 	}
 	k := &Collector{rounds: rs, key: key, adder: adder, each: each,
-		room:  make(places, 2*rs.Config.BatchUpdates),
-		busy:  make(places, 1),
-		taken: map[string]*VerifiedUpdate{},
+		queue: make(intake.Slots, 2*rs.Config.BatchUpdates),
+		busy:  make(chan struct{}, 1),
+		taken: map[string]*intake.Update{},
 		wake:  make(chan struct{}, 1)}
 	rs.collectors[key] = k
 	rs.tasks.Spawn(func(ctx context.Context) {
 		k.run(ctx)
 		k.end()
-		rs.spool.dropAttempt(key)
+		rs.intake.DropAttempt(key)
 		rs.mu.Lock()
 		delete(rs.collectors, key)
 		rs.mu.Unlock()
@@ -82,11 +83,11 @@ func (k *Collector) EndUpload() {
 
 // Add puts a verified, spooled update into the next batch. If the same update is there already, Add
 // returns that one. A different update of the same node is refused and recorded as an incident.
-func (k *Collector) Add(u *VerifiedUpdate) (*VerifiedUpdate, error) {
+func (k *Collector) Add(u *intake.Update) (*intake.Update, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.ended {
-		u.leave()
+		u.Release()
 		close(u.Dropped)
 		return u, nil
 	}
@@ -94,9 +95,9 @@ func (k *Collector) Add(u *VerifiedUpdate) (*VerifiedUpdate, error) {
 		if old.Digest == u.Digest {
 			return old, nil
 		}
-		return nil, &refusedUpdate{
-			reason: audit.ReasonEquivocation, first: old.Digest[:], second: u.Digest[:],
-			err: fmt.Errorf("node %s signed two different updates for one attempt", u.Node),
+		return nil, &intake.RefusedError{
+			Reason: audit.ReasonEquivocation, First: old.Digest[:], Second: u.Digest[:],
+			Err: fmt.Errorf("node %s signed two different updates for one attempt", u.Node),
 		}
 	}
 	k.taken[u.Node] = u
@@ -117,7 +118,7 @@ func (k *Collector) InMemory() (n int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, u := range k.taken {
-		if u.Plain != nil || u.envelope != nil {
+		if u.Held() {
 			n++
 		}
 	}
@@ -131,7 +132,7 @@ func (k *Collector) run(ctx context.Context) {
 		if !ok {
 			return
 		}
-		groups := map[int][]*VerifiedUpdate{}
+		groups := map[int][]*intake.Update{}
 		for _, u := range batch {
 			group := k.adder.Group(u.Node)
 			groups[group] = append(groups[group], u)
@@ -156,14 +157,14 @@ func (k *Collector) end() {
 	defer k.mu.Unlock()
 	k.ended = true
 	for _, u := range k.take(len(k.pending)) {
-		u.leave()
+		u.Release()
 		close(u.Dropped)
 	}
 }
 
 // settle forgets the updates of a batch that was committed or given up. Of a committed update it
 // keeps the digest. Nodes whose updates were given up are told to send again.
-func (k *Collector) settle(ctx context.Context, batch []*VerifiedUpdate, err error) {
+func (k *Collector) settle(ctx context.Context, batch []*intake.Update, err error) {
 	if err != nil && ctx.Err() == nil {
 		k.rounds.Config.Log.Warn("batch not committed", "job", k.key.Job, "round", k.key.Round,
 			"attempt", k.key.Number, "updates", len(batch), "error", err)
@@ -176,14 +177,14 @@ func (k *Collector) settle(ctx context.Context, batch []*VerifiedUpdate, err err
 	}
 	k.rounds.Config.CountUpdates(outcome, len(batch))
 	for _, u := range batch {
-		u.leave()
+		u.Release()
 		if err != nil {
 			delete(k.taken, u.Node)
 			close(u.Dropped)
 			continue
 		}
-		k.rounds.spool.drop(sender{k.key, u.Node})
-		k.taken[u.Node] = &VerifiedUpdate{Digest: u.Digest, Dropped: u.Dropped}
+		k.rounds.intake.Drop(k.key, u.Node)
+		k.taken[u.Node] = &intake.Update{Digest: u.Digest, Dropped: u.Dropped}
 	}
 }
 
@@ -193,7 +194,7 @@ const batchQuiet = 20 * time.Millisecond
 // next waits for the next batch. A batch is ready when it has BatchUpdates updates, when it
 // completes the round, when its first update has waited for BatchDelay, or when no upload is under
 // way here for batchQuiet. ok is false when the attempt no longer collects.
-func (k *Collector) next(ctx context.Context) (batch []*VerifiedUpdate, ok bool) {
+func (k *Collector) next(ctx context.Context) (batch []*intake.Update, ok bool) {
 	var late <-chan time.Time
 	for {
 		changed := k.rounds.Replica.Changed()
@@ -233,7 +234,7 @@ func (k *Collector) next(ctx context.Context) (batch []*VerifiedUpdate, ok bool)
 }
 
 // cut returns the pending updates as a batch, up to BatchUpdates.
-func (k *Collector) cut() []*VerifiedUpdate {
+func (k *Collector) cut() []*intake.Update {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.take(k.rounds.Config.BatchUpdates)
@@ -250,7 +251,7 @@ func (k *Collector) completes(n int) bool {
 }
 
 // take removes up to n updates from the front. k.mu must be held.
-func (k *Collector) take(n int) []*VerifiedUpdate {
+func (k *Collector) take(n int) []*intake.Update {
 	n = min(n, len(k.pending))
 	batch := slices.Clone(k.pending[:n])
 	k.pending = slices.Delete(k.pending, 0, n) // Delete clears the freed slots

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"choir.example/coordinator/internal/cluster"
+	"choir.example/coordinator/internal/intake"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/encoding"
 	"choir.example/privacy/audit"
@@ -22,12 +23,12 @@ import (
 //
 // The sum is this batch's alone until the log has accepted it. So an update that fails while it is
 // read again spoils nothing that counts.
-func (k *Collector) commit(ctx context.Context, batch []*VerifiedUpdate) error {
+func (k *Collector) commit(ctx context.Context, batch []*intake.Update) error {
 	if !k.open() {
 		return k.stale()
 	}
 	batch = slices.SortedFunc(slices.Values(batch),
-		func(a, b *VerifiedUpdate) int { return strings.Compare(a.Node, b.Node) })
+		func(a, b *intake.Update) int { return strings.Compare(a.Node, b.Node) })
 	sums := &k.rounds.PartialSums
 	kept, id := PartialSum{Sum: sums.empty(k.key, k.adder), bytes: k.adder.SumBytes()}, spare
 	defer func() {
@@ -47,7 +48,7 @@ func (k *Collector) commit(ctx context.Context, batch []*VerifiedUpdate) error {
 		if !ok {
 			return err
 		}
-		batch = slices.DeleteFunc(batch, func(u *VerifiedUpdate) bool {
+		batch = slices.DeleteFunc(batch, func(u *intake.Update) bool {
 			counted := slices.Contains(twice.Nodes, u.Node)
 			if counted {
 				k.equivocation(u)
@@ -68,12 +69,12 @@ func (k *Collector) underWay() bool {
 func (k *Collector) stale() error { return fmt.Errorf("round %d: %w", k.key.Round, state.ErrStale) }
 
 // addUp adds the updates of a batch to a sum, one after the other.
-func (k *Collector) addUp(ctx context.Context, sum encoding.Sum, batch []*VerifiedUpdate) error {
+func (k *Collector) addUp(ctx context.Context, sum encoding.Sum, batch []*intake.Update) error {
 	for _, u := range batch {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		err := k.rounds.readPayload(u, func(r io.Reader, size int64) error {
+		err := u.ReadPayload(func(r io.Reader, size int64) error {
 			_, err := sum.AddFrom(r, size)
 			return err
 		})
@@ -85,7 +86,7 @@ func (k *Collector) addUp(ctx context.Context, sum encoding.Sum, batch []*Verifi
 }
 
 // equivocation records an incident if a node's update differs from the counted one.
-func (k *Collector) equivocation(u *VerifiedUpdate) {
+func (k *Collector) equivocation(u *intake.Update) {
 	if r := k.key.In(k.rounds.Replica.State()); r != nil {
 		if a, ok := r.Accepted[u.Node]; ok && a.Update != u.Digest {
 			k.rounds.incident(k.key, u.Node, audit.ReasonEquivocation, a.Update[:], u.Digest[:])
@@ -96,7 +97,7 @@ func (k *Collector) equivocation(u *VerifiedUpdate) {
 // propose proposes one batch until its outcome is known. It returns the batch's blob and the digest
 // of its sum.
 func (k *Collector) propose(
-	ctx context.Context, batch []*VerifiedUpdate, sum encoding.Sum,
+	ctx context.Context, batch []*intake.Update, sum encoding.Sum,
 ) (id, digest state.Digest, err error) {
 	digest, size := encoding.Digest(sum)
 	s := k.rounds.Replica.State()
@@ -104,7 +105,7 @@ func (k *Collector) propose(
 	if r == nil || r.Over() {
 		return id, digest, k.stale()
 	}
-	body := k.rounds.batchBody(batch, sum, size, k.each, recipients(s, r))
+	body := newBatchBody(batch, sum, size, k.each, recipients(s, r))
 	cmd := &choirv1.AcceptBatch{
 		Key:    k.key.Key(),
 		Weight: sum.Weight(), Coordinator: k.rounds.Name, Sum: digest[:],
@@ -116,7 +117,7 @@ func (k *Collector) propose(
 	var unreadable error
 	err = k.rounds.Retry(ctx, func() (err error) {
 		id, cmd.Holders, err = k.store(ctx, body, id)
-		if _, ok := errors.AsType[*spoolError](err); ok { // trying again does not mend it
+		if _, ok := errors.AsType[*intake.SpoolError](err); ok { // trying again does not mend it
 			unreadable = err
 			return nil
 		}

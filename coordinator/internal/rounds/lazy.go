@@ -8,13 +8,13 @@ import (
 // lazy makes a value when it is first needed, and again after an error. The zero value is ready.
 type lazy[T any] struct {
 	once  sync.Once
-	turn  places // has one place, which guards the fields below
+	turn  chan struct{} // a lock that a context can give up; guards the fields below
 	made  bool
 	value T
 }
 
 func (l *lazy[T]) get(ctx context.Context, build func() (T, error)) (value T, err error) {
-	l.once.Do(func() { l.turn = make(places, 1) })
+	l.once.Do(func() { l.turn = make(chan struct{}, 1) })
 	select {
 	case l.turn <- struct{}{}:
 		defer func() { <-l.turn }()

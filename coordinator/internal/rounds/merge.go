@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 
+	"choir.example/coordinator/internal/intake"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/canon"
@@ -130,24 +131,22 @@ func (m *merging) addSum(r io.Reader, size int64, b state.Batch) error {
 	return nil
 }
 
-// updateReader has read read the payload in the next size bytes. It returns the update's node and
+// updateReader passes the payload in the next size bytes to read. It returns the update's node and
 // digest.
-type updateReader func(r io.Reader, size int64, read payloadReader) (string, state.Digest, error)
+type updateReader func(
+	r io.Reader, size int64, read intake.PayloadReader,
+) (string, state.Digest, error)
 
 func (m *merging) readEnvelope(
-	r io.Reader, size int64, read payloadReader,
+	r io.Reader, size int64, read intake.PayloadReader,
 ) (node string, digest state.Digest, err error) {
-	u, err := m.rounds.openEnvelope(m.state, r, size, read)
-	if err = cmp.Or(err, u.misfit); err != nil {
-		return "", digest, err
-	}
-	return u.payload.Node, u.signed.Digest, nil
+	return intake.ReadEnvelope(m.state, m.rounds.epochs.All(), r, size, read)
 }
 
 // readBarePayload reads a payload that a coordinator verified and sealed again. Its accepted digest
 // covers what the node signed.
 func readBarePayload(
-	r io.Reader, size int64, read payloadReader,
+	r io.Reader, size int64, read intake.PayloadReader,
 ) (node string, digest state.Digest, err error) {
 	h := seal.UpdateHash()
 	p, err := read(io.TeeReader(r, h), size)
@@ -205,7 +204,7 @@ func (m *merging) sumFor() encoding.Sum {
 }
 
 // adding returns a reader that adds payloads to a sum, and hands them to m.each.
-func (m *merging) adding(sum encoding.Sum) payloadReader {
+func (m *merging) adding(sum encoding.Sum) intake.PayloadReader {
 	if m.each == nil {
 		return sum.AddFrom
 	}

@@ -1,27 +1,26 @@
 // Package rounds trains the jobs of a federation, round after round.
 //
-// A round is one function, (*Rounds).round in round.go, which the leader runs. Every coordinator
-// receives the updates of nodes (intake.go), verifies them (ingest.go) and commits them in batches
-// (collect.go, commit.go, batch.go), which the leader adds up (merge.go). Decisions go into the
-// shared log through cluster.Proposer; package state says what they do. Masked rounds have more
-// steps (masked.go, unmask.go), whose messages any coordinator relays to the leader (exchange.go).
+// A round is one function, (*Rounds).round in round.go, which the leader runs for each job (job.go).
+// Every coordinator takes verified updates from package intake (receive.go) and commits them in
+// batches (collect.go, commit.go, batch.go), which the leader adds up (merge.go). Package presence
+// says which nodes are there, and how long to wait for them. Decisions go into the shared log
+// through cluster.Proposer; package state says what they do. Masked rounds have more steps
+// (masked.go, unmask.go), whose messages any coordinator relays to the leader (exchange.go).
 //
-// Package coordinator uses it and answers the calls of nodes and operators. Rounds reaches its
-// coordinator only through its own fields.
+// Package coordinator uses it and answers the calls of nodes and operators.
 package rounds
 
 import (
 	"context"
 	"log/slog"
-	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/disk"
+	"choir.example/coordinator/internal/intake"
 	"choir.example/coordinator/internal/keyring"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/tasks"
@@ -45,21 +44,23 @@ type Config struct {
 	// Trusted returns the coordinators' own update. If it is nil, they train on the job's public rows.
 	Trusted func(ctx context.Context, w fedavg.Work) (*fedavg.Update, error)
 	// StepFailed is called when no model could be made from an attempt's updates; may be nil.
-	StepFailed     func(job string, r *state.Round, err error)
-	MaxUpdateBytes int64 // bytes of an update's envelope
-	Memory         int64 // bytes that the coordinator may use; 0 if that is not known
-	MaxUploads     int   // verified at once
+	StepFailed func(job string, r *state.Round, err error)
+	Memory     int64 // bytes that the coordinator may use; 0 if that is not known
 
-	// ReserveUpload counts the bytes that a node is sending, and refuses too many.
-	ReserveUpload func(node string, bytes int64) (done func(), err error)
-	CountBytes    func(bytes int) // counts
 	// Spooled is called for each verified update; may be nil.
 	Spooled func(job string, r *state.Round, node string)
 	// CountUpdates counts updates by outcome: "committed", "given_up" or "refused".
 	CountUpdates func(outcome string, updates int)
+}
 
-	Dir  string // the coordinator's directory
-	Gate *disk.Gate
+// Deps are the parts of its coordinator that Rounds uses.
+type Deps struct {
+	Proposer *cluster.Proposer
+	Blobs    *blobs.Store
+	Epochs   *keyring.Keyring
+	Tasks    *tasks.Group
+	Presence *presence.Tracker
+	Intake   *intake.Intake
 }
 
 // Rounds runs the rounds of a federation's jobs. Every coordinator receives updates from nodes. The
@@ -71,13 +72,10 @@ type Rounds struct {
 	epochs   *keyring.Keyring // decrypt what nodes seal to this coordinator
 	tasks    *tasks.Group
 	presence *presence.Tracker
+	intake   *intake.Intake
 
 	News        News
 	Openings    Openings
-	spool       *spool
-	verifying   places       // one for each update being verified
-	turns       atomic.Int64 // counts the updates that had their turn at that
-	plainBudget plainBudget
 	PartialSums PartialSums
 	jobs        jobCache
 	steps       *semaphore.Weighted // bytes of the steps under way
@@ -92,39 +90,28 @@ type Rounds struct {
 	leftOut    map[string]string // by job: the nodes left out, as last logged
 }
 
-// New empties the spool of updates.
-func New(
-	cfg Config, log *cluster.Proposer, store *blobs.Store, epochs *keyring.Keyring, tasks *tasks.Group,
-	nodes *presence.Tracker,
-) (*Rounds, error) {
-	rs := &Rounds{
-		Proposer: log, Config: cfg, blobs: store, epochs: epochs, tasks: tasks,
-		presence:    nodes,
+// New returns the rounds of a coordinator. It starts nothing.
+func New(cfg Config, deps Deps) *Rounds {
+	return &Rounds{
+		Proposer: deps.Proposer, Config: cfg, blobs: deps.Blobs, epochs: deps.Epochs, tasks: deps.Tasks,
+		presence: deps.Presence, intake: deps.Intake,
 		PartialSums: PartialSums{byJob: map[string]*attemptPartials{}, limit: partialBytes},
-		plainBudget: plainBudget{limit: plainBytes},
 		jobs:        jobCache{byJob: map[string]*cachedJob{}},
-		verifying:   make(places, cfg.MaxUploads), collectors: map[attempt.ID]*Collector{},
-		steps:    semaphore.NewWeighted(cfg.forSteps()),
-		offences: map[offence]bool{}, leftOut: map[string]string{},
+		steps:       semaphore.NewWeighted(cfg.forSteps()),
+		diskFailed: disk.RateLimitedError(cfg.Log,
+			"the disk takes no model, so this coordinator does not lead; is the disk full?"),
+		collectors: map[attempt.ID]*Collector{},
+		offences:   map[offence]bool{}, leftOut: map[string]string{},
 	}
-	rs.diskFailed = disk.RateLimitedError(cfg.Log,
-		"the disk takes no model, so this coordinator does not lead; is the disk full?")
-	var err error
-	rs.spool, err = openSpool(filepath.Join(cfg.Dir, "spool"), cfg.Gate, spoolQuota)
-	if err != nil {
-		return nil, err
-	}
-	return rs, nil
 }
 
-// SetMemory replaces the bounds on the payloads and on an attempt's sums in memory. Tests thus take
-// the way of large models with small ones.
+// SetMemory replaces the bounds on the payloads and on an attempt's sums in memory. With low bounds,
+// tests run small models through the code for large ones.
 func (rs *Rounds) SetMemory(bytes int) {
-	rs.plainBudget.mu.Lock()
-	defer rs.plainBudget.mu.Unlock()
+	rs.intake.SetMemory(int64(bytes))
 	rs.PartialSums.mu.Lock()
 	defer rs.PartialSums.mu.Unlock()
-	rs.plainBudget.limit, rs.PartialSums.limit = int64(bytes), bytes
+	rs.PartialSums.limit = bytes
 }
 
 // Forget drops what this coordinator holds in memory for an attempt that is over.

@@ -1,4 +1,4 @@
-package rounds
+package intake
 
 import (
 	"os"
@@ -9,7 +9,6 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/disk"
-	"choir.example/coordinator/internal/presence"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -150,38 +149,5 @@ func TestSlowUploadsCannotUseUpTheQuota(t *testing.T) {
 		faster.end(false)
 		waits("a")
 		s.holds(2)
-	})
-}
-
-// replies is a stream that counts what it sends.
-type replies struct {
-	choirv1.Nodes_UploadServer
-	waits int
-}
-
-func (r *replies) Send(m *choirv1.UploadReply) error {
-	if m.GetWait() {
-		r.waits++
-	}
-	return nil
-}
-
-// An update in the queue hears "wait" while the queue moves, and not when it is stuck.
-func TestQueuedUpdateIsToldToWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		rs, stream := &Rounds{presence: presence.New(presence.Config{Now: time.Now})}, &replies{}
-		u := &upload{rounds: rs, stream: stream, header: &choirv1.UploadHeader{Envelope: []byte("e")}}
-		full := make(places)
-		go func() {
-			for range 3 {
-				time.Sleep(waitEvery - time.Millisecond)
-				rs.turns.Add(1)
-			}
-			time.Sleep(time.Minute)
-			<-full
-		}()
-		if err := u.await(t.Context(), full); err != nil || stream.waits != 3 {
-			t.Errorf("%d times, %v", stream.waits, err)
-		}
 	})
 }

@@ -1,4 +1,4 @@
-package rounds
+package intake
 
 import (
 	"bytes"
@@ -11,8 +11,8 @@ import (
 // However many updates wait, only small ones stay in memory, and only within the budget.
 func TestPayloadsInMemoryAreBounded(t *testing.T) {
 	budget := &plainBudget{limit: 80}
-	verify := func(size int) *VerifiedUpdate {
-		u, payload := &VerifiedUpdate{budget: budget}, bytes.Repeat([]byte{7}, size)
+	verify := func(size int) *Update {
+		u, payload := &Update{budget: budget}, bytes.Repeat([]byte{7}, size)
 		_, _ = u.keeping(func(r io.Reader, _ int64) (*fedavg.Payload, error) {
 			if got, _ := io.ReadAll(r); !bytes.Equal(got, payload) {
 				t.Errorf("read %v", got)

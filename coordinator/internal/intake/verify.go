@@ -1,36 +1,35 @@
-package rounds
+package intake
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"fmt"
 	"io"
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// refusedUpdate is the error of a refused update: the reason that is recorded and the text for the
-// node.
-type refusedUpdate struct {
-	reason        string // one of the audit package's incident reasons
-	err           error
-	first, second []byte // digests of two updates that conflict
+// RefusedError says that a node's update is wrong. Sending it again does not help.
+type RefusedError struct {
+	Reason        string // one of the audit package's incident reasons
+	Err           error  // for the node
+	First, Second []byte // digests of two updates that conflict
 }
 
-func (e *refusedUpdate) Error() string { return e.err.Error() }
-func (e *refusedUpdate) Unwrap() error { return e.err }
+func (e *RefusedError) Error() string { return e.Err.Error() }
+func (e *RefusedError) Unwrap() error { return e.Err }
 
 func refuse(reason, format string, args ...any) error {
-	return &refusedUpdate{reason: reason, err: fmt.Errorf(format, args...)}
+	return &RefusedError{Reason: reason, Err: fmt.Errorf(format, args...)}
 }
 
-// payloadReader reads a payload as encoding.Adder's Scan does.
-type payloadReader func(r io.Reader, size int64) (*fedavg.Payload, error)
+// PayloadReader reads a payload as encoding.Adder's Scan does.
+type PayloadReader func(r io.Reader, size int64) (*fedavg.Payload, error)
 
 // openedUpdate is an update that its node has signed.
 type openedUpdate struct {
@@ -39,12 +38,24 @@ type openedUpdate struct {
 	misfit  error // why it must not enter a sum
 }
 
-// openEnvelope decrypts an envelope, has read read its payload meanwhile, and verifies both
-// signatures of the node that it names.
-func (rs *Rounds) openEnvelope(
-	s *state.State, envelope io.Reader, size int64, read payloadReader,
+// ReadEnvelope decrypts an envelope from a stored batch, passes its payload to read, and verifies it.
+// It returns the update's node and digest.
+func ReadEnvelope(
+	s *state.State, keys []*seal.EpochKey, envelope io.Reader, size int64, read PayloadReader,
+) (node string, digest state.Digest, err error) {
+	u, err := openEnvelope(s, keys, envelope, size, read)
+	if err = cmp.Or(err, u.misfit); err != nil {
+		return "", digest, err
+	}
+	return u.payload.Node, u.signed.Digest, nil
+}
+
+// openEnvelope decrypts an envelope, passes its payload to read, and verifies both signatures of
+// the node that it names.
+func openEnvelope(
+	s *state.State, keys []*seal.EpochKey, envelope io.Reader, size int64, read PayloadReader,
 ) (u openedUpdate, err error) {
-	in, err := seal.OpenUpdate(envelope, size, rs.epochs.All()...)
+	in, err := seal.OpenUpdate(envelope, size, keys...)
 	if err == nil {
 		u.payload, u.misfit = read(in, in.Size)
 		u.signed, err = in.Finish()
@@ -69,19 +80,18 @@ func (rs *Rounds) openEnvelope(
 
 // verify checks a received envelope, to its last byte, against the round that it answers. It adds
 // nothing to any sum.
-func (rs *Rounds) verify(
-	s *state.State, j *state.Job, r *state.Round, adder encoding.Adder, node string,
-	h *choirv1.UploadHeader, envelope *spooled,
-) (*VerifiedUpdate, error) {
-	u := &VerifiedUpdate{Node: node, envelope: envelope, budget: &rs.plainBudget,
+func (in *Intake) verify(
+	r Round, node string, h *choirv1.UploadHeader, envelope *spooled,
+) (*Update, error) {
+	u := &Update{Node: node, envelope: envelope, keys: in.cfg.Keys, budget: &in.budget,
 		Dropped: make(chan struct{})}
 	var opened openedUpdate
-	err := envelope.read(func(in io.Reader) (err error) {
-		opened, err = rs.openEnvelope(s, in, envelope.size(), u.keeping(adder.Scan))
+	err := envelope.read(func(file io.Reader) (err error) {
+		opened, err = openEnvelope(r.State, u.keys(), file, envelope.size(), u.keeping(r.Adder.Scan))
 		return err
 	})
 	if err == nil {
-		err = opened.answers(s, j, r, node, h)
+		err = opened.answers(r.State, r.Job, r.Round, node, h)
 	}
 	if err != nil {
 		u.forgetPlain()
@@ -94,7 +104,7 @@ func (rs *Rounds) verify(
 
 // answers refuses an update that is not the node's answer to the round.
 func (u openedUpdate) answers(
-	s *state.State, j *state.Job, r *state.Round, node string, h *choirv1.UploadHeader,
+	s *state.State, job string, r *state.Round, node string, h *choirv1.UploadHeader,
 ) error {
 	switch p := u.payload; {
 	case p.Node != node:
@@ -104,10 +114,10 @@ func (u openedUpdate) answers(
 	case p.Cluster != s.Cluster:
 		return refuse(audit.ReasonReplay, "the update is of federation %q, not %q", p.Cluster,
 			s.Cluster)
-	case p.Job != j.Name || p.Round != r.Number || p.Attempt != r.Attempt:
+	case p.Job != job || p.Round != r.Number || p.Attempt != r.Attempt:
 		return refuse(audit.ReasonReplay,
 			"the update answers round %d attempt %d of job %q, not round %d attempt %d of job %q",
-			p.Round, p.Attempt, p.Job, r.Number, r.Attempt, j.Name)
+			p.Round, p.Attempt, p.Job, r.Number, r.Attempt, job)
 	case p.Plan != r.Plan:
 		return refuse(audit.ReasonReplay, "the update answers another plan of the round")
 	case p.Model != r.Start():

@@ -1,4 +1,4 @@
-package rounds
+package intake
 
 import (
 	"bytes"
@@ -11,22 +11,35 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// VerifiedUpdate is an update that passed every check on receipt. It holds no vectors: they are
-// read again when its batch is added up.
-type VerifiedUpdate struct {
+// Update is an update that passed every check on receipt. It holds no vectors: ReadPayload reads
+// them again.
+type Update struct {
 	Node     string
 	Weight   int64
 	Digest   state.Digest
 	Plain    []byte // the payload, if it is small; otherwise the envelope is decrypted again
 	SealedTo func(recipients []string) bool
-	Dropped  chan struct{} // closed if the batch was not committed here; the node then sends again
+	Dropped  chan struct{} // closed by the holder if it gives up; the node sends again
 
-	// These are zero in an update that did not come through Ingest.
-	envelope *spooled     // as received, kept until the batch is on a quorum
-	size     int64        // of the payload
+	// These are zero in an update that did not come through Receive.
+	envelope *spooled // as received
+	size     int64    // of the payload
+	keys     func() []*seal.EpochKey
 	budget   *plainBudget // from which Plain is taken
-	room     places       // the collector's, in which it has a place
+	queue    Slots        // in which it has a slot
 }
+
+// Held reports whether the update has a payload or an envelope, and not only a digest.
+func (u *Update) Held() bool { return u.Plain != nil || u.envelope != nil }
+
+// PayloadSize returns the number of bytes that ReadPayload gives.
+func (u *Update) PayloadSize() int64 { return max(u.size, int64(len(u.Plain))) }
+
+// EnvelopeSize returns the number of bytes that WriteEnvelope writes.
+func (u *Update) EnvelopeSize() int64 { return u.envelope.size() }
+
+// WriteEnvelope writes the envelope as it was received.
+func (u *Update) WriteEnvelope(w io.Writer) error { return u.envelope.copyTo(w) }
 
 // plainBytes bounds the payloads, of all jobs, that stay in memory until their batch is committed.
 // One may take an eighth of it.
@@ -56,7 +69,7 @@ func (b *plainBudget) giveBack(size int) {
 }
 
 // keeping returns a reader that also keeps the payload in Plain, if the budget allows.
-func (u *VerifiedUpdate) keeping(read payloadReader) payloadReader {
+func (u *Update) keeping(read PayloadReader) PayloadReader {
 	return func(r io.Reader, size int64) (*fedavg.Payload, error) {
 		u.size = size
 		if !u.budget.take(size) {
@@ -70,30 +83,30 @@ func (u *VerifiedUpdate) keeping(read payloadReader) payloadReader {
 	}
 }
 
-func (u *VerifiedUpdate) forgetPlain() {
+func (u *Update) forgetPlain() {
 	u.budget.giveBack(len(u.Plain))
 	u.Plain = nil
 }
 
-// leave frees all that the update holds.
-func (u *VerifiedUpdate) leave() {
+// Release frees the update's memory, its hold on the envelope and its slot. Call it once.
+func (u *Update) Release() {
 	if u.envelope != nil {
 		u.forgetPlain()
 		u.envelope.release()
-		<-u.room
+		<-u.queue
 	}
 }
 
-// readPayload lets f read the update's payload again. An error may come after f has read all of it,
+// ReadPayload lets f read the update's payload again. An error may come after f has read all of it,
 // as only then the digest shows that the disk has given back the same bytes.
-func (rs *Rounds) readPayload(u *VerifiedUpdate, f func(r io.Reader, size int64) error) error {
+func (u *Update) ReadPayload(f func(r io.Reader, size int64) error) error {
 	if u.Plain != nil {
 		return f(bytes.NewBuffer(u.Plain), int64(len(u.Plain)))
 	}
 	return u.envelope.read(func(envelope io.Reader) error {
-		in, err := seal.OpenUpdate(envelope, u.envelope.size(), rs.epochs.All()...)
+		in, err := seal.OpenUpdate(envelope, u.envelope.size(), u.keys()...)
 		if err != nil {
-			return &spoolError{err}
+			return &SpoolError{err}
 		}
 		failure := f(in, in.Size)
 		signed, err := in.Finish()
@@ -101,7 +114,7 @@ func (rs *Rounds) readPayload(u *VerifiedUpdate, f func(r io.Reader, size int64)
 			err = errors.New("it is not the update that was verified")
 		}
 		if err != nil {
-			return &spoolError{err}
+			return &SpoolError{err}
 		}
 		return failure
 	})

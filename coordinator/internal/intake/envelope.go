@@ -1,4 +1,4 @@
-package rounds
+package intake
 
 import (
 	"crypto/sha256"
@@ -38,24 +38,24 @@ func (e *spooled) release() {
 
 func (e *spooled) size() int64 { return e.part.size }
 
-// spoolError says that the spool's disk failed, which is no fault of a node.
-type spoolError struct{ error }
+// SpoolError says that the spool's disk failed, which is no fault of a node.
+type SpoolError struct{ error }
 
-func (e *spoolError) Error() string { return "read spooled update: " + e.error.Error() }
-func (e *spoolError) Unwrap() error { return e.error }
+func (e *SpoolError) Error() string { return "read spooled update: " + e.error.Error() }
+func (e *SpoolError) Unwrap() error { return e.error }
 
-// read lets f read the envelope. If the disk fails, it returns a *spoolError in place of what f
+// read lets f read the envelope. If the disk fails, it returns a *SpoolError in place of what f
 // made of that.
 func (e *spooled) read(f func(io.Reader) error) error {
 	file, err := osfile.Open(e.part.path)
 	if err != nil {
-		return &spoolError{err}
+		return &SpoolError{err}
 	}
 	defer file.Close() // only read
 	r := &envelopeFile{file: file, left: e.size()}
 	err = f(r)
 	if r.err != nil {
-		return &spoolError{r.err}
+		return &SpoolError{r.err}
 	}
 	return err
 }

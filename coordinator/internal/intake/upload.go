@@ -1,4 +1,4 @@
-package rounds
+package intake
 
 import (
 	"context"
@@ -23,36 +23,33 @@ const (
 	waitEvery  = 3 * time.Second // how often a node hears that its update waits for its turn
 )
 
-// places is a semaphore.
-type places chan struct{}
-
 // upload is the stream of one update.
 type upload struct {
-	rounds *Rounds
+	intake *Intake
 	stream choirv1.Nodes_UploadServer
 	header *choirv1.UploadHeader
 	node   string
 }
 
-// take spools the envelope, waits for a place in room and a turn to verify, and verifies it.
+// take spools the envelope, waits for a slot in the queue and a turn to verify, and verifies it.
 func (u *upload) take(
-	room places, verify func(*spooled) (*VerifiedUpdate, error),
-) (*VerifiedUpdate, error) {
+	queue Slots, verify func(*spooled) (*Update, error),
+) (*Update, error) {
 	ctx, stop := context.WithCancelCause(u.stream.Context())
 	defer stop(nil)
-	w, err := u.rounds.spool.begin(sender{attempt.Of(u.header.Key), u.node}, u.header, stop)
+	w, err := u.intake.spool.begin(sender{attempt.Of(u.header.Key), u.node}, u.header, stop)
 	if errors.Is(err, errNoRoom) {
-		u.rounds.presence.NoteWait(u.node, u.progress(0))
+		u.intake.cfg.Progress.NoteWait(u.node, u.progress(0))
 	}
 	if err != nil {
 		return nil, err
 	}
 	resumed := w.offset > 0
 	if err = u.receive(ctx, w); err == nil {
-		err = u.await(ctx, room)
+		err = u.await(ctx, queue)
 	}
 	if err != nil {
-		_, refused := errors.AsType[*refusedUpdate](err)
+		_, refused := errors.AsType[*RefusedError](err)
 		_, diskFailed := errors.AsType[*fs.PathError](err)
 		w.end(!refused && !diskFailed)
 		return nil, err
@@ -60,10 +57,10 @@ func (u *upload) take(
 	verified, err := u.open(ctx, w, resumed, verify)
 	w.end(err == nil || ctx.Err() != nil)
 	if err != nil {
-		<-room
+		<-queue
 		return nil, err
 	}
-	verified.room = room
+	verified.queue = queue
 	return verified, nil
 }
 
@@ -97,7 +94,7 @@ func (u *upload) receive(ctx context.Context, w *spooling) error {
 		if err := w.write(chunk); err != nil {
 			return err
 		}
-		u.rounds.presence.NoteReceived(u.node, u.progress(w.offset))
+		u.intake.cfg.Progress.NoteReceived(u.node, u.progress(w.offset))
 		ack := &choirv1.UploadReply_Acknowledged{Acknowledged: uint64(w.offset)}
 		if err := u.stream.Send(&choirv1.UploadReply{Body: ack}); err != nil {
 			return err
@@ -106,12 +103,12 @@ func (u *upload) receive(ctx context.Context, w *spooling) error {
 	return nil
 }
 
-// await takes a place. Meanwhile it tells the node to wait, but only while the queue moves: from a
+// await takes a slot. Meanwhile it tells the node to wait, but only while the queue moves: from a
 // coordinator that is stuck, the node should move on.
-func (u *upload) await(ctx context.Context, p places) error {
+func (u *upload) await(ctx context.Context, p Slots) error {
 	tick := time.NewTicker(waitEvery)
 	defer tick.Stop()
-	for before := u.rounds.turns.Load(); ; {
+	for before := u.intake.turns.Load(); ; {
 		select {
 		case p <- struct{}{}:
 			return nil
@@ -119,12 +116,12 @@ func (u *upload) await(ctx context.Context, p places) error {
 			return context.Cause(ctx)
 		case <-tick.C:
 		}
-		now := u.rounds.turns.Load()
+		now := u.intake.turns.Load()
 		if now == before || len(u.header.Envelope) == 0 { // older nodes do not know the reply
 			continue
 		}
 		before = now
-		u.rounds.presence.NoteWait(u.node, u.progress(int64(u.header.Size)))
+		u.intake.cfg.Progress.NoteWait(u.node, u.progress(int64(u.header.Size)))
 		wait := &choirv1.UploadReply{Body: &choirv1.UploadReply_Wait{Wait: true}}
 		if err := u.stream.Send(wait); err != nil {
 			return err
@@ -134,12 +131,12 @@ func (u *upload) await(ctx context.Context, p places) error {
 
 // open verifies the envelope when its turn has come. The result holds it.
 func (u *upload) open(
-	ctx context.Context, w *spooling, resumed bool, verify func(*spooled) (*VerifiedUpdate, error),
-) (verified *VerifiedUpdate, err error) {
-	if err := u.await(ctx, u.rounds.verifying); err != nil {
+	ctx context.Context, w *spooling, resumed bool, verify func(*spooled) (*Update, error),
+) (verified *Update, err error) {
+	if err := u.await(ctx, u.intake.verifying); err != nil {
 		return nil, err
 	}
-	defer func() { <-u.rounds.verifying; u.rounds.turns.Add(1) }()
+	defer func() { <-u.intake.verifying; u.intake.turns.Add(1) }()
 	envelope, err := w.hold()
 	if err != nil {
 		return nil, err

@@ -1,0 +1,63 @@
+package intake
+
+import (
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/coordinator/internal/presence"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// An upload that stalls frees its place.
+func TestStalledUploadFreesItsPlace(t *testing.T) {
+	t.Parallel()
+	messages := make(chan received)
+	p := &timedUpload{messages: messages, within: time.Millisecond}
+	if _, err := p.next(t.Context()); status.Code(err) != codes.DeadlineExceeded {
+		t.Errorf("a stalled upload: %v", err)
+	}
+	go func() { messages <- received{err: io.EOF} }()
+	p.within = time.Minute
+	if _, err := p.next(t.Context()); err != io.EOF {
+		t.Errorf("an upload that ends: %v", err)
+	}
+}
+
+// replies is a stream that counts what it sends.
+type replies struct {
+	choirv1.Nodes_UploadServer
+	waits int
+}
+
+func (r *replies) Send(m *choirv1.UploadReply) error {
+	if m.GetWait() {
+		r.waits++
+	}
+	return nil
+}
+
+// An update in the queue hears "wait" while the queue moves, and not when it is stuck.
+func TestQueuedUpdateIsToldToWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in := &Intake{cfg: Config{Progress: presence.New(presence.Config{Now: time.Now})}}
+		stream := &replies{}
+		u := &upload{intake: in, stream: stream, header: &choirv1.UploadHeader{Envelope: []byte("e")}}
+		full := make(Slots)
+		go func() {
+			for range 3 {
+				time.Sleep(waitEvery - time.Millisecond)
+				in.turns.Add(1)
+			}
+			time.Sleep(time.Minute)
+			<-full
+		}()
+		if err := u.await(t.Context(), full); err != nil || stream.waits != 3 {
+			t.Errorf("%d times, %v", stream.waits, err)
+		}
+	})
+}

@@ -1,0 +1,123 @@
+package rounds
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"testing/synctest"
+
+	"choir.example/coordinator/internal/attempt"
+	"choir.example/coordinator/internal/fixture"
+	"choir.example/coordinator/internal/intake"
+	"choir.example/coordinator/state"
+	"choir.example/fedavg"
+	"choir.example/internal/protocol"
+	"choir.example/model"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// The tests' nodes. They have no wire and no rows, but their updates are signed and sealed.
+
+// arrive connects nodes, each of which then holds a poll.
+func (l *testLeader) arrive(nodes string) {
+	for _, node := range strings.Fields(nodes) {
+		l.presence.NoteConnection(node, true)
+		l.polls[node] = l.presence.BeginCall(node)
+		l.says(node, &choirv1.PollRequest{})
+	}
+}
+
+// says is a poll of a node that has arrived.
+func (l *testLeader) says(node string, req *choirv1.PollRequest) {
+	req.Protocol = cmp.Or(req.Protocol, protocol.Current)
+	l.presence.NotePoll(node, req)
+	if len(req.Declined) > 0 {
+		l.NoteDeclines(l.Replica.State(), node, req.Declined)
+	}
+	synctest.Wait()
+}
+
+// vanish ends a node's connection without a goodbye.
+func (l *testLeader) vanish(node string) {
+	l.polls[node]()
+	delete(l.polls, node)
+	l.presence.NoteConnection(node, false)
+}
+
+func (l *testLeader) header(r *state.Round, node string) fedavg.Header {
+	return fedavg.Header{Cluster: "test", Job: testJob, Round: r.Number, Attempt: r.Attempt,
+		Node: node, Plan: r.Plan, Model: r.Start()}
+}
+
+// update returns an update for a round, with one delta in all coordinates and empty evaluations.
+func (l *testLeader) update(r *state.Round, weight int64, delta int32) *fedavg.Update {
+	shape, err := l.Shape(l.job(), r)
+	l.must(err)
+	u := &fedavg.Update{Weight: weight, Scalars: make([]int64, shape.Scalars),
+		Evaluations: make([]model.Evaluation, shape.Evaluations)}
+	for _, n := range shape.Vectors {
+		u.Vectors = append(u.Vectors, slices.Repeat([]int32{delta}, n))
+	}
+	return u
+}
+
+func (l *testLeader) payload(r *state.Round, node string, u *fedavg.Update) []byte {
+	return (&fedavg.Payload{Header: l.header(r, node), Update: *u}).Encode()
+}
+
+// seal returns a node's upload of a payload.
+func (l *testLeader) seal(
+	r *state.Round, node string, payload []byte,
+) (*fixture.Upload, *choirv1.UploadHeader) {
+	envelope, digest, err := seal.SealUpdate(payload, l.nodes[node],
+		[]string{l.epochs.Newest().Recipient()})
+	l.must(err)
+	return &fixture.Upload{Ctx: l.t.Context(), Chunks: [][]byte{envelope}},
+		&choirv1.UploadHeader{Key: r.Key(testJob), Update: digest[:], Size: uint64(len(envelope))}
+}
+
+// upload hands a payload to the leader as the service does. It does not wait for the batch.
+func (l *testLeader) upload(r *state.Round, node string, payload []byte) (*intake.Update, error) {
+	stream, h := l.seal(r, node, payload)
+	u, err := l.Ingest(stream, l.Replica.State(), attempt.Of(h.Key), node, h)
+	if err != nil {
+		err = l.Reject(attempt.Of(h.Key), node, err)
+	}
+	synctest.Wait()
+	return u, err
+}
+
+// send uploads the same update for some nodes, and waits for their batch and for what follows.
+func (l *testLeader) send(r *state.Round, nodes string, u *fedavg.Update) {
+	l.t.Helper()
+	for _, node := range strings.Fields(nodes) {
+		_, err := l.upload(r, node, l.payload(r, node, u))
+		l.must(err)
+	}
+	l.pass(batchQuiet)
+}
+
+// answer is send for the open attempt, where the update does not matter.
+func (l *testLeader) answer(nodes string) {
+	l.t.Helper()
+	r := l.job().Active()
+	l.send(r, nodes, l.update(r, 1, 1000))
+}
+
+// closedWith wants an attempt to be closed with the sum of some updates.
+func (l *testLeader) closedWith(r *state.Round, updates ...*fedavg.Update) *state.Round {
+	l.t.Helper()
+	shape, err := l.Shape(l.job(), r)
+	l.must(err)
+	want := fedavg.NewSum(shape)
+	for _, u := range updates {
+		l.must(want.Add(u))
+	}
+	r = l.Latest(testJob, r)
+	if r.Phase != state.PhaseClosed || r.Sum != want.Digest() {
+		l.t.Fatalf("round %d is %s %s with %d updates, want it closed with the sum of %d", r.Number,
+			r.Phase, r.Reason, r.Count, len(updates))
+	}
+	return r
+}
