@@ -68,35 +68,35 @@ func TestEveryCallThatChangesSomethingNamesItsPerson(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startInMemory(t, 1)
 		f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
-		c, calls := f.member("c1"), 0
+		c, tokens := f.member("c1"), 0
 		token := func() *choirv1.Command {
-			calls++
+			tokens++
 			return &choirv1.Command{Body: &choirv1.Command_CreateToken{CreateToken: &choirv1.CreateToken{
-				Id: fmt.Sprint("t", calls), Role: "node", ExpiresMs: 1, SecretHash: slices.Repeat([]byte{1}, 32)}}}
+				Id: fmt.Sprint("t", tokens), Role: "node", ExpiresMs: 1, SecretHash: slices.Repeat([]byte{1}, 32)}}}
 		}
-		for method, may := range roles {
-			if freshnessOf[method] != command || !slices.Contains(readers, may[0]) {
+		for method, rule := range calls {
+			if rule.fresh != command || !slices.Contains(readers, rule.roles[0]) {
 				continue
 			}
 			if r := actOf[method[strings.LastIndex(method, "/")+1:]]; !audit.IsAct(nil, r) {
 				t.Errorf("%s needs a row in actOf, and its record a case in audit.IsAct", method)
 			}
 			time.Sleep(time.Second)
-			cred := f.certify(may[0], "ada")
+			cred := f.certify(rule.roles[0], "ada")
 			if err := c.proposer.Commit(f.calledBy(cred, method), token(), nil); err != nil {
 				t.Fatalf("%s: %v", method, err)
 			}
 			log := c.replica.State().Log
 			r, _ := audit.Decode(log.Record(log.Size() - 2))
 			a, ok := r.(*audit.Acted)
-			if !ok || a.Name != "ada" || a.Role != string(may[0]) || a.TimeMS != time.Now().UnixMilli() ||
+			if !ok || a.Name != "ada" || a.Role != string(rule.roles[0]) || a.TimeMS != time.Now().UnixMilli() ||
 				fmt.Sprintf("%x", a.Certificate) != seal.Fingerprint(cred.Chain[0]) {
 				t.Errorf("%s: the record before the act is %+v", method, r)
 			}
 		}
 		err := c.proposer.Commit(f.ctx(), token(), nil)
-		if calls <= len(actOf) || err == nil || !strings.Contains(err.Error(), "lacks its person") {
-			t.Errorf("after %d calls, an act without a person: %v", calls-1, err)
+		if tokens <= len(actOf) || err == nil || !strings.Contains(err.Error(), "lacks its person") {
+			t.Errorf("after %d calls, an act without a person: %v", tokens-1, err)
 		}
 	})
 }

@@ -32,7 +32,7 @@ var errNoLeader = errors.New("no leader confirms what this coordinator knows")
 // current refuses a call if the answer could be out of date. Callers then try the next coordinator.
 func (c *Coordinator) current(ctx context.Context, method string) error {
 	var doubt error
-	switch want := freshnessOf[method]; want {
+	switch want := calls[method].fresh; want {
 	case asIs:
 	case unlessBehind, unlessDoubted:
 		if _, doubt = c.upToDate.look(); want == unlessBehind && errors.Is(doubt, errNoLeader) {

@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"context"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,12 +16,12 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Every RPC has a row in the table, and the table has no other rows.
+// Every row of the table of calls says how fresh the answer must be.
 func TestFreshnessTableIsComplete(t *testing.T) {
-	rpcs := slices.DeleteFunc(slices.Sorted(maps.Keys(roles)),
-		func(what string) bool { return !strings.HasPrefix(what, "/") })
-	if table := slices.Sorted(maps.Keys(freshnessOf)); !slices.Equal(table, rpcs) {
-		t.Errorf("the table has the rows %q, want %q", table, rpcs)
+	for method, rule := range calls {
+		if rule.fresh < asIs || rule.fresh > command {
+			t.Errorf("%s has the freshness %d", method, rule.fresh)
+		}
 	}
 }
 

@@ -263,8 +263,8 @@ func TestRoleTableIsComplete(t *testing.T) {
 	rows := slices.Collect(maps.Keys(mayConnect))
 	for _, r := range served(f.member("c1").Coordinator) {
 		rows = append(rows, r.full())
-		if want := r.may(); len(want) == 0 || !slices.Equal(roles[r.full()], want) {
-			t.Errorf("%s may be called by %q, want %q", r.full(), roles[r.full()], want)
+		if want := r.may(); len(want) == 0 || !slices.Equal(calls[r.full()].roles, want) {
+			t.Errorf("%s may be called by %q, want %q", r.full(), calls[r.full()].roles, want)
 		}
 	}
 	services := choirv1.File_choir_v1_choir_proto.Services()
@@ -278,7 +278,7 @@ func TestRoleTableIsComplete(t *testing.T) {
 		}
 	}
 	slices.Sort(rows)
-	if table := slices.Sorted(maps.Keys(roles)); !slices.Equal(table, rows) {
+	if table := slices.Sorted(maps.Keys(calls)); !slices.Equal(table, rows) {
 		t.Errorf("the role table has the rows %q, want %q", table, rows)
 	}
 }
