@@ -2,10 +2,13 @@ package coordinator
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
@@ -41,13 +44,26 @@ type attested struct {
 
 func newAttested() *attested { return &attested{next: make(chan struct{})} }
 
-// attest gathers the voters' signatures for a new log head when a release or an order is not covered
+// attester gathers the voters' signatures over heads of the audit log. With them it proves to nodes,
+// which trust no single coordinator, that a record was committed.
+type attester struct {
+	name     string                    // of this coordinator
+	key      func() ed25519.PrivateKey // its certified key
+	log      *slog.Logger
+	replica  *cluster.Replica
+	peers    *cluster.Peers
+	stopping <-chan struct{} // ends the waiting for a proof
+
+	latest atomic.Pointer[attested] // covers releases and orders
+}
+
+// run gathers the voters' signatures for a new log head when a release or an order is not covered
 // yet, or the voters have changed. A node takes them only with the proof that they were committed.
-func (c *Coordinator) attest(ctx context.Context) {
+func (a *attester) run(ctx context.Context) {
 	releases, read, said := map[releaseName]uint64{}, uint64(0), ""
 	for ctx.Err() == nil {
-		changed := c.replica.Changed()
-		s := c.replica.State()
+		changed := a.replica.Changed()
+		s := a.replica.State()
 		for ; read < s.Log.Size(); read++ {
 			if r, err := audit.Decode(s.Log.Record(read)); err == nil {
 				// records of a later version are no releases
@@ -56,7 +72,7 @@ func (c *Coordinator) attest(ctx context.Context) {
 				}
 			}
 		}
-		held := c.attested.Load()
+		held := a.latest.Load()
 		covered := len(held.leaves) == len(releases) && held.roster == s.RosterVersion() &&
 			(len(s.Orders) == 0 || s.Orders[len(s.Orders)-1].Leaf < held.Size)
 		if len(releases)+len(s.Orders) == 0 || covered {
@@ -66,11 +82,11 @@ func (c *Coordinator) attest(ctx context.Context) {
 			}
 			continue
 		}
-		h, err := c.signedHead(ctx, s, s.Majority())
+		h, err := a.signedHead(ctx, s, s.Majority())
 		if err != nil {
 			if ctx.Err() == nil && said != err.Error() {
 				said = err.Error()
-				c.deps.Log.Warn("releases are not proved to nodes yet", "error", err)
+				a.log.Warn("releases are not proved to nodes yet", "error", err)
 			}
 			pause.For(ctx, attestAgain)
 			continue
@@ -78,7 +94,7 @@ func (c *Coordinator) attest(ctx context.Context) {
 		said = ""
 		next := newAttested()
 		next.Head, next.roster, next.leaves = h, s.RosterVersion(), maps.Clone(releases)
-		c.attested.Store(next)
+		a.latest.Store(next)
 		close(held.next)
 	}
 }
@@ -86,11 +102,11 @@ func (c *Coordinator) attest(ctx context.Context) {
 // signedHead returns the head of a state's log with the signatures of its voters, in order of
 // names. It asks all voters at once and waits until enough have signed. Fewer than a majority are
 // an error.
-func (c *Coordinator) signedHead(
+func (a *attester) signedHead(
 	ctx context.Context, s *state.State, enough int,
 ) (audit.Head, error) {
 	h := audit.Head{Cluster: s.Cluster, Size: s.Log.Size(), Root: s.Log.Root()}
-	signers, err := c.askHeads(ctx, s, h, enough)
+	signers, err := a.askHeads(ctx, s, h, enough)
 	if len(signers) < s.Majority() {
 		return h, fmt.Errorf("%d of %d coordinators signed the head, a majority is %d: %w", len(signers),
 			len(s.Coordinators), s.Majority(), err)
@@ -103,32 +119,24 @@ func (c *Coordinator) signedHead(
 	return h, nil
 }
 
-// proof returns the proof that a release was committed.
-func (c nodesService) proof(ctx context.Context, model string, version uint64) []byte {
-	return c.prove(ctx, func(held *attested) (leaf uint64, ok bool) {
-		leaf, ok = held.leaves[releaseName{model, version}]
-		return leaf, ok
-	})
-}
-
 // prove returns the proof of the record that find places under a head. It waits until a majority
 // has signed, and returns nil if that takes too long.
-func (c *Coordinator) prove(ctx context.Context, find func(*attested) (uint64, bool)) []byte {
+func (a *attester) prove(ctx context.Context, find func(*attested) (uint64, bool)) []byte {
 	ctx, cancel := context.WithTimeout(ctx, proofTimeout)
 	defer cancel()
 	for {
-		held := c.attested.Load()
+		held := a.latest.Load()
 		if leaf, ok := find(held); ok {
-			p, err := c.replica.State().Log.Prove(leaf, held.Head)
+			p, err := a.replica.State().Log.Prove(leaf, held.Head)
 			if err != nil {
-				c.deps.Log.Error("record not proved", "record", leaf, "error", err)
+				a.log.Error("record not proved", "record", leaf, "error", err)
 				return nil
 			}
 			return p.Encode()
 		}
 		select {
 		case <-held.next:
-		case <-c.stopping:
+		case <-a.stopping:
 			return nil
 		case <-ctx.Done():
 			return nil
@@ -137,19 +145,19 @@ func (c *Coordinator) prove(ctx context.Context, find func(*attested) (uint64, b
 }
 
 // signHead signs a head with this coordinator's certified key.
-func (c *Coordinator) signHead(h audit.Head) audit.Signature {
-	return audit.Signature{Signer: c.cfg.Name,
-		Signature: seal.Sign(c.certificates.Load().key(), audit.DomainHead, h.Message())}
+func (a *attester) signHead(h audit.Head) audit.Signature {
+	return audit.Signature{Signer: a.name,
+		Signature: seal.Sign(a.key(), audit.DomainHead, h.Message())}
 }
 
 // askHeads collects the voters' signatures for a head, by name, until enough have signed or no more
 // will. The error says why others have not.
-func (c *Coordinator) askHeads(
+func (a *attester) askHeads(
 	ctx context.Context, s *state.State, h audit.Head, enough int,
 ) (map[string][]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 	defer cancel()
-	signers := map[string][]byte{c.cfg.Name: c.signHead(h).Signature}
+	signers := map[string][]byte{a.name: a.signHead(h).Signature}
 	if enough <= len(signers) {
 		return signers, nil
 	}
@@ -157,17 +165,17 @@ func (c *Coordinator) askHeads(
 	var reasons []error
 	var wg sync.WaitGroup
 	for _, v := range s.Coordinators {
-		if v.Name == c.cfg.Name {
+		if v.Name == a.name {
 			continue
 		}
 		wg.Go(func() {
-			sig, err := c.askHead(ctx, v, h)
+			sig, err := a.askHead(ctx, v, h)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
 				reasons = append(reasons, fmt.Errorf("%s: %w", v.Name, err))
 				if status.Code(err) == codes.DataLoss {
-					c.deps.Log.Error("coordinators disagree about the log", "coordinator", v.Name, "error", err)
+					a.log.Error("coordinators disagree about the log", "coordinator", v.Name, "error", err)
 				}
 				return
 			}
@@ -182,10 +190,10 @@ func (c *Coordinator) askHeads(
 }
 
 // askHead asks one voter for its signature over a head, and verifies it.
-func (c *Coordinator) askHead(
+func (a *attester) askHead(
 	ctx context.Context, v state.Coordinator, h audit.Head,
 ) ([]byte, error) {
-	peer, err := c.peers.Client(v.Name, v.Address)
+	peer, err := a.peers.Client(v.Name, v.Address)
 	if err != nil {
 		return nil, err
 	}

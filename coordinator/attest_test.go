@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"maps"
@@ -15,6 +16,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/fixture"
+	"choir.example/coordinator/internal/tasks"
 	"choir.example/coordinator/state"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -128,7 +130,7 @@ func (p *signingPeer) SignHead(
 // heads is a coordinator c1 among peers, that does nothing but to ask for heads, and its state.
 func heads(
 	t *testing.T, peers map[string]*signingPeer,
-) (*Coordinator, *state.State, map[string]*seal.Credential) {
+) (*attester, *state.State, map[string]*seal.Credential) {
 	t.Helper()
 	names := append([]string{"c1"}, slices.Sorted(maps.Keys(peers))...)
 	_, creds := fixture.Credentials(t, names...)
@@ -141,8 +143,8 @@ func heads(
 		wg.Go(func() { _ = server.Serve(l) })
 		t.Cleanup(func() { server.Stop(); wg.Wait() })
 	}
-	c := &Coordinator{cfg: Config{Name: "c1"}, deps: Deps{Log: fixture.Quiet()}}
-	c.certificates.Store(&certificates{credential: creds["c1"]})
+	c := &attester{name: "c1", log: fixture.Quiet(),
+		key: func() ed25519.PrivateKey { return creds["c1"].Key }}
 	c.peers = cluster.NewPeers("c1", func(name, _ string) (*grpc.ClientConn, error) {
 		return grpc.NewClient("passthrough:///"+name,
 			grpc.WithTransportCredentials(insecure.NewCredentials()),
@@ -150,7 +152,7 @@ func heads(
 				error) {
 				return wires[name].DialContext(ctx)
 			}))
-	}, c.tasks.Spawn)
+	}, new(tasks.Group).Spawn)
 	t.Cleanup(c.peers.Close)
 	s := state.New()
 	s.Cluster, s.Log = "shop", s.Log.Append([]byte("record"))
@@ -196,7 +198,7 @@ func TestHeadsAreGathered(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			t.Log(c.name)
-			var co *Coordinator
+			var co *attester
 			var s *state.State
 			co, s, creds = heads(t, c.peers)
 			start := time.Now()

@@ -54,7 +54,7 @@ func (c upkeepService) Backup(req *choirv1.BackupRequest, stream choirv1.Upkeep_
 // stateToBackUp returns the confirmed state. If there is none and the caller accepts that, it
 // returns all that this coordinator's log holds.
 func (c *Coordinator) stateToBackUp(ctx context.Context, unconfirmed bool) (*state.State, error) {
-	doubt := c.confirm(ctx)
+	doubt := c.upToDate.confirm(ctx)
 	if doubt == nil {
 		return c.replica.State(), nil
 	}

@@ -22,7 +22,8 @@ const (
 // confirmations are nodes' answers to orders, on their way to the log. They are only in memory: a
 // node repeats an answer while polls say that the log lacks it.
 type confirmations struct {
-	added chan struct{} // buffers one signal
+	proposer *cluster.Proposer
+	added    chan struct{} // buffers one signal
 
 	mu      sync.Mutex                               // guards waiting
 	waiting map[string]map[uint64]audit.Confirmation // by node and order
@@ -75,23 +76,23 @@ func (q *confirmations) take() (all []audit.Confirmation) {
 	return all
 }
 
-// commitConfirmations puts confirmations into the log, in batches.
-func (c *Coordinator) commitConfirmations(ctx context.Context) {
+// run puts confirmations into the log, in batches.
+func (q *confirmations) run(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
-		case <-c.confirmations.added:
+		case <-q.added:
 		}
 		if pause.For(ctx, gatherConfirmations) != nil {
 			return
 		}
-		for batch := range slices.Chunk(c.confirmations.take(), confirmationsAtOnce) {
+		for batch := range slices.Chunk(q.take(), confirmationsAtOnce) {
 			cmd := &choirv1.Command{Body: &choirv1.Command_ConfirmOrders{
-				ConfirmOrders: &choirv1.ConfirmOrders{TimeMs: c.deps.Now().UnixMilli(),
+				ConfirmOrders: &choirv1.ConfirmOrders{TimeMs: q.proposer.Now().UnixMilli(),
 					Record: audit.Encode(&audit.OrdersConfirmed{Confirmations: batch})}}}
 			// A refusal says that the log has them all.
-			if err := c.proposer.Commit(ctx, cmd, nil); err != nil && !cluster.IsRefusal(err) {
-				c.confirmations.put(batch)
+			if err := q.proposer.Commit(ctx, cmd, nil); err != nil && !cluster.IsRefusal(err) {
+				q.put(batch)
 			}
 		}
 	}

@@ -70,7 +70,7 @@ func (c consoleSource) Now() time.Time { return c.deps.Now() }
 
 // State is the state applied here. doubt says why no leader confirms it.
 func (c consoleSource) State(ctx context.Context) (s *state.State, doubt error) {
-	doubt = c.confirm(ctx)
+	doubt = c.upToDate.confirm(ctx)
 	return c.replica.State(), doubt
 }
 

@@ -5,11 +5,14 @@
 //	c, err := coordinator.New(cfg, deps)
 //	err = c.Run(ctx) // until ctx ends
 //
-// This package has the services (service_….go), who belongs to the cluster (membership.go,
-// certificates.go) and the care for stored blobs (inventory.go). Below it:
+// This package has the table of calls (calls.go), their services (service_….go), the cluster's
+// membership (membership.go, certificates.go) and the repair of blobs (inventory.go). Below it:
 //
 //	state               what all replicas agree on: pure functions of the log
 //	internal/rounds     the rounds of jobs; a round is one function, (*Rounds).round
+//	internal/presence   which nodes are there, and how long to wait for them
+//	internal/intake     uploads, their spool, and the verification of updates
+//	internal/keyring    the epoch keys to which nodes seal updates
 //	internal/cluster    the replicated log, and connections between coordinators
 //	internal/blobs      models and batches on disk and on peers
 //
@@ -21,6 +24,7 @@ package coordinator
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"net"
@@ -49,49 +53,56 @@ type Coordinator struct {
 	cfg  Config
 	deps Deps
 
-	box    *seal.Box // data key of this directory
-	unlock func()    // of this directory
-	onDisk bool      // the identity lies in the directory
-	// this coordinator starts raft's log with the founding voters; others get the log from them
-	founder       bool
-	epochs        *keyring.Keyring // keys that open what nodes seal to this voter
-	removedKeys   removedKeys
-	roster        atomic.Pointer[signedRoster] // the latest that a majority has signed
-	rosterOffers  rosterOffers
-	attested      atomic.Pointer[attested] // the latest head, for releases
-	participation rounds.Participation
-	laterRestore  atomic.Bool // a node said that it follows a later restore
-	wire          *cluster.Wire
-	replica       *cluster.Replica
-	blobs         *blobs.Store
-	members       *cluster.Members
-	peers         *cluster.Peers
-	proposer      *cluster.Proposer
+	// Its directory.
+	box       *seal.Box // the data key
+	gate      *disk.Gate
+	unlock    func()
+	blobs     *blobs.Store
+	upkeep    *upkeep
+	usage     usage
+	damage    damage // of blobs
+	logDamage damage
+
+	// Its identity, and whom it trusts.
+	onDisk       bool             // the identity lies in the directory
+	founder      bool             // it starts raft's log with the founding voters
+	epochs       *keyring.Keyring // open what nodes seal to this voter
+	certificates atomic.Pointer[certificates]
+	believed     atomic.Pointer[trust]
+	callers      seal.Known // whose certificates were verified before
+	removedKeys  removedKeys
+
+	// The other coordinators, and the log that they share.
+	wire         *cluster.Wire
+	replica      *cluster.Replica
+	members      *cluster.Members
+	peers        *cluster.Peers
+	proposer     *cluster.Proposer
+	upToDate     *upToDate
+	handover     *handover
+	attester     *attester
+	roster       atomic.Pointer[signedRoster] // the latest that a majority has signed
+	rosterOffers rosterOffers
+	laterRestore atomic.Bool // a node said that it follows a later restore
+
+	// Nodes and their rounds.
 	presence      *presence.Tracker
 	rounds        *rounds.Rounds
+	participation rounds.Participation
 	canaries      canary.Reports
 	confirmations confirmations
 
-	enrolments chan struct{} // one slot an enrolment under way
+	// Calls and background work.
+	limits     *limits
+	enrolments chan struct{} // one slot for each enrolment under way
+	metrics    *metrics
+	health     net.Listener   // nil without Health
+	scraped    *scrape.Server // nil without Metrics
+	tasks      tasks.Group
 	stopping   chan struct{} // closed when Run begins to end
 
-	upToDate      *upToDate
-	followerCalls followerCalls
-	upkeep        *upkeep
-	damage        damage // of blobs
-	logDamage     damage
-	limits        *limits
-	metrics       *metrics
-	certificates  atomic.Pointer[certificates]
-	believed      atomic.Pointer[trust]
-	health        net.Listener   // nil without Health
-	scraped       *scrape.Server // nil without Metrics
-	usage         usage
-	gate          *disk.Gate
-	tasks         tasks.Group
-	mu            sync.Mutex // guards the fields below
-	load          int        // updates under way
-	callers       seal.Known // callers whose certificates were verified before
+	mu   sync.Mutex // guards load
+	load int        // updates under way
 }
 
 // New opens the directory and everything in it, and locks it until Run has returned. It sends
@@ -149,24 +160,40 @@ func open(cfg Config, deps Deps) (*Coordinator, error) {
 		cfg: cfg, deps: deps, box: box, founder: founder,
 		replica: cluster.NewReplica(),
 		gate:    &disk.Gate{}, limits: newLimits(), usage: usage{dir: cfg.Dir},
-		damage:    damage{of: "blobs"},
-		logDamage: damage{of: "parts of its log"}, upToDate: newUpToDate(),
+		damage:     damage{of: "blobs"},
+		logDamage:  damage{of: "parts of its log"},
 		metrics:    newMetrics(),
 		enrolments: make(chan struct{}, 4),
 		stopping:   make(chan struct{}),
 	}
-	c.attested.Store(newAttested())
-	c.confirmations.added = make(chan struct{}, 1)
 	own, err := newCertificates(deps.Root, deps.Credential, deps.Issuer, since)
 	if err != nil {
 		return nil, fmt.Errorf("open coordinator %s: %w", cfg.Name, err)
 	}
 	c.certificates.Store(own)
 	c.onDisk = onDisk
+	c.prepareCluster()
 	if err := c.openDir(); err != nil {
 		return nil, fmt.Errorf("open coordinator %s: %w", cfg.Name, err)
 	}
 	return c, nil
+}
+
+// prepareCluster makes the parts that talk to other coordinators. They call nobody before Run.
+func (c *Coordinator) prepareCluster() {
+	c.peers = cluster.NewPeers(c.cfg.Name,
+		func(name, address string) (*grpc.ClientConn, error) { return c.wire.DialPeer(name, address) },
+		c.tasks.Spawn)
+	c.proposer = &cluster.Proposer{Name: c.cfg.Name, Replica: c.replica, Peers: c.peers,
+		Now: c.deps.Now}
+	name, log := c.cfg.Name, c.deps.Log
+	c.upToDate = newUpToDate(name, log, c.replica, c.peers)
+	c.handover = &handover{name: name, address: c.cfg.Address, log: log, replica: c.replica,
+		peers: c.peers}
+	c.attester = &attester{name: name, log: log, replica: c.replica, peers: c.peers,
+		stopping: c.stopping, key: func() ed25519.PrivateKey { return c.certificates.Load().key() }}
+	c.attester.latest.Store(newAttested())
+	c.confirmations = confirmations{proposer: c.proposer, added: make(chan struct{}, 1)}
 }
 
 // openDir opens what lies on disk.
@@ -188,11 +215,6 @@ func (c *Coordinator) openDir() (err error) {
 			"a model or batch that is still needed is not here"),
 		inventory: newInventory(),
 	}
-	c.peers = cluster.NewPeers(c.cfg.Name,
-		func(name, address string) (*grpc.ClientConn, error) { return c.wire.DialPeer(name, address) },
-		c.tasks.Spawn)
-	c.proposer = &cluster.Proposer{Name: c.cfg.Name, Replica: c.replica, Peers: c.peers,
-		Now: c.deps.Now}
 	return c.openRounds()
 }
 
@@ -282,10 +304,10 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	}
 	c.tasks.Begin(ctx)
 	server := c.server()
-	for _, task := range []func(context.Context){c.watch, c.keepCurrent, c.takeOver, c.warnOfExpiry,
-		c.announce, c.countersign, c.attest, c.upkeep.repair, c.upkeep.scrub, c.scrubLog,
-		c.presence.SaveLoop, c.upkeep.retain, c.commitConfirmations,
-		c.signChain, c.members.Run, c.serveConsole, c.announceOfficer, c.handOverIfUnreachable,
+	for _, task := range []func(context.Context){c.watch, c.upToDate.run, c.takeOver, c.warnOfExpiry,
+		c.announce, c.countersign, c.attester.run, c.upkeep.repair, c.upkeep.scrub, c.scrubLog,
+		c.presence.SaveLoop, c.upkeep.retain, c.confirmations.run,
+		c.signChain, c.members.Run, c.serveConsole, c.announceOfficer, c.handover.run,
 		func(ctx context.Context) { c.replica.RunWhileLeader(ctx, c.lead) }} {
 		c.tasks.Spawn(task)
 	}

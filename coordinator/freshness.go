@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -29,19 +30,41 @@ const (
 // leaders of other versions look for them in a follower's trouble.
 var errNoLeader = errors.New("no leader confirms what this coordinator knows")
 
-// current refuses a call if the answer could be out of date. Callers then try the next coordinator.
-func (c *Coordinator) current(ctx context.Context, method string) error {
+// upToDate finds out whether this coordinator is up to date, and remembers the latest answer.
+type upToDate struct {
+	name    string // of this coordinator
+	log     *slog.Logger
+	replica *cluster.Replica
+	peers   *cluster.Peers
+
+	mu     sync.Mutex // guards the fields below
+	looked bool
+	doubt  error
+	turned chan struct{} // closed when doubt comes or goes
+	first  *state.State  // the first state since the start in which this coordinator was up to date
+	begun  chan struct{} // closed once first is set
+}
+
+func newUpToDate(
+	name string, log *slog.Logger, replica *cluster.Replica, peers *cluster.Peers,
+) *upToDate {
+	return &upToDate{name: name, log: log, replica: replica, peers: peers,
+		turned: make(chan struct{}), begun: make(chan struct{})}
+}
+
+// require refuses a call if the answer could be out of date. Callers then try the next coordinator.
+func (u *upToDate) require(ctx context.Context, want freshness) error {
 	var doubt error
-	switch want := calls[method].fresh; want {
+	switch want {
 	case asIs:
 	case unlessBehind, unlessDoubted:
-		if _, doubt = c.upToDate.look(); want == unlessBehind && errors.Is(doubt, errNoLeader) {
+		if _, doubt = u.look(); want == unlessBehind && errors.Is(doubt, errNoLeader) {
 			doubt = nil
 		}
 	case command:
-		doubt = c.await(ctx)
+		doubt = u.await(ctx)
 	default:
-		doubt = c.confirm(ctx)
+		doubt = u.confirm(ctx)
 	}
 	if doubt != nil {
 		return status.Errorf(codes.Unavailable, "%v", doubt)
@@ -51,21 +74,21 @@ func (c *Coordinator) current(ctx context.Context, method string) error {
 
 // confirm returns nil once this coordinator has applied all that was committed before the call. If
 // it is known to be behind, it returns the reason at once.
-func (c *Coordinator) confirm(ctx context.Context) error {
-	if _, doubt := c.upToDate.look(); doubt != nil {
+func (u *upToDate) confirm(ctx context.Context) error {
+	if _, doubt := u.look(); doubt != nil {
 		return doubt
 	}
 	ctx, cancel := context.WithTimeout(ctx, confirmWithin)
 	defer cancel()
-	return c.catchUp(ctx)
+	return u.catchUp(ctx)
 }
 
 // await is confirm, but it waits up to cluster.CommitTimeout for an election.
-func (c *Coordinator) await(ctx context.Context) error {
+func (u *upToDate) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	for {
-		doubt := c.confirm(ctx)
+		doubt := u.confirm(ctx)
 		if !errors.Is(doubt, errNoLeader) || ctx.Err() != nil {
 			return doubt
 		}
@@ -74,31 +97,31 @@ func (c *Coordinator) await(ctx context.Context) error {
 }
 
 // catchUp asks the leader how far the log is committed, and waits until that much is applied here.
-func (c *Coordinator) catchUp(ctx context.Context) error {
-	index, err := c.committed(ctx)
+func (u *upToDate) catchUp(ctx context.Context) error {
+	index, err := u.committed(ctx)
 	if err != nil {
-		return c.withDiskError(fmt.Errorf("%w: %w", errNoLeader, err))
+		return u.withDiskError(fmt.Errorf("%w: %w", errNoLeader, err))
 	}
-	_, err = c.replica.Wait(ctx, func(s *state.State) bool { return s.Index >= index })
+	_, err = u.replica.Wait(ctx, func(s *state.State) bool { return s.Index >= index })
 	if err == nil {
 		return nil
 	}
-	return c.withDiskError(fmt.Errorf("coordinator %s is behind, at entry %d of %d", c.cfg.Name,
-		c.replica.State().Index, index))
+	return u.withDiskError(fmt.Errorf("coordinator %s is behind, at entry %d of %d", u.name,
+		u.replica.State().Index, index))
 }
 
 // withDiskError adds the likely cause to a doubt, if the last write to the log failed.
-func (c *Coordinator) withDiskError(doubt error) error {
-	if why := c.replica.LastWriteError(); why != nil {
+func (u *upToDate) withDiskError(doubt error) error {
+	if why := u.replica.LastWriteError(); why != nil {
 		return fmt.Errorf("%w: its disk takes no more: %w", doubt, why)
 	}
 	return doubt
 }
 
 // committed asks the leader, through changes of leader, until ctx ends.
-func (c *Coordinator) committed(ctx context.Context) (index uint64, err error) {
+func (u *upToDate) committed(ctx context.Context) (index uint64, err error) {
 	for wait := 20 * time.Millisecond; ; wait = min(2*wait, 200*time.Millisecond) {
-		if index, err = c.askCommitted(ctx); err == nil {
+		if index, err = u.askCommitted(ctx); err == nil {
 			return index, nil
 		}
 		pause.For(ctx, wait)
@@ -108,16 +131,16 @@ func (c *Coordinator) committed(ctx context.Context) (index uint64, err error) {
 	}
 }
 
-func (c *Coordinator) askCommitted(ctx context.Context) (uint64, error) {
-	index, err := c.replica.ReadIndex(ctx)
+func (u *upToDate) askCommitted(ctx context.Context) (uint64, error) {
+	index, err := u.replica.ReadIndex(ctx)
 	if !errors.Is(err, cluster.ErrNotLeader) {
 		return index, err
 	}
-	name, address := c.replica.Leader()
-	if name == "" || name == c.cfg.Name {
+	name, address := u.replica.Leader()
+	if name == "" || name == u.name {
 		return 0, errors.New("a majority of the coordinators must be running and reach each other")
 	}
-	peer, err := c.peers.Client(name, address)
+	peer, err := u.peers.Client(name, address)
 	if err != nil {
 		return 0, err
 	}
@@ -130,28 +153,28 @@ func (c *Coordinator) askCommitted(ctx context.Context) (uint64, error) {
 	return reply.Index, nil
 }
 
-// keepCurrent checks again and again whether this coordinator is behind. If so, nodes and others
+// run checks again and again whether this coordinator is behind. If so, nodes and others
 // that wait here for news are sent elsewhere. It costs one message a second, however many wait.
-func (c *Coordinator) keepCurrent(ctx context.Context) {
+func (u *upToDate) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		within, cancel := context.WithTimeout(ctx, confirmWithin)
-		doubt := c.catchUp(within)
+		doubt := u.catchUp(within)
 		cancel()
 		if doubt == nil {
-			c.upToDate.current(c.replica.State())
+			u.current(u.replica.State())
 		}
-		if err := c.replica.CheckWritable(); doubt == nil && err != nil {
-			doubt = fmt.Errorf("the disk of coordinator %s takes no more: %w", c.cfg.Name, err)
+		if err := u.replica.CheckWritable(); doubt == nil && err != nil {
+			doubt = fmt.Errorf("the disk of coordinator %s takes no more: %w", u.name, err)
 		}
 		if ctx.Err() != nil {
 			return
 		}
-		was := c.upToDate.turn(doubt)
+		was := u.turn(doubt)
 		switch {
 		case doubt == nil && was != nil:
-			c.deps.Log.Info("this coordinator is up to date again")
+			u.log.Info("this coordinator is up to date again")
 		case doubt != nil && was == nil:
-			c.deps.Log.Warn("this coordinator sends nodes and operators to others", "reason", doubt)
+			u.log.Warn("this coordinator sends nodes and operators to others", "reason", doubt)
 		}
 		if doubt != nil {
 			pause.For(ctx, reconsiderWait)
@@ -161,72 +184,58 @@ func (c *Coordinator) keepCurrent(ctx context.Context) {
 	}
 }
 
-// upToDate is whether this coordinator is up to date, as far as it knows.
-type upToDate struct {
-	mu     sync.Mutex // guards the fields below
-	looked bool
-	doubt  error
-	turned chan struct{} // closed when doubt comes or goes
-	first  *state.State  // the first state since the start in which this coordinator was up to date
-	begun  chan struct{} // closed once first is set
-}
-
-func newUpToDate() *upToDate {
-	return &upToDate{turned: make(chan struct{}), begun: make(chan struct{})}
-}
-
 // start returns the first state since the start in which this coordinator was up to date, or nil.
 // What that state holds is no news.
-func (s *upToDate) start() *state.State {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.first
+func (u *upToDate) start() *state.State {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.first
 }
 
 // current notes a state in which this coordinator is up to date.
-func (s *upToDate) current(now *state.State) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.first == nil {
-		s.first = now
-		close(s.begun)
+func (u *upToDate) current(now *state.State) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.first == nil {
+		u.first = now
+		close(u.begun)
 	}
 }
 
 // look returns why this coordinator may be behind, or nil. turned closes when that changes.
-func (s *upToDate) look() (turned <-chan struct{}, doubt error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.turned, s.doubt
+func (u *upToDate) look() (turned <-chan struct{}, doubt error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.turned, u.doubt
 }
 
 // known reports whether this coordinator has checked since its start. Until then its log may still
 // be replayed.
-func (s *upToDate) known() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.looked
+func (u *upToDate) known() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.looked
 }
 
 // ready is look for callers that must wait for the first check.
-func (s *upToDate) ready() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.looked {
+func (u *upToDate) ready() error {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if !u.looked {
 		return errors.New("it is not known yet whether this coordinator is up to date")
 	}
-	return s.doubt
+	return u.doubt
 }
 
 // turn notes the present doubt and returns the previous one.
-func (s *upToDate) turn(doubt error) (was error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	first := !s.looked
-	was, s.doubt, s.looked = s.doubt, doubt, true
+func (u *upToDate) turn(doubt error) (was error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	first := !u.looked
+	was, u.doubt, u.looked = u.doubt, doubt, true
 	if first || (was == nil) != (doubt == nil) {
-		close(s.turned)
-		s.turned = make(chan struct{})
+		close(u.turned)
+		u.turned = make(chan struct{})
 	}
 	return was
 }

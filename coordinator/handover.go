@@ -2,7 +2,7 @@ package coordinator
 
 import (
 	"context"
-	"crypto/tls"
+	"log/slog"
 	"strings"
 	"sync"
 	"time"
@@ -10,7 +10,6 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/internal/pause"
-	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -25,6 +24,15 @@ const (
 	silentChecks = 5
 	handOverRest = time.Minute // least time between two such handovers by one coordinator
 )
+
+// handover gives up the lead of a coordinator that the others cannot call.
+type handover struct {
+	name, address string // of this coordinator
+	log           *slog.Logger
+	replica       *cluster.Replica
+	peers         *cluster.Peers
+	calls         followerCalls
+}
 
 // followerCalls notes which followers reach this leader. Each calls at least every few seconds.
 type followerCalls struct {
@@ -52,46 +60,36 @@ func (f *followerCalls) check(followers []state.Coordinator) (silent []state.Coo
 	return silent
 }
 
-// identifyAndNote is identify for the wire. It counts a follower's new gRPC connection as a call:
-// the followers of a slow leader reconnect, and may give up before they get to send one.
-func (c *Coordinator) identifyAndNote(conn tls.ConnectionState) (seal.Identity, error) {
-	id, err := c.identify(conn)
-	if err == nil && id.Role == seal.RoleCoordinator && conn.NegotiatedProtocol == cluster.ProtoGRPC {
-		c.followerCalls.arrived(id.Name)
-	}
-	return id, err
-}
-
-// handOverIfUnreachable gives up the lead whenever a majority cannot call this coordinator.
-func (c *Coordinator) handOverIfUnreachable(ctx context.Context) {
+// run gives up the lead whenever a majority cannot call this coordinator.
+func (h *handover) run(ctx context.Context) {
 	for tries := 0; ctx.Err() == nil; pause.For(ctx, confirmEvery) {
-		cutOff := c.cutOffMajority(ctx)
+		cutOff := h.cutOffMajority(ctx)
 		if len(cutOff) == 0 {
 			continue
 		}
 		next := cutOff[tries%len(cutOff)]
 		tries++
-		c.deps.Log.Warn("the others cannot call this leader, so it hands over; "+
-			"check its firewall and load balancer", "address", c.cfg.Address, "to", next.Name)
-		if err := c.replica.StepDownFor(ctx, next); err != nil {
-			c.deps.Log.Warn("leadership was not handed over", "to", next.Name, "error", err)
+		h.log.Warn("the others cannot call this leader, so it hands over; "+
+			"check its firewall and load balancer", "address", h.address, "to", next.Name)
+		if err := h.replica.StepDownFor(ctx, next); err != nil {
+			h.log.Warn("leadership was not handed over", "to", next.Name, "error", err)
 			continue
 		}
-		c.followerCalls.check(nil)
+		h.calls.check(nil)
 		pause.For(ctx, handOverRest)
 	}
 }
 
 // cutOffMajority returns the followers that cannot call this leader, if they are enough to elect
 // another without it.
-func (c *Coordinator) cutOffMajority(ctx context.Context) (cutOff []state.Coordinator) {
-	followers := c.followers()
+func (h *handover) cutOffMajority(ctx context.Context) (cutOff []state.Coordinator) {
+	followers := h.followers()
 	majority := (len(followers)+1)/2 + 1
-	silent := c.followerCalls.check(followers)
+	silent := h.calls.check(followers)
 	if len(silent) < majority {
 		return nil
 	}
-	answers := c.peers.Ask(ctx, silent, &choirv1.PresenceRequest{})
+	answers := h.peers.Ask(ctx, silent, &choirv1.PresenceRequest{})
 	for _, v := range silent {
 		if strings.Contains(answers[v.Name].GetTrouble(), errNoLeader.Error()) {
 			cutOff = append(cutOff, v)
@@ -104,12 +102,12 @@ func (c *Coordinator) cutOffMajority(ctx context.Context) (cutOff []state.Coordi
 }
 
 // followers returns the other voters while this coordinator leads.
-func (c *Coordinator) followers() (out []state.Coordinator) {
-	if leader, _ := c.replica.Leader(); leader != c.cfg.Name {
+func (h *handover) followers() (out []state.Coordinator) {
+	if leader, _ := h.replica.Leader(); leader != h.name {
 		return nil
 	}
-	for _, v := range c.replica.ConfiguredCoordinators() {
-		if v.Name != c.cfg.Name && c.replica.HasVote(v.Name) {
+	for _, v := range h.replica.ConfiguredCoordinators() {
+		if v.Name != h.name && h.replica.HasVote(v.Name) {
 			out = append(out, v)
 		}
 	}

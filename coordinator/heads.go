@@ -85,7 +85,7 @@ func (c headsService) covering(
 	case <-ctx.Done():
 		return nil, audit.Head{}, ctx.Err()
 	}
-	attested := c.attested.Load()
+	attested := c.attester.latest.Load()
 	s := c.replica.State() // after the heads, so that it has their records
 	if held.roster != s.RosterVersion() {
 		*held = offeredHead{roster: s.RosterVersion()}
@@ -98,7 +98,7 @@ func (c headsService) covering(
 	stale := req.Newest && held.Size < s.Log.Size() && age >= headFresh
 	if stale || held.Size < need && (held.err == nil || age >= attestAgain) {
 		// Other nodes wait for this try, so one that hangs up does not end it.
-		h, err := c.signedHead(context.WithoutCancel(ctx), s, s.Majority())
+		h, err := c.attester.signedHead(context.WithoutCancel(ctx), s, s.Majority())
 		held.tried, held.err = time.Now(), err
 		if err == nil {
 			held.Head = h
@@ -116,6 +116,6 @@ func (c nodesService) ownHead(s *state.State) []byte {
 		return nil
 	}
 	h := audit.Head{Cluster: s.Cluster, Size: s.Log.Size(), Root: s.Log.Root()}
-	h.Signatures = []audit.Signature{c.signHead(h)}
+	h.Signatures = []audit.Signature{c.attester.signHead(h)}
 	return h.Encode()
 }

@@ -51,7 +51,7 @@ func (c *Coordinator) ready() error {
 	doubt := c.upToDate.ready()
 	switch _, voter := s.Coordinator(c.cfg.Name); {
 	case leader == "":
-		return c.withDiskError(errors.New(
+		return c.upToDate.withDiskError(errors.New(
 			"no leader is known: a majority of the coordinators must be running and reach each other"))
 	case s.Cluster == "":
 		return errors.New("the log has not arrived yet")

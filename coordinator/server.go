@@ -98,7 +98,7 @@ func (c *Coordinator) authoriseUnary(
 		return nil, err
 	}
 	defer leave()
-	if err := c.current(ctx, info.FullMethod); err != nil {
+	if err := c.upToDate.require(ctx, calls[info.FullMethod].fresh); err != nil {
 		return nil, err
 	}
 	return next(ctx, req)
@@ -116,7 +116,7 @@ func (c *Coordinator) authoriseStream(
 		return err
 	}
 	defer leave()
-	if err := c.current(ctx, info.FullMethod); err != nil {
+	if err := c.upToDate.require(ctx, calls[info.FullMethod].fresh); err != nil {
 		return err
 	}
 	return next(srv, &identifiedStream{ss, ctx})

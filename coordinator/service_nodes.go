@@ -105,3 +105,11 @@ func (c nodesService) GetRelease(
 	}
 	return rel, nil
 }
+
+// proof returns the proof that a release was committed.
+func (c nodesService) proof(ctx context.Context, model string, version uint64) []byte {
+	return c.attester.prove(ctx, func(held *attested) (leaf uint64, ok bool) {
+		leaf, ok = held.leaves[releaseName{model, version}]
+		return leaf, ok
+	})
+}

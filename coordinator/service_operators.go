@@ -98,7 +98,7 @@ func (c operatorsService) GetBlob(
 func (c operatorsService) GetStatus(
 	ctx context.Context, req *choirv1.StatusRequest,
 ) (*choirv1.StatusReply, error) {
-	doubt := c.confirm(ctx)
+	doubt := c.upToDate.confirm(ctx)
 	if doubt != nil && !req.Unconfirmed {
 		return nil, status.Errorf(codes.Unavailable, "status: %v", doubt)
 	}
@@ -164,7 +164,7 @@ func (c operatorsService) GetBundle(
 	_ *choirv1.BundleRequest, stream choirv1.Operators_GetBundleServer,
 ) error {
 	s := c.replica.State()
-	h, err := c.signedHead(stream.Context(), s, len(s.Coordinators))
+	h, err := c.attester.signedHead(stream.Context(), s, len(s.Coordinators))
 	if err != nil {
 		return status.Errorf(codes.Unavailable, "bundle: %v", err)
 	}

@@ -131,7 +131,7 @@ func (c ordersService) Sync(
 func (c ordersService) proveOrder(
 	ctx context.Context, s *state.State, o audit.OrderState,
 ) (_ *choirv1.ProvenOrder, err error) {
-	out := &choirv1.ProvenOrder{Proof: c.prove(ctx,
+	out := &choirv1.ProvenOrder{Proof: c.attester.prove(ctx,
 		func(held *attested) (uint64, bool) { return o.Leaf, o.Leaf < held.Size })}
 	if out.Proof == nil {
 		return nil, status.Errorf(codes.Unavailable, "no majority has signed order %d", o.Order.Number)

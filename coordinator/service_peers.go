@@ -125,7 +125,7 @@ func (c peersService) SignHead(
 		return nil, status.Errorf(codes.DataLoss,
 			"sign head of size %d: this replica's root is %x, not %x", req.Size, root, req.Root)
 	}
-	sig := c.signHead(audit.Head{Cluster: s.Cluster, Size: req.Size, Root: root})
+	sig := c.attester.signHead(audit.Head{Cluster: s.Cluster, Size: req.Size, Root: root})
 	return &choirv1.SignHeadReply{
 		Signature: &choirv1.Signature{Signer: sig.Signer, Signature: sig.Signature}, Chain: c.shown(),
 	}, nil
@@ -135,7 +135,7 @@ func (c peersService) SignHead(
 func (c peersService) Committed(
 	ctx context.Context, _ *choirv1.CommittedRequest,
 ) (*choirv1.CommittedReply, error) {
-	c.followerCalls.arrived(caller(ctx).Name)
+	c.handover.calls.arrived(caller(ctx).Name)
 	index, err := c.replica.ReadIndex(ctx)
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "committed: %v", err)

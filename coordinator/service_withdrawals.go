@@ -42,7 +42,7 @@ func (c withdrawalsService) Withdraw(
 func (c *Coordinator) proveWithdrawal(
 	ctx context.Context, s *state.State, node string,
 ) ([]byte, error) {
-	head, err := c.signedHead(ctx, s, s.Majority())
+	head, err := c.attester.signedHead(ctx, s, s.Majority())
 	if err != nil {
 		return nil, err
 	}

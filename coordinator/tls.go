@@ -92,3 +92,13 @@ func (c *Coordinator) clientTLS(proto string, want func(seal.Identity) error) *t
 func (c *Coordinator) identify(cs tls.ConnectionState) (seal.Identity, error) {
 	return c.callers.PeerIdentity(cs, c.roots(), c.deps.Now())
 }
+
+// identifyAndNote is identify for the wire. It counts a follower's new gRPC connection as a call:
+// the followers of a slow leader reconnect, and may give up before they get to send one.
+func (c *Coordinator) identifyAndNote(conn tls.ConnectionState) (seal.Identity, error) {
+	id, err := c.identify(conn)
+	if err == nil && id.Role == seal.RoleCoordinator && conn.NegotiatedProtocol == cluster.ProtoGRPC {
+		c.handover.calls.arrived(id.Name)
+	}
+	return id, err
+}

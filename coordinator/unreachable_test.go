@@ -110,7 +110,7 @@ func TestLeaderThatCannotBeCalled(t *testing.T) {
 				f := virtualCluster(t, c.voters, &faults)
 				old := f.member(f.leader())
 				term, last := old.replica.Term(), old.replica.Raft.LastIndex()
-				cutOff := old.followers()[:c.faulty]
+				cutOff := old.handover.followers()[:c.faulty]
 				for _, v := range cutOff {
 					faults.Store([2]string{v.Name, old.cfg.Name}, c.fault)
 				}
@@ -147,7 +147,7 @@ func TestReadsAreConfirmedOnFullDisks(t *testing.T) {
 			f.member(v.Name).replica.RaftLog.ReadOnly.Store(true)
 		}
 		for _, v := range f.voters {
-			if err := f.member(v.Name).catchUp(f.ctx()); err != nil {
+			if err := f.member(v.Name).upToDate.catchUp(f.ctx()); err != nil {
 				t.Errorf("%s: %v", v.Name, err)
 			}
 		}
@@ -156,7 +156,7 @@ func TestReadsAreConfirmedOnFullDisks(t *testing.T) {
 		_ = old.replica.RaftLog.DB.Close() // from now on the write itself fails
 		old.replica.AnnounceCommit()
 		time.Sleep(5 * time.Second)
-		if err := old.confirm(f.ctx()); !strings.Contains(fmt.Sprint(err), "disk takes no more") {
+		if err := old.upToDate.confirm(f.ctx()); !strings.Contains(fmt.Sprint(err), "disk takes no more") {
 			t.Errorf("without a leader: %v", err)
 		}
 	})
