@@ -21,7 +21,7 @@ import (
 
 // checkMemory refuses a new job that is too large for this coordinator, and returns what it needs.
 func (c *Coordinator) checkMemory(spec *choirv1.JobSpec, file uint64) (int64, error) {
-	bytes, err := c.rounds.CheckMemory(spec, int64(min(file, blobs.MaxBytes)))
+	bytes, err := c.rounds.Memory.Check(spec, int64(min(file, blobs.MaxBytes)))
 	if err != nil {
 		return 0, status.Errorf(codes.FailedPrecondition, "submit job: %v", err)
 	}

@@ -43,7 +43,7 @@ func (c nodesService) Upload(stream choirv1.Nodes_UploadServer) error {
 			c.cfg.Name)
 	case out.GetPending():
 		if j := s.Jobs[key.Job]; j != nil {
-			if err := c.rounds.Fits(j); err != nil {
+			if err := c.rounds.Memory.Fits(j); err != nil {
 				return status.Errorf(codes.Unavailable, "upload: send to another coordinator: %v", err)
 			}
 		}

@@ -89,7 +89,7 @@ func (k *Collector) addUp(ctx context.Context, sum encoding.Sum, batch []*intake
 func (k *Collector) equivocation(u *intake.Update) {
 	if r := k.key.In(k.rounds.Replica.State()); r != nil {
 		if a, ok := r.Accepted[u.Node]; ok && a.Update != u.Digest {
-			k.rounds.incident(k.key, u.Node, audit.ReasonEquivocation, a.Update[:], u.Digest[:])
+			k.rounds.incidents.record(k.key, u.Node, audit.ReasonEquivocation, a.Update[:], u.Digest[:])
 		}
 	}
 }

@@ -260,7 +260,7 @@ func (rs *Rounds) read(
 		wrong = check(l.message)
 	}
 	if wrong != nil {
-		rs.incident(attempt.Of(req.Key), node, audit.ReasonSignature, nil, nil)
+		rs.incidents.record(attempt.Of(req.Key), node, audit.ReasonSignature, nil, nil)
 		return l, status.Errorf(codes.InvalidArgument, "node %s, round %d, step %s: %v", node, r.Number,
 			stepName(req.Step), wrong)
 	}
@@ -310,8 +310,8 @@ func (rs *Rounds) NoteDeclines(s *state.State, node string, told []*choirv1.Decl
 		g, dealer := r.Masks.Groups[group], int(d.BadBox-1)
 		if sharers := secagg.Set(g.Sharers); dealer != member && sharers.Has(member) &&
 			sharers.Has(dealer) {
-			rs.incident(key, node, audit.ReasonBoxRecipient, nil, nil)
-			rs.incident(key, g.Members[dealer], audit.ReasonBoxSender, nil, nil)
+			rs.incidents.record(key, node, audit.ReasonBoxRecipient, nil, nil)
+			rs.incidents.record(key, g.Members[dealer], audit.ReasonBoxSender, nil, nil)
 		}
 	}
 }

@@ -2,38 +2,52 @@ package rounds
 
 import (
 	"context"
+	"log/slog"
+	"sync"
 
 	"choir.example/coordinator/internal/attempt"
+	"choir.example/coordinator/internal/cluster"
+	"choir.example/coordinator/internal/tasks"
 	"choir.example/coordinator/state"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// incident records a refused update in the background, so the node's answer does not wait for the
-// log. It skips incidents that the log already holds or would not record.
-func (rs *Rounds) incident(key attempt.ID, node, reason string, first, second []byte) {
+// incidents puts the offences of nodes into the log.
+type incidents struct {
+	log      *slog.Logger
+	proposer *cluster.Proposer
+	tasks    *tasks.Group
+
+	mu        sync.Mutex // guards recording
+	recording map[offence]bool
+}
+
+// record commits an incident in the background, so the node's answer does not wait for the log. It
+// skips incidents that the log already holds or would not record.
+func (in *incidents) record(key attempt.ID, node, reason string, first, second []byte) {
 	o := offence{key, node, reason}
-	rs.mu.Lock()
-	known := rs.offences[o] || !isNewOffence(rs.Replica.State(), o)
+	in.mu.Lock()
+	known := in.recording[o] || !isNewOffence(in.proposer.Replica.State(), o)
 	if !known {
-		rs.offences[o] = true
+		in.recording[o] = true
 	}
-	rs.mu.Unlock()
+	in.mu.Unlock()
 	if known {
 		return
 	}
-	rs.tasks.Spawn(func(ctx context.Context) {
-		err := rs.Commit(ctx,
+	in.tasks.Spawn(func(ctx context.Context) {
+		err := in.proposer.Commit(ctx,
 			&choirv1.Command{Body: &choirv1.Command_RecordIncident{RecordIncident: &choirv1.RecordIncident{
 				Key:  key.Key(),
 				Node: node, Reason: reason, First: first, Second: second,
 			}}}, nil)
 		if err != nil && ctx.Err() == nil {
-			rs.Config.Log.Warn("incident not recorded", "node", node, "reason", reason, "error", err)
+			in.log.Warn("incident not recorded", "node", node, "reason", reason, "error", err)
 		}
-		rs.mu.Lock()
-		delete(rs.offences, o)
-		rs.mu.Unlock()
+		in.mu.Lock()
+		delete(in.recording, o)
+		in.mu.Unlock()
 	})
 }
 

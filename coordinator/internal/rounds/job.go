@@ -27,7 +27,7 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 		}
 		spec := j.MustSpec()
 		var err error
-		tooLarge := rs.Fits(j)
+		tooLarge := rs.Memory.Fits(j)
 		switch _, _, more := j.Next(spec); {
 		case j.Wakes > 0:
 			err = rs.rest(ctx, term, j)

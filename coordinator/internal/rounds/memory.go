@@ -9,6 +9,8 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/memory"
 	choirv1 "choir.example/proto/choir/v1"
+
+	"golang.org/x/sync/semaphore"
 )
 
 const (
@@ -18,6 +20,20 @@ const (
 	cached = 128 << 20
 )
 
+// Memory estimates what jobs need on this coordinator. It refuses jobs that are too large, and makes
+// the steps of large jobs take turns.
+type Memory struct {
+	limit int64 // bytes; 0 if that is not known
+	jobs  *jobCache
+	steps *semaphore.Weighted // bytes of the steps under way
+}
+
+func newMemory(limit int64, jobs *jobCache) *Memory {
+	m := &Memory{limit: limit, jobs: jobs}
+	m.steps = semaphore.NewWeighted(m.forSteps())
+	return m
+}
+
 // need is the memory that a job takes on a coordinator.
 type need struct {
 	bytes   int64 // beside the program
@@ -25,10 +41,10 @@ type need struct {
 }
 
 // needOf estimates a job's need. file is the size of its model's file, 0 if that is not known.
-func (rs *Rounds) needOf(p *ParsedJob, file int64) need {
+func (m *Memory) needOf(p *ParsedJob, file int64) need {
 	updates := int(p.spec.Goal)
 	if updates == 0 && p.Each() {
-		updates = max(len(rs.Replica.State().Eligible(p.spec)), int(p.spec.MinimumCohort))
+		updates = max(len(m.jobs.state().Eligible(p.spec)), int(p.spec.MinimumCohort))
 	}
 	bytes := footprint.Coordinator(p.Algorithm, footprint.Plan{Updates: updates, File: file,
 		Variants: jobspec.Publishes(p.spec) && len(jobspec.Variants(p.spec)) > 1})
@@ -40,8 +56,8 @@ func (rs *Rounds) needOf(p *ParsedJob, file int64) need {
 
 // refuse returns an error with the figures and the cures if a need exceeds this coordinator's
 // memory.
-func (rs *Rounds) refuse(n need) error {
-	has := rs.Config.Memory
+func (m *Memory) refuse(n need) error {
+	has := m.limit
 	if has == 0 || program+n.bytes <= has {
 		return nil
 	}
@@ -51,58 +67,58 @@ func (rs *Rounds) refuse(n need) error {
 	}
 	return fmt.Errorf("the job needs about %s on a coordinator, and %s has %s; give it more "+
 		"(the key memory sets the figure), or %s",
-		memory.Size(program+n.bytes), rs.blobs.Self, memory.Size(has), cure)
+		memory.Size(program+n.bytes), m.jobs.blobs.Self, memory.Size(has), cure)
 }
 
-// CheckMemory refuses a new job that is too large for this coordinator, and returns what it needs.
+// Check refuses a new job that is too large for this coordinator, and returns what it needs.
 // file is the size of its first model, 0 if it has none. It passes a job that it cannot parse,
 // which other checks refuse.
-func (rs *Rounds) CheckMemory(spec *choirv1.JobSpec, file int64) (bytes int64, err error) {
+func (m *Memory) Check(spec *choirv1.JobSpec, file int64) (bytes int64, err error) {
 	if spec == nil {
 		return 0, nil
 	}
-	p, err := ParseJob(spec, &rs.Config)
+	p, err := ParseJob(spec, m.jobs.config)
 	if err != nil {
 		return 0, nil
 	}
-	n := rs.needOf(p, file)
-	return program + n.bytes, rs.refuse(n)
+	n := m.needOf(p, file)
+	return program + n.bytes, m.refuse(n)
 }
 
-// Fits is CheckMemory for a job in the log. Another coordinator may have accepted it, or this one
+// Fits is Check for a job in the log. Another coordinator may have accepted it, or this one
 // when it had more memory.
-func (rs *Rounds) Fits(j *state.Job) error { return rs.refuse(rs.jobNeed(j)) }
+func (m *Memory) Fits(j *state.Job) error { return m.refuse(m.jobNeed(j)) }
 
-func (rs *Rounds) jobNeed(j *state.Job) need {
-	p, err := rs.ParsedJob(j)
+func (m *Memory) jobNeed(j *state.Job) need {
+	p, err := m.jobs.get(j)
 	if err != nil {
 		return need{} // its round says why
 	}
-	return rs.needOf(p, rs.blobs.Size(j.Model))
+	return m.needOf(p, m.jobs.blobs.Size(j.Model))
 }
 
 // isLarge reports whether a job's model is so large that each copy counts.
-func (rs *Rounds) isLarge(job string) bool {
-	j := rs.Replica.State().Jobs[job]
-	return j != nil && rs.jobNeed(j).bytes >= cached+4*memory.Large
+func (m *Memory) isLarge(job string) bool {
+	j := m.jobs.state().Jobs[job]
+	return j != nil && m.jobNeed(j).bytes >= cached+4*memory.Large
 }
 
 // reserve waits until a job's step fits beside those of other jobs. done frees the step's garbage
 // before the next one begins.
-func (rs *Rounds) reserve(ctx context.Context, job string) (done func(), err error) {
-	j := rs.Replica.State().Jobs[job]
-	if j == nil || !rs.isLarge(job) { // small jobs wait for nobody
+func (m *Memory) reserve(ctx context.Context, job string) (done func(), err error) {
+	j := m.jobs.state().Jobs[job]
+	if j == nil || !m.isLarge(job) { // small jobs wait for nobody
 		return func() {}, nil
 	}
-	share := min(rs.jobNeed(j).bytes, rs.Config.forSteps())
-	if err := rs.steps.Acquire(ctx, share); err != nil {
+	share := min(m.jobNeed(j).bytes, m.forSteps())
+	if err := m.steps.Acquire(ctx, share); err != nil {
 		return nil, err
 	}
 	return func() {
 		memory.Release(memory.Large)
-		rs.steps.Release(share)
+		m.steps.Release(share)
 	}, nil
 }
 
 // forSteps is the memory that the steps of all jobs share.
-func (c Config) forSteps() int64 { return max(c.Memory-program, 0) }
+func (m *Memory) forSteps() int64 { return max(m.limit-program, 0) }

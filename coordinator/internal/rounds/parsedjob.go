@@ -1,13 +1,8 @@
 package rounds
 
 import (
-	"bytes"
-	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"sync"
-	"time"
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
@@ -26,61 +21,8 @@ type ParsedJob struct {
 	root int
 }
 
-// jobCache keeps parsed specifications, by job name.
-type jobCache struct {
-	mu    sync.Mutex // guards byJob
-	byJob map[string]*cachedJob
-}
-
-type cachedJob struct {
-	spec   []byte
-	done   chan struct{} // closed when the fields below are set
-	parsed *ParsedJob
-	err    error
-}
-
-// ParsedJob parses a job's specification. The first call for a job may fetch its schema from
-// another coordinator; concurrent calls share that work.
-func (rs *Rounds) ParsedJob(j *state.Job) (*ParsedJob, error) {
-	rs.jobs.mu.Lock()
-	known, ok := rs.jobs.byJob[j.Name]
-	if !ok || !bytes.Equal(known.spec, j.Spec) {
-		jobs := rs.Replica.State().Jobs
-		maps.DeleteFunc(rs.jobs.byJob,
-			func(name string, _ *cachedJob) bool { return jobs[name] == nil || jobs[name].Ended() })
-		known, ok = &cachedJob{spec: j.Spec, done: make(chan struct{})}, false
-		rs.jobs.byJob[j.Name] = known
-	}
-	rs.jobs.mu.Unlock()
-	if ok {
-		<-known.done
-		return known.parsed, known.err
-	}
-	defer close(known.done)
-	if known.parsed, known.err = rs.parseWhole(j.MustSpec()); known.err != nil {
-		rs.jobs.mu.Lock()
-		defer rs.jobs.mu.Unlock()
-		delete(rs.jobs.byJob, j.Name)
-	}
-	return known.parsed, known.err
-}
-
-// schemaTimeout limits the fetch of a schema. Several calls wait for it, so none can cancel it.
-const schemaTimeout = 20 * time.Second
-
-// parseWhole parses a specification from the log.
-func (rs *Rounds) parseWhole(spec *choirv1.JobSpec) (*ParsedJob, error) {
-	if jobspec.IsOutline(spec) {
-		ctx, cancel := context.WithTimeout(context.Background(), schemaTimeout)
-		defer cancel()
-		schema, err := rs.blobs.Get(ctx, state.Digest(spec.SchemaBlob))
-		if err != nil {
-			return nil, &abandonError{fmt.Sprintf("schema %x is lost: %v", spec.SchemaBlob, err)}
-		}
-		jobspec.Fill(spec, schema)
-	}
-	return ParseJob(spec, &rs.Config)
-}
+// ParsedJob returns a job of the log, parsed. The first call for a job may fetch its schema.
+func (rs *Rounds) ParsedJob(j *state.Job) (*ParsedJob, error) { return rs.jobs.get(j) }
 
 // ParseJob parses a specification.
 func ParseJob(spec *choirv1.JobSpec, cfg *Config) (p *ParsedJob, err error) {

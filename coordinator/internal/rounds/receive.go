@@ -66,7 +66,7 @@ func (rs *Rounds) RecordConflict(
 	}
 	u.Release()
 	counted := r.Accepted[node].Update
-	rs.incident(key, node, audit.ReasonEquivocation, counted[:], u.Digest[:])
+	rs.incidents.record(key, node, audit.ReasonEquivocation, counted[:], u.Digest[:])
 	return nil
 }
 
@@ -83,6 +83,6 @@ func (rs *Rounds) Reject(key attempt.ID, node string, err error) error {
 	rs.Config.CountUpdates("refused", 1)
 	rs.Config.Log.Warn("update refused", "node", node, "job", key.Job, "round", key.Round, "reason",
 		r.Reason, "error", r.Err)
-	rs.incident(key, node, r.Reason, r.First, r.Second)
+	rs.incidents.record(key, node, r.Reason, r.First, r.Second)
 	return status.Errorf(codes.InvalidArgument, "node %s, round %d: %v", node, key.Round, r.Err)
 }

@@ -24,7 +24,7 @@ func (rs *Rounds) round(ctx context.Context, term uint64, job string) error {
 	if err := rs.cut(ctx, job, r, updates); err != nil { // 5
 		return err
 	}
-	done, err := rs.reserve(ctx, job)
+	done, err := rs.Memory.reserve(ctx, job)
 	if err != nil {
 		return err
 	}

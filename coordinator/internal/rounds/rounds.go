@@ -27,8 +27,6 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-
-	"golang.org/x/sync/semaphore"
 )
 
 // Config configures Rounds.
@@ -78,7 +76,8 @@ type Rounds struct {
 	Openings    Openings
 	PartialSums PartialSums
 	jobs        jobCache
-	steps       *semaphore.Weighted // bytes of the steps under way
+	Memory      *Memory
+	incidents   incidents
 	mail        mailbox
 	setups      setups
 	reports     maskingReports
@@ -86,23 +85,25 @@ type Rounds struct {
 
 	mu         sync.Mutex // guards the fields below
 	collectors map[attempt.ID]*Collector
-	offences   map[offence]bool  // being recorded
 	leftOut    map[string]string // by job: the nodes left out, as last logged
 }
 
 // New returns the rounds of a coordinator. It starts nothing.
 func New(cfg Config, deps Deps) *Rounds {
-	return &Rounds{
+	rs := &Rounds{
 		Proposer: deps.Proposer, Config: cfg, blobs: deps.Blobs, epochs: deps.Epochs, tasks: deps.Tasks,
 		presence: deps.Presence, intake: deps.Intake,
 		PartialSums: PartialSums{byJob: map[string]*attemptPartials{}, limit: partialBytes},
-		jobs:        jobCache{byJob: map[string]*cachedJob{}},
-		steps:       semaphore.NewWeighted(cfg.forSteps()),
+		incidents: incidents{log: cfg.Log, proposer: deps.Proposer, tasks: deps.Tasks,
+			recording: map[offence]bool{}},
 		diskFailed: disk.RateLimitedError(cfg.Log,
 			"the disk takes no model, so this coordinator does not lead; is the disk full?"),
-		collectors: map[attempt.ID]*Collector{},
-		offences:   map[offence]bool{}, leftOut: map[string]string{},
+		collectors: map[attempt.ID]*Collector{}, leftOut: map[string]string{},
 	}
+	rs.jobs = jobCache{config: &rs.Config, state: rs.Replica.State, blobs: rs.blobs,
+		byJob: map[string]*cachedJob{}}
+	rs.Memory = newMemory(cfg.Memory, &rs.jobs)
+	return rs
 }
 
 // SetMemory replaces the bounds on the payloads and on an attempt's sums in memory. With low bounds,

@@ -146,7 +146,7 @@ func (u *unmasking) try(ctx context.Context) error {
 	u.more = false
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(runtime.GOMAXPROCS(0))
-	if u.isLarge(u.job) { // each group has sums of its own
+	if u.Memory.isLarge(u.job) { // each group has sums of its own
 		work.SetLimit(1)
 	}
 	for group, need := range slices.Clone(u.needs) {

@@ -16,7 +16,7 @@ import (
 func (rs *Rounds) compressed(
 	ctx context.Context, j *state.Job, p *ParsedJob, id state.Digest,
 ) ([]*choirv1.Variant, error) {
-	done, err := rs.reserve(ctx, j.Name)
+	done, err := rs.Memory.reserve(ctx, j.Name)
 	if err != nil {
 		return nil, err
 	}
