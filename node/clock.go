@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )
@@ -42,8 +42,7 @@ func isNear(a, b time.Time) bool { return a.Sub(b).Abs() <= clockTolerance }
 type clock struct {
 	now     func() time.Time // the machine's
 	doubted atomic.Bool      // the coordinators should be asked
-	path    string           // keeps the last borrowed time
-	box     *seal.Box
+	file    sealedfile.File  // keeps the last borrowed time
 
 	mu sync.Mutex // guards the fields below
 	// the latest of: the program's build, the node's and its roster's certificates,
@@ -66,14 +65,14 @@ func newClock(now func() time.Time, floor time.Time) *clock {
 
 // keepIn reads the last borrowed time from a directory, and saves later ones there.
 func (c *clock) keepIn(dir string, box *seal.Box) error {
-	c.path, c.box = filepath.Join(dir, clockFile), box
-	plain, ok, err := readSealed(c.path, box)
+	c.file = sealedfile.In(dir, clockFile, box)
+	plain, ok, err := readReplaceable(c.file)
 	if err != nil {
 		return err
 	}
 	var last time.Time
 	if err := last.UnmarshalText(plain); ok && err != nil {
-		return fmt.Errorf("clock %s: %w; remove it", c.path, err)
+		return fmt.Errorf("clock %s: %w; remove it", c.file.Path, err)
 	}
 	c.atLeast(last)
 	c.doubted.Store(c.now().Before(c.floor.was))
@@ -127,7 +126,7 @@ func (c *clock) borrow(t time.Time) error {
 	if isNear(c.now(), t) {
 		c.borrowed, c.floor = clockReading{}, clockReading{t.Add(-clockTolerance), time.Now()}
 		c.doubted.Store(false)
-		return os.RemoveAll(c.path)
+		return os.RemoveAll(c.file.Path)
 	}
 	if t.Add(clockTolerance).Before(c.floor.was) {
 		return fmt.Errorf("their time is before %s, which this node has verified; "+
@@ -139,7 +138,7 @@ func (c *clock) borrow(t time.Time) error {
 	}
 	c.doubted.Store(false)
 	text := c.floor.was.UTC().AppendFormat(nil, time.RFC3339)
-	return seal.WriteFile(c.path, c.box.Seal([]byte(clockFile), text))
+	return c.file.Write(text)
 }
 
 // majorityTime returns the median of the times on which a majority of a roster agrees. A

@@ -8,8 +8,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +15,7 @@ import (
 	"choir.example/internal/errkind"
 	"choir.example/internal/pause"
 	"choir.example/internal/rpc"
+	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/leaving"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -62,21 +61,20 @@ func (id *identity) save(dir string, box *seal.Box) error {
 	for _, a := range id.addresses {
 		w.String(a)
 	}
-	return seal.WriteFile(filepath.Join(dir, identityFile), box.Seal([]byte(identityFile), w.Buf))
+	return sealedfile.In(dir, identityFile, box).Write(w.Buf)
 }
 
 // loadIdentity returns nil if there is no identity.
 func loadIdentity(dir string, box *seal.Box) (*identity, error) {
-	sealed, err := seal.ReadPrivate(filepath.Join(dir, identityFile))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
+	b, found, err := sealedfile.In(dir, identityFile, box).ReadPrivate()
+	switch {
+	case errors.Is(err, seal.ErrSealed):
+		return nil, fmt.Errorf("identity in %s: %w: it is damaged, or was sealed under other keys "+
+			"than those beside it", dir, err)
+	case err != nil:
 		return nil, fmt.Errorf("read identity: %w", err)
-	}
-	b, err := box.Open([]byte(identityFile), sealed)
-	if err != nil {
-		return nil, fmt.Errorf("identity in %s: %w: it is damaged, or was sealed under other keys than those beside it", dir, err)
+	case !found:
+		return nil, nil
 	}
 	r := canon.NewReader(b)
 	if v := r.Uint(); r.Err() == nil && v != 1 {
@@ -303,21 +301,15 @@ func foreignToken(id *identity, token *seal.Token) error {
 		seal.ErrUnfitToken)
 }
 
-// readSealed opens a sealed file whose contents the coordinators send again if it is removed. ok is
-// false if there is no such file.
-func readSealed(path string, box *seal.Box) (plain []byte, ok bool, err error) {
-	name := filepath.Base(path)
-	sealed, err := os.ReadFile(path)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, false, nil
-	}
-	if err != nil {
-		return nil, false, fmt.Errorf("read %s: %w", name, err)
-	}
-	plain, err = box.Open([]byte(name), sealed)
-	if err != nil {
+// readReplaceable reads a file whose contents the coordinators send again if it is removed.
+func readReplaceable(f sealedfile.File) (plain []byte, found bool, err error) {
+	plain, found, err = f.Read()
+	if errors.Is(err, seal.ErrSealed) {
 		return nil, false, fmt.Errorf(
-			"%s %s: %w: it is damaged; remove it, and the coordinators send it again", name, path, err)
+			"%s %s: %w: it is damaged; remove it, and the coordinators send it again", f.Label, f.Path, err)
 	}
-	return plain, true, nil
+	if err != nil {
+		return nil, false, fmt.Errorf("read %s: %w", f.Label, err)
+	}
+	return plain, found, nil
 }

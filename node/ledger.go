@@ -2,16 +2,15 @@ package node
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"math"
-	"path/filepath"
 	"slices"
 	"sync"
 
 	"choir.example/fedavg"
 	"choir.example/internal/mechanism"
+	"choir.example/internal/sealedfile"
 	"choir.example/internal/setting"
 	"choir.example/node/internal/succession"
 	"choir.example/node/store"
@@ -106,8 +105,7 @@ const ledgerFile = "ledger"
 // ledger has what a node has paid in private jobs, in a sealed file. It trusts no coordinator: the
 // node computes each price itself, and pays before anything leaves.
 type ledger struct {
-	path    string
-	box     *seal.Box
+	file    sealedfile.File
 	journal *journal // knows the latest jobs without protection; may be nil
 
 	changing sync.Mutex // held from reading the books until their next state is saved
@@ -185,13 +183,10 @@ type account = succession.Job
 
 // openLedger refuses a damaged file, because a new one would give the budget back.
 func openLedger(dir string, box *seal.Box) (*ledger, error) {
-	l := &ledger{path: filepath.Join(dir, ledgerFile), box: box}
-	plain, ok, err := readSealed(l.path, box)
-	if err == nil && ok {
-		err = json.Unmarshal(plain, &l.books)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("privacy ledger: %w; put back a copy of %s: removing it forgets what was spent", err, l.path)
+	l := &ledger{file: sealedfile.In(dir, ledgerFile, box)}
+	if err := l.file.ReadJSON(&l.books); err != nil {
+		return nil, fmt.Errorf("privacy ledger: %w; put back a copy of %s: removing it forgets "+
+			"what was spent", err, l.file.Path)
 	}
 	return l, nil
 }
@@ -246,11 +241,7 @@ func (l *ledger) change(edit func(books) (books, error)) error {
 		return err
 	}
 	next.Estate.Serial++
-	plain, err := json.Marshal(next)
-	if err == nil {
-		err = seal.WriteFile(l.path, l.box.Seal([]byte(ledgerFile), plain))
-	}
-	if err != nil {
+	if err := l.file.WriteJSON(next); err != nil {
 		return fmt.Errorf("privacy ledger: %w", err)
 	}
 	l.mu.Lock()

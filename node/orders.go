@@ -6,12 +6,12 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 
 	"choir.example/internal/rpc"
+	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/orders"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -99,8 +99,8 @@ type officers struct {
 
 // loadOfficers reads the saved keys.
 func loadOfficers(dir string, box *seal.Box) (officers, error) {
-	path := filepath.Join(dir, officersFile)
-	plain, ok, err := readSealed(path, box)
+	file := sealedfile.In(dir, officersFile, box)
+	plain, ok, err := readReplaceable(file)
 	if err != nil || !ok {
 		return officers{}, err
 	}
@@ -108,7 +108,7 @@ func loadOfficers(dir string, box *seal.Box) (officers, error) {
 	for line := range strings.Lines(string(plain)) {
 		key, err := hex.DecodeString(strings.TrimSpace(line))
 		if err != nil {
-			return officers{}, fmt.Errorf("officers %s: %w", path, err)
+			return officers{}, fmt.Errorf("officers %s: %w", file.Path, err)
 		}
 		o.keys = append(o.keys, key)
 	}
@@ -116,8 +116,7 @@ func loadOfficers(dir string, box *seal.Box) (officers, error) {
 }
 
 func (o officers) save(dir string, box *seal.Box) error {
-	return seal.WriteFile(filepath.Join(dir, officersFile),
-		box.Seal([]byte(officersFile), []byte(o.lines("\n"))))
+	return sealedfile.In(dir, officersFile, box).Write([]byte(o.lines("\n")))
 }
 
 func (o officers) lines(end string) string {

@@ -200,8 +200,8 @@ func TestFurtherAttemptIsFree(t *testing.T) {
 	if got := b.ledger.spent(b.policy).Epsilon; got > 3 || got < 2.99 {
 		t.Errorf("the job cost %v, want just below 3", got)
 	}
-	nodetest.WriteFile(t, b.ledger.path, []byte("damaged"))
-	_, err := openLedger(b.dir, b.ledger.box)
+	nodetest.WriteFile(t, b.ledger.file.Path, []byte("damaged"))
+	_, err := openLedger(b.dir, b.ledger.file.Box)
 	nodetest.WantError(t, err, "forgets what was spent")
 }
 

@@ -168,7 +168,7 @@ func TestLedgerStaysSmallOverYears(t *testing.T) {
 		b.ledger.books = books
 	}
 	b.ok(b.ledger.pay(charge{}, "job", a))
-	if file, err := os.Stat(b.ledger.path); err != nil || file.Size() > 10_000 {
+	if file, err := os.Stat(b.ledger.file.Path); err != nil || file.Size() > 10_000 {
 		t.Errorf("two years take %d bytes: %v", file.Size(), err)
 	}
 }

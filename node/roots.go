@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"sync"
 	"time"
 
 	"choir.example/internal/canon"
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
 
@@ -21,8 +21,7 @@ const rootsFile = "roots"
 // several rotations at once. Only the newest root is trusted: the key of an older one cannot lead
 // the node back.
 type rootBook struct {
-	path string
-	box  *seal.Box
+	file sealedfile.File
 	log  *slog.Logger
 
 	mu    sync.Mutex // guards roots
@@ -33,9 +32,9 @@ type rootBook struct {
 func openRoots(
 	dir string, enrolled *x509.Certificate, box *seal.Box, log *slog.Logger,
 ) (*rootBook, error) {
-	b := &rootBook{path: filepath.Join(dir, rootsFile), box: box, log: log,
+	b := &rootBook{file: sealedfile.In(dir, rootsFile, box), log: log,
 		roots: seal.LineageFrom(enrolled)}
-	plain, ok, err := readSealed(b.path, box)
+	plain, ok, err := readReplaceable(b.file)
 	if err != nil || !ok {
 		return b, err
 	}
@@ -45,11 +44,11 @@ func openRoots(
 		certificates = append(certificates, r.Bytes())
 	}
 	if err := r.Close(); err != nil {
-		return nil, fmt.Errorf("roots %s: %w", b.path, err)
+		return nil, fmt.Errorf("roots %s: %w", b.file.Path, err)
 	}
 	known, err := seal.Recall(certificates...)
 	if err != nil {
-		return nil, fmt.Errorf("roots %s: %w", b.path, err)
+		return nil, fmt.Errorf("roots %s: %w", b.file.Path, err)
 	}
 	if _, ok := known.Find(seal.Fingerprint(enrolled.Raw)); ok {
 		// otherwise they are from before the node enrolled again
@@ -103,7 +102,7 @@ func (b *rootBook) save(roots seal.Lineage) error {
 	for _, c := range certificates {
 		w.Bytes(c)
 	}
-	return seal.WriteFile(b.path, b.box.Seal([]byte(rootsFile), w.Buf))
+	return b.file.Write(w.Buf)
 }
 
 // trusted returns the root by which the node verifies others.

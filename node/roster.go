@@ -4,12 +4,12 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )
@@ -23,8 +23,7 @@ var errNotListed = errors.New("its key is not in the list of coordinators")
 // node refuses all other coordinators, even if the root certified them. Before the first roster it
 // accepts every coordinator with a certificate. A nil rosterBook has no roster.
 type rosterBook struct {
-	path string
-	box  *seal.Box
+	file sealedfile.File
 
 	sawUnlisted atomic.Bool // a coordinator outside the roster was refused
 	sawNewKey   atomic.Bool // one was refused for the first time
@@ -35,14 +34,14 @@ type rosterBook struct {
 }
 
 func openRoster(dir string, box *seal.Box) (*rosterBook, error) {
-	b := &rosterBook{path: filepath.Join(dir, rosterFile), box: box}
-	plain, ok, err := readSealed(b.path, box)
+	b := &rosterBook{file: sealedfile.In(dir, rosterFile, box)}
+	plain, ok, err := readReplaceable(b.file)
 	if err != nil || !ok {
 		return b, err
 	}
 	r, err := audit.DecodeRoster(plain)
 	if err != nil {
-		return nil, fmt.Errorf("roster %s: %w", b.path, err)
+		return nil, fmt.Errorf("roster %s: %w", b.file.Path, err)
 	}
 	b.current = &r
 	return b, nil
@@ -114,7 +113,7 @@ func (b *rosterBook) advance(next audit.Roster) error {
 
 // keep is advance for a caller that holds b.mu.
 func (b *rosterBook) keep(next audit.Roster) error {
-	if err := seal.WriteFile(b.path, b.box.Seal([]byte(rosterFile), next.Encode())); err != nil {
+	if err := b.file.Write(next.Encode()); err != nil {
 		return err
 	}
 	b.current, b.unlisted = &next, nil

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
 
@@ -59,11 +60,15 @@ func spoolName(h fedavg.Header) string {
 // of such a node are counted in the end, so its strategy state can be committed without a receipt.
 func (s *spool) keepInMemory() { s.memory = map[string][]byte{} }
 
+func (s *spool) file(name string) sealedfile.File {
+	return sealedfile.File{Path: filepath.Join(s.dir, name), Box: s.box, Label: "spool|" + name}
+}
+
 // put saves a payload, which must not change afterwards.
 func (s *spool) put(h fedavg.Header, payload []byte) error {
 	name := spoolName(h)
 	if s.memory == nil {
-		return seal.WriteFile(filepath.Join(s.dir, name), s.box.Seal([]byte("spool|"+name), payload))
+		return s.file(name).Write(payload)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,14 +85,7 @@ func (s *spool) read(name string) ([]byte, error) {
 		defer s.mu.Unlock()
 		return s.memory[name], nil
 	}
-	sealed, err := os.ReadFile(filepath.Join(s.dir, name))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read spool: %w", err)
-	}
-	payload, err := s.box.OpenInPlace([]byte("spool|"+name), sealed)
+	payload, _, err := s.file(name).Read()
 	if err != nil {
 		return nil, fmt.Errorf("spooled update %s: %w", name, err)
 	}

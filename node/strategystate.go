@@ -13,6 +13,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/platform/shred"
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -185,22 +186,19 @@ func (c *strategyState) write(name string, body []byte) error {
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
 		return fmt.Errorf("keep for the strategy: %w", err)
 	}
-	return seal.WriteFile(filepath.Join(c.dir, name), c.box.Seal([]byte("carry|"+name), body))
+	return c.file(name).Write(body)
 }
 
 // read returns the contents of a file, nil if there is none.
 func (c *strategyState) read(name string) ([]byte, error) {
-	sealed, err := os.ReadFile(filepath.Join(c.dir, name))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	var body []byte
-	if err == nil {
-		body, err = c.box.Open([]byte("carry|"+name), sealed)
-	}
+	body, _, err := c.file(name).Read()
 	if err != nil {
 		return nil, fmt.Errorf("read state of a strategy: %w; remove %s to start again without it", err,
 			filepath.Join(c.dir, name))
 	}
 	return body, nil
+}
+
+func (c *strategyState) file(name string) sealedfile.File {
+	return sealedfile.File{Path: filepath.Join(c.dir, name), Box: c.box, Label: "carry|" + name}
 }

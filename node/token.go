@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
 
@@ -17,21 +17,20 @@ const tokenFile = "last-token"
 
 // loadToken returns the last token that the owner gave, or an empty one.
 func loadToken(dir string, box *seal.Box) (*seal.Token, error) {
-	path := filepath.Join(dir, tokenFile)
-	text, ok, err := readSealed(path, box)
+	file := sealedfile.In(dir, tokenFile, box)
+	text, ok, err := readReplaceable(file)
 	if err != nil || !ok {
 		return &seal.Token{}, err
 	}
 	token, err := seal.ParseToken(string(text))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w; remove it", path, err)
+		return nil, fmt.Errorf("%s: %w; remove it", file.Path, err)
 	}
 	return token, nil
 }
 
 func saveToken(dir string, box *seal.Box, token *seal.Token) error {
-	return seal.WriteFile(filepath.Join(dir, tokenFile),
-		box.Seal([]byte(tokenFile), []byte(token.String())))
+	return sealedfile.In(dir, tokenFile, box).Write([]byte(token.String()))
 }
 
 // takeToken is Enrol for a node that is enrolled.

@@ -2,15 +2,14 @@ package node
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
 
@@ -50,8 +49,7 @@ func (w savedWorth) isDone(release uint64) bool {
 
 // worths has a savedWorth for each model, in a sealed file.
 type worths struct {
-	dir string
-	box *seal.Box
+	file sealedfile.File
 
 	mu      sync.Mutex // guards the field below
 	byModel map[string]savedWorth
@@ -59,14 +57,10 @@ type worths struct {
 
 // openWorths reads the file. If it is damaged, the node measures again.
 func openWorths(dir string, box *seal.Box, log *slog.Logger) *worths {
-	w := &worths{dir: dir, box: box, byModel: map[string]savedWorth{}}
-	plain, ok, err := readSealed(filepath.Join(dir, worthFile), box)
-	if err == nil && ok {
-		err = json.Unmarshal(plain, &w.byModel)
-	}
-	if err != nil {
-		log.Warn("what is known about models on this node's rows is lost and measured again", "error",
-			err)
+	w := &worths{file: sealedfile.In(dir, worthFile, box), byModel: map[string]savedWorth{}}
+	if err := w.file.ReadJSON(&w.byModel); err != nil {
+		log.Warn("what is known about models on this node's rows is lost and measured again",
+			"file", w.file.Path, "error", err)
 		w.byModel = map[string]savedWorth{}
 	}
 	return w
@@ -87,11 +81,7 @@ func (w *worths) change(model string, how func(*savedWorth)) error {
 	one.Model = model
 	how(&one)
 	w.byModel[model] = one
-	plain, err := json.Marshal(w.byModel)
-	if err != nil {
-		return err
-	}
-	return seal.WriteFile(filepath.Join(w.dir, worthFile), w.box.Seal([]byte(worthFile), plain))
+	return w.file.WriteJSON(w.byModel)
 }
 
 // all returns what is known about models that were measured or refused, sorted by name.

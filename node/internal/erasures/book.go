@@ -1,15 +1,11 @@
 package erasures
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
-	"choir.example/privacy/seal"
+	"choir.example/internal/sealedfile"
 )
 
 // File is the name of the book in the node's directory.
@@ -72,31 +68,16 @@ func (b *book) schedule(cfg Config, now time.Duration) map[uint64]time.Duration 
 	return at
 }
 
-func (b *book) load(dir string, box *seal.Box) error {
-	path := filepath.Join(dir, File)
-	file, err := os.ReadFile(path)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err == nil {
-		file, err = box.Open([]byte(File), file)
-	}
-	if err == nil {
-		err = json.Unmarshal(file, b)
-	}
-	if err != nil {
+func (b *book) load(file sealedfile.File) error {
+	if err := file.ReadJSON(b); err != nil {
 		return fmt.Errorf("read the pending erasures from %s: %w; remove it, and ask the officer "+
-			"to order them again", path, err)
+			"to order them again", file.Path, err)
 	}
 	return nil
 }
 
-func (b *book) save(dir string, box *seal.Box) error {
-	plain, err := json.Marshal(b)
-	if err == nil {
-		err = seal.WriteFile(filepath.Join(dir, File), box.Seal([]byte(File), plain))
-	}
-	if err != nil {
+func (b *book) save(file sealedfile.File) error {
+	if err := file.WriteJSON(b); err != nil {
 		return fmt.Errorf("save the pending erasures: %w", err)
 	}
 	return nil

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"choir.example/internal/rpc/ownerid"
+	"choir.example/internal/sealedfile"
 	"choir.example/internal/setting"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
@@ -64,8 +65,7 @@ type Clerk struct {
 	Log     *slog.Logger
 	Confirm func(number uint64, outcome string) error // signs an answer, and sends it later
 
-	dir  string
-	box  *seal.Box
+	file sealedfile.File
 	wake chan struct{} // buffers one signal
 
 	hiding sync.Mutex // held while the tables are told whom to hide
@@ -81,8 +81,8 @@ type Clerk struct {
 // Open reads the orders that the node has taken before.
 func (c *Clerk) Open(dir string, box *seal.Box) error {
 	c.Config = Config{cmp.Or(c.Config.Delay, 3*day), cmp.Or(c.Config.PerDay, 100)}
-	c.dir, c.box, c.wake = dir, box, make(chan struct{}, 1)
-	return c.book.load(dir, box)
+	c.file, c.wake = sealedfile.In(dir, File, box), make(chan struct{}, 1)
+	return c.book.load(c.file)
 }
 
 // now returns the running time. c.mu must be held.
@@ -108,7 +108,7 @@ func (c *Clerk) change(edit func(b *book) error) error {
 	if slices.Equal(next.Entries, c.book.Entries) && (recent || len(next.Entries) == 0) {
 		return nil
 	}
-	if err := next.save(c.dir, c.box); err != nil {
+	if err := next.save(c.file); err != nil {
 		return err
 	}
 	c.book, c.saved = next, next.Ran

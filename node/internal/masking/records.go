@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/canon"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/platform/shred"
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
 
@@ -33,16 +34,17 @@ type Records struct {
 	dir     string
 	box     *seal.Box
 	cluster string
-	write   func(path string, body []byte) error
+	write   func(sealedfile.File, []byte) error
 	exists  atomic.Bool
 }
 
 // OpenRecords opens the records in a node's directory, and creates nothing. Unless they are
 // durable, they survive the process but not the machine, which is enough for an experiment.
 func OpenRecords(dir string, box *seal.Box, cluster string, durable bool) (*Records, error) {
-	r := &Records{dir: filepath.Join(dir, Dir), box: box, cluster: cluster, write: seal.WriteFile}
+	r := &Records{dir: filepath.Join(dir, Dir), box: box, cluster: cluster,
+		write: sealedfile.File.Write}
 	if !durable {
-		r.write = writeUnsynced
+		r.write = sealedfile.File.WriteUnsynced
 	}
 	entries, err := os.ReadDir(r.dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -58,14 +60,6 @@ func OpenRecords(dir string, box *seal.Box, cluster string, durable bool) (*Reco
 		return nil, fmt.Errorf("open the records of masked rounds: %w", err)
 	}
 	return r, nil
-}
-
-func writeUnsynced(path string, body []byte) error {
-	temporary := filepath.Join(filepath.Dir(path), "."+filepath.Base(path))
-	if err := os.WriteFile(temporary, body, 0o600); err != nil {
-		return err
-	}
-	return osfile.Rename(temporary, path)
 }
 
 // Any reports whether the node has ever taken part in a masked round. It is false for nil.
@@ -92,18 +86,13 @@ func (r *Records) path(job, kind string) string {
 }
 
 func (r *Records) save(path string, body []byte) error {
-	return r.write(path, r.box.Seal([]byte(filepath.Base(path)), body))
+	return r.write(sealedfile.In(r.dir, filepath.Base(path), r.box), body)
 }
 
 // load returns nil if there is no such file.
 func (r *Records) load(path string) ([]byte, error) {
-	sealed, err := os.ReadFile(path)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	} else if err != nil {
-		return nil, err
-	}
-	return r.box.Open([]byte(filepath.Base(path)), sealed)
+	body, _, err := sealedfile.In(r.dir, filepath.Base(path), r.box).Read()
+	return body, err
 }
 
 // sum says which numbers were added up, and whose.

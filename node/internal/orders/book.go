@@ -11,14 +11,13 @@ package orders
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )
@@ -41,36 +40,25 @@ type entry struct {
 
 // book is the orders that a node has verified, ascending.
 type book struct {
-	path    string
-	box     *seal.Box
+	file    sealedfile.File
 	entries []*entry
 }
 
 func openBook(dir string, box *seal.Box) (book, error) {
-	b := book{path: filepath.Join(dir, File), box: box}
-	file, err := os.ReadFile(b.path)
-	if errors.Is(err, os.ErrNotExist) {
-		return b, nil
-	}
-	if err != nil {
+	b := book{file: sealedfile.In(dir, File, box)}
+	err := b.file.ReadJSON(&b.entries)
+	if _, unreadable := errors.AsType[*os.PathError](err); unreadable {
 		return b, fmt.Errorf("read orders: %w", err)
-	}
-	if file, err = box.Open([]byte(File), file); err == nil {
-		err = json.Unmarshal(file, &b.entries)
 	}
 	if err != nil {
 		return b, fmt.Errorf("orders %s: %w: it is damaged; remove it, and the coordinators send "+
-			"the orders again", b.path, err)
+			"the orders again", b.file.Path, err)
 	}
 	return b, nil
 }
 
 func (b *book) save() error {
-	plain, err := json.Marshal(b.entries)
-	if err == nil {
-		err = seal.WriteFile(b.path, b.box.Seal([]byte(File), plain))
-	}
-	if err != nil {
+	if err := b.file.WriteJSON(b.entries); err != nil {
 		return fmt.Errorf("save orders: %w", err)
 	}
 	return nil

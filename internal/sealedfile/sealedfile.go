@@ -1,0 +1,88 @@
+// Package sealedfile keeps a small piece of state in one encrypted file. The file is replaced as a
+// whole, so a crash leaves either the old contents or the new ones.
+//
+//	f := sealedfile.In(dir, "roster", box)
+//	err := f.Write(plain)
+//	plain, found, err := f.Read()
+//
+// The package gives no advice in its errors: only the caller knows whether a damaged file may be
+// removed.
+package sealedfile
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"choir.example/internal/platform/osfile"
+	"choir.example/privacy/seal"
+)
+
+// File is a sealed file, which need not exist.
+type File struct {
+	Path string
+	Box  *seal.Box
+	// Label is authenticated with the contents, so that one file cannot stand in for another. It is
+	// part of the stored format.
+	Label string
+}
+
+// In returns the file of a name in a directory. The name is its label.
+func In(dir, name string, box *seal.Box) File {
+	return File{Path: filepath.Join(dir, name), Box: box, Label: name}
+}
+
+// Read returns the contents, and whether the file exists. The error wraps seal.ErrSealed if the
+// file is damaged, or was sealed under another key or label.
+func (f File) Read() (plain []byte, found bool, err error) { return f.read(os.ReadFile) }
+
+// ReadPrivate is Read, but also refuses a file that other users may read.
+func (f File) ReadPrivate() (plain []byte, found bool, err error) {
+	return f.read(seal.ReadPrivate)
+}
+
+func (f File) read(readFile func(string) ([]byte, error)) (plain []byte, found bool, err error) {
+	sealed, err := readFile(f.Path)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, false, nil
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	plain, err = f.Box.OpenInPlace([]byte(f.Label), sealed)
+	return plain, err == nil, err
+}
+
+// ReadJSON decodes the contents into v. It leaves v alone if the file does not exist.
+func (f File) ReadJSON(v any) error {
+	plain, found, err := f.Read()
+	if !found {
+		return err
+	}
+	return json.Unmarshal(plain, v)
+}
+
+// Write replaces the contents durably. The file gets mode 0600.
+func (f File) Write(plain []byte) error {
+	return seal.WriteFile(f.Path, f.Box.Seal([]byte(f.Label), plain))
+}
+
+// WriteJSON is Write for the JSON encoding of v.
+func (f File) WriteJSON(v any) error {
+	plain, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return f.Write(plain)
+}
+
+// WriteUnsynced is Write without waiting for the disk. The contents survive the process, but not a
+// power cut.
+func (f File) WriteUnsynced(plain []byte) error {
+	temporary := filepath.Join(filepath.Dir(f.Path), "."+filepath.Base(f.Path))
+	if err := os.WriteFile(temporary, f.Box.Seal([]byte(f.Label), plain), 0o600); err != nil {
+		return err
+	}
+	return osfile.Rename(temporary, f.Path)
+}
