@@ -16,6 +16,7 @@ import (
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
+	"choir.example/node/internal/refusal"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -68,8 +69,8 @@ type byChoir struct{ model *model.Model }
 
 func (byChoir) check(_ *trainer, job *choirv1.JobSpec, schema *data.Schema) error {
 	if schema == nil {
-		return &unfitError{fmt.Sprintf("job %s trains on tensors, but this node has rows", job.Name),
-			"it has no tensors"}
+		return refusal.New(fmt.Sprintf("job %s trains on tensors, but this node has rows", job.Name),
+			"it has no tensors")
 	}
 	return nil
 }

@@ -3,6 +3,8 @@ package node
 import (
 	"syscall"
 	"testing"
+
+	"choir.example/node/internal/lowpriority"
 )
 
 // niceness returns the niceness of the calling thread: 20 minus the result of getpriority.
@@ -22,7 +24,7 @@ func TestTrainingIsInTheBackground(t *testing.T) {
 	during := was
 	b.pause = func() { during = niceness(t) }
 	b.do(b.task(nil))
-	if want := max(was, backgroundNice); during != want {
+	if want := max(was, lowpriority.Niceness); during != want {
 		t.Errorf("niceness %d while training, want %d", during, want)
 	}
 	for range 100 {

@@ -7,13 +7,14 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/protocol"
+	"choir.example/node/internal/fedtest"
 )
 
 // Coordinators before protocol 3 read coordinates only in whole bytes.
 func TestBitsArePackedFromProtocol3On(t *testing.T) {
 	w := newTestTrainer(t, "node-01", 30, 10)
 	sent := func(version uint32) (payload []byte) {
-		task := w.task(training(func(s *fedavg.Settings) {
+		task := w.task(fedtest.WithSettings(func(s *fedavg.Settings) {
 			s.Compression = fedavg.Compression{Bits: 4, Range: .1}
 		}))
 		task.Protocol = version

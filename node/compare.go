@@ -19,6 +19,8 @@ import (
 	"choir.example/node/inference"
 	"choir.example/node/internal/compare"
 	"choir.example/node/internal/examples"
+	"choir.example/node/internal/lowpriority"
+	"choir.example/node/internal/transport"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -38,7 +40,7 @@ const (
 // wants it.
 func (n *Node) checkWorse(m *model.Model, version uint64) error {
 	var why string
-	inBackground(func() { why = n.whyWorse(m) })
+	lowpriority.Run(func() { why = n.whyWorse(m) })
 	if why == "" {
 		return nil
 	}
@@ -49,7 +51,7 @@ func (n *Node) checkWorse(m *model.Model, version uint64) error {
 	}
 	why += "; serve_worse: true in the node's configuration serves it all the same"
 	n.changeWorth(m.Name, func(w *savedWorth) { w.Refused = &RefusedRelease{version, why} })
-	return &finalError{errors.New(why)}
+	return transport.Final(errors.New(why))
 }
 
 // whyWorse says how much worse a model does than the one in use. It is empty if the model does not
@@ -122,7 +124,7 @@ func (n *Node) compare(ctx context.Context) {
 		for _, used := range n.server.InUse() {
 			err := n.duty.untilPause(ctx, func(ctx context.Context) (err error) {
 				if n.comparable(used) {
-					inBackground(func() { err = n.compareAlone(ctx, used.Name) })
+					lowpriority.Run(func() { err = n.compareAlone(ctx, used.Name) })
 				}
 				return err
 			})

@@ -2,73 +2,36 @@ package node
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"choir.example/model"
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
+	"choir.example/node/internal/transport"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// members returns a file of rows whose label is whether the visitor is a member.
-func members(n int) string {
-	var b strings.Builder
-	b.WriteString(nodetest.Header)
-	for i := range n {
-		fmt.Fprintf(&b, "%d,%d,red,%v,%v\n", 20+i%50, i, i%3 == 0, i%3 == 0)
-	}
-	return b.String()
-}
-
-// judging returns a model that knows members, and one that takes everybody else for them.
-func judging(t *testing.T) (good, bad *model.Model) {
-	t.Helper()
-	s := storetest.New(t, t.TempDir(), 0)
-	storetest.Import(t, s, store.Train, members(300))
-	rows, err := s.Rows(store.Train)
-	if err != nil {
-		t.Fatal(err)
-	}
-	good = nodetest.Model(t, "toy", 1)
-	trainer, err := model.NewTrainer(good.Network, 10)
-	if err != nil {
-		t.Fatal(err)
-	}
-	x, y := good.Statistics.Matrix(rows)
-	if _, err := trainer.Train(t.Context(), good.Params, x, y,
-		model.TrainConfig{Epochs: 20, Rate: .1}); err != nil {
-		t.Fatal(err)
-	}
-	bad = nodetest.Model(t, "toy", 1)
-	copy(bad.Params, good.Params)
-	for i := range 5 { // weights and bias of the output
-		bad.Params[len(bad.Params)-1-i] *= -1
-	}
-	return good, bad
-}
-
 // shop is a node with validation rows that has taken a release.
 type shop struct {
-	*publisher
+	*fedtest.Publisher
 	p   *testFederation
 	dir string
 }
 
 func newShop(t *testing.T, rows int, first *model.Model) *shop {
 	t.Helper()
-	s := &shop{publisher: newPublisher(), p: newTestFederation(t, "test"), dir: t.TempDir()}
-	s.open(s.p, "c1")
+	s := &shop{Publisher: fedtest.NewPublisher(), p: newTestFederation(t, "test"), dir: t.TempDir()}
+	s.Open(s.p.Federation, "c1")
 	n := s.start(false)
 	if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 		t.Fatal(err)
 	}
 	if rows > 0 {
-		storetest.Import(t, n.Store(), store.Validation, members(rows))
+		storetest.Import(t, n.Store(), store.Validation, fedtest.Members(rows))
 	}
 	s.release(t, n, first, 1)
 	serves(t, n, first, 1)
@@ -78,7 +41,7 @@ func newShop(t *testing.T, rows int, first *model.Model) *shop {
 
 // start starts the node, up to its first poll.
 func (s *shop) start(serveWorse bool) *Node {
-	n := s.p.follower(s.publisher, s.dir, "c1")
+	n := s.p.follower(s.Publisher, s.dir, "c1")
 	n.cfg.ServeWorse = serveWorse
 	n.loadReleases()
 	return n
@@ -87,9 +50,9 @@ func (s *shop) start(serveWorse bool) *Node {
 // release releases a model and tells the node.
 func (s *shop) release(t *testing.T, n *Node, m *model.Model, version uint64) {
 	t.Helper()
-	s.add(t, m, version)
-	if !n.follow(t.Context(), ref("toy", version)) {
-		t.Errorf("release %d is fetched again: %s", version, s.p.log)
+	s.Add(t, m, version)
+	if !n.follow(t.Context(), fedtest.Ref("toy", version)) {
+		t.Errorf("release %d is fetched again: %s", version, s.p.Log)
 	}
 }
 
@@ -104,7 +67,7 @@ func worth(t *testing.T, n *Node) Worth {
 }
 
 func TestAWorseReleaseIsNotServed(t *testing.T) {
-	good, bad := judging(t)
+	good, bad := fedtest.GoodAndBadModel(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newShop(t, 200, good)
 		n := s.start(false)
@@ -118,7 +81,7 @@ func TestAWorseReleaseIsNotServed(t *testing.T) {
 				t.Errorf("serves release %d, holds %v", v, n.releaseVersions())
 			}
 			for _, canary := range []uint64{2, 3} { // neither silence nor release 1 gives it away
-				n.measure([]*choirv1.ReleaseRef{ref("toy", canary)})
+				n.measure([]*choirv1.ReleaseRef{fedtest.Ref("toy", canary)})
 				if told := n.serving(); len(told) != 1 || told[0].Version != 2 || told[0].Canary != canary {
 					t.Errorf("coordinators hear about canary %d: %v", canary, n.serving())
 				}
@@ -134,8 +97,8 @@ func TestAWorseReleaseIsNotServed(t *testing.T) {
 		}
 		s.release(t, n, bad, 2)
 		serves(t, n, bad, 2)
-		if r := worth(t, n).Refused; r != nil || s.p.log.count("serve_worse is true") != 1 {
-			t.Errorf("still refused: %+v; log: %s", r, s.p.log)
+		if r := worth(t, n).Refused; r != nil || s.p.Log.Count("serve_worse is true") != 1 {
+			t.Errorf("still refused: %+v; log: %s", r, s.p.Log)
 		}
 		_ = n.Close()
 
@@ -147,10 +110,10 @@ func TestAWorseReleaseIsNotServed(t *testing.T) {
 
 // A rollback reaches every node, whatever its own rows say.
 func TestARollbackIsServed(t *testing.T) {
-	good, bad := judging(t)
+	good, bad := fedtest.GoodAndBadModel(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newShop(t, 200, good)
-		s.from = 1
+		s.From = 1
 		n := s.start(false)
 		s.release(t, n, bad, 2)
 		serves(t, n, bad, 2)
@@ -168,7 +131,7 @@ func TestReleasesOfOtherSchemasAreServed(t *testing.T) {
 		n := s.start(false)
 		for i, m := range []*model.Model{grown, nodetest.ModelOf(t, renamed, "toy", 1), first} {
 			if m == first {
-				s.from = 1
+				s.From = 1
 			}
 			s.release(t, n, m, uint64(i+2))
 			serves(t, n, m, uint64(i+2))
@@ -177,7 +140,7 @@ func TestReleasesOfOtherSchemasAreServed(t *testing.T) {
 }
 
 func TestCallsDoNotTellOfARefusedRelease(t *testing.T) {
-	good, bad := judging(t)
+	good, bad := fedtest.GoodAndBadModel(t)
 	var calls [2][2]int
 	for i, rows := range []int{0, 200} { // only the second node refuses
 		synctest.Test(t, func(t *testing.T) {
@@ -185,10 +148,10 @@ func TestCallsDoNotTellOfARefusedRelease(t *testing.T) {
 			n := s.start(false)
 			n.trainer.policy.Epsilon = 8
 			s.release(t, n, bad, 2)
-			n.follow(t.Context(), ref("toy", 2))
-			s.from = 1
+			n.follow(t.Context(), fedtest.Ref("toy", 2))
+			s.From = 1
 			s.release(t, n, good, 3)
-			calls[i] = [2]int{s.asked, s.fetched}
+			calls[i] = [2]int{s.Asked, s.Fetched}
 		})
 	}
 	if calls[0] != calls[1] {
@@ -197,7 +160,7 @@ func TestCallsDoNotTellOfARefusedRelease(t *testing.T) {
 }
 
 func TestFewRowsRefuseNoRelease(t *testing.T) {
-	good, bad := judging(t)
+	good, bad := fedtest.GoodAndBadModel(t)
 	for _, rows := range []int{0, 1, 99} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newShop(t, rows, good)
@@ -210,7 +173,7 @@ func TestFewRowsRefuseNoRelease(t *testing.T) {
 
 // A node that is killed after measuring a release decides the same after its restart.
 func TestAKilledNodeMeasuresAgain(t *testing.T) {
-	good, bad := judging(t)
+	good, bad := fedtest.GoodAndBadModel(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newShop(t, 200, bad)
 		n := s.start(false)
@@ -222,7 +185,7 @@ func TestAKilledNodeMeasuresAgain(t *testing.T) {
 		serves(t, n, bad, 1)
 		s.release(t, n, good, 2)
 		serves(t, n, good, 2)
-		if err := n.checkWorse(bad, 3); !isFinal(err) {
+		if err := n.checkWorse(bad, 3); !transport.IsFinal(err) {
 			t.Fatal(err)
 		}
 		_ = n.Close()
@@ -235,7 +198,7 @@ func TestAKilledNodeMeasuresAgain(t *testing.T) {
 
 // The node trains a model alone once for the same rows, keeps its figure, and stops with ctx.
 func TestReleasesAreComparedWithAModelTrainedAlone(t *testing.T) {
-	good, bad := judging(t)
+	good, bad := fedtest.GoodAndBadModel(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newShop(t, 200, bad)
 		n := s.start(false)
@@ -245,14 +208,14 @@ func TestReleasesAreComparedWithAModelTrainedAlone(t *testing.T) {
 			defer stop()
 			n.compare(ctx)
 			if got := worth(t, n).String(); got != want ||
-				s.p.log.count("trained a model alone") != trained {
+				s.p.Log.Count("trained a model alone") != trained {
 				t.Errorf("%q, want %q; trained %d times, want %d", got, want,
-					s.p.log.count("trained a model alone"), trained)
+					s.p.Log.Count("trained a model alone"), trained)
 			}
 		}
 		compared(0, "toy: AUC with the others .000 (release 1)")
-		storetest.Import(t, n.Store(), store.Train, members(301))
-		n.keepJob(toyJob(t))
+		storetest.Import(t, n.Store(), store.Train, fedtest.Members(301))
+		n.keepJob(fedtest.ToyJob(t))
 		compared(1, "toy: AUC alone 1.000, with the others .000 (release 1)")
 		s.release(t, n, good, 2)
 		compared(1, "toy: AUC alone 1.000, with the others 1.000 (release 2)")
@@ -260,7 +223,7 @@ func TestReleasesAreComparedWithAModelTrainedAlone(t *testing.T) {
 		n = s.start(false)
 		s.release(t, n, good, 3)
 		compared(1, "toy: AUC alone 1.000, with the others 1.000 (release 3)")
-		storetest.Import(t, n.Store(), store.Train, members(302))
+		storetest.Import(t, n.Store(), store.Train, fedtest.Members(302))
 		s.release(t, n, good, 4)
 		compared(2, "toy: AUC alone 1.000, with the others 1.000 (release 4)")
 	})
@@ -268,7 +231,7 @@ func TestReleasesAreComparedWithAModelTrainedAlone(t *testing.T) {
 
 // A model that is trained alone waits while the node works for a round.
 func TestRoundsGoFirst(t *testing.T) {
-	good, _ := judging(t)
+	good, _ := fedtest.GoodAndBadModel(t)
 	synctest.Test(t, func(t *testing.T) {
 		n := newShop(t, 0, good).start(false)
 		n.trainer.busy.Store(true)

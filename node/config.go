@@ -20,7 +20,9 @@ import (
 	"choir.example/model"
 	"choir.example/node/inference"
 	"choir.example/node/internal/examples"
+	"choir.example/node/internal/identity"
 	"choir.example/node/internal/masking"
+	"choir.example/node/internal/transport"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -127,7 +129,7 @@ func (c Config) check() error {
 	if _, err := parseHours(c.Hours); err != nil {
 		return setting.Errorf("Hours", " is %q, %w", c.Hours, err)
 	}
-	if _, err := parseBandwidth(c.Bandwidth); err != nil {
+	if _, err := transport.ParseBandwidth(c.Bandwidth); err != nil {
 		return setting.Errorf("Bandwidth", " is %q, %w", c.Bandwidth, err)
 	}
 	if _, err := c.budget(); err != nil {
@@ -240,10 +242,12 @@ func (d Deps) dataKey(dir string) (*seal.Box, error) {
 // makes a key if there is none. DataKey refuses a directory with files that a lost key sealed.
 func DataKey(dir string, open func(keys string) (*seal.Box, error)) (*seal.Box, error) {
 	keys := filepath.Join(dir, "keys")
-	if err := seal.KeyLost(keys, dir, identityFile, store.FileName, store.KeysFileName, "spool/*",
-		"carry/*", store.ErasedFileName, store.TablesDir+"/*/"+store.FileName,
-		masking.Dir+"/*", rootsFile, officersFile, rosterFile); err != nil {
-		return nil, fmt.Errorf("%w: this node's identity and data are lost unless you put back a copy of %s; otherwise start again with an empty directory, another name and a new token, and restore a data backup", err, keys)
+	sealed := append(identity.Files(), store.FileName, store.KeysFileName, "spool/*", "carry/*",
+		store.ErasedFileName, store.TablesDir+"/*/"+store.FileName, masking.Dir+"/*")
+	if err := seal.KeyLost(keys, dir, sealed...); err != nil {
+		return nil, fmt.Errorf("%w: this node's identity and data are lost unless you put back a "+
+			"copy of %s; otherwise start again with an empty directory, another name and a new token, "+
+			"and restore a data backup", err, keys)
 	}
 	return open(keys)
 }

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/internal/testutil/slow"
 	"choir.example/model/data"
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store"
 )
@@ -17,9 +18,9 @@ import (
 func heldNode(t *testing.T) (*Node, *Controller) {
 	t.Helper()
 	p := newTestFederation(t, "test")
-	s := newPublisher().service()
-	s.poll = hold
-	p.coordinator("c1", s)
+	s := fedtest.NewPublisher().Service()
+	s.OnPoll = fedtest.Hold
+	p.Coordinator("c1", s)
 	n := p.node(t.TempDir(), withControl, "c1")
 	return n, running(t, n)
 }

@@ -12,6 +12,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/node/inference"
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -55,29 +56,29 @@ func withControl(c *Config, _ *Deps) { c.Control = true }
 // so before the first byte is sent, and after a restart.
 func TestOwnerSeesWhatLeft(t *testing.T) {
 	p, dir := newTestFederation(t, "test"), t.TempDir()
-	s := newPublisher().service()
-	cred := p.coordinator("c1", s)
-	task := p.statisticsTask(cred, "c1")
+	s := fedtest.NewPublisher().Service()
+	cred := p.Coordinator("c1", s)
+	task := p.StatisticsTask(cred, "c1")
 	given := make(chan struct{}, 1)
 	given <- struct{}{}
-	s.poll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
+	s.OnPoll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
 		select {
 		case <-given:
 			return &choirv1.PollReply{Task: task}, nil
 		default:
-			return hold(ctx, r)
+			return fedtest.Hold(ctx, r)
 		}
 	}
 	var n *Node
 	pending, answered := make(chan Sent, 1), make(chan struct{}, 1)
-	s.upload = func(stream choirv1.Nodes_UploadServer) error {
-		h, _, err := drain(stream)
+	s.OnUpload = func(stream choirv1.Nodes_UploadServer) error {
+		h, _, err := fedtest.Drain(stream)
 		if err != nil {
 			return err
 		}
 		pending <- n.journal.all()[0]
-		return stream.Send(answerWith(signedReceipt(cred, "c1",
-			receiptFor(header("node-01"), [32]byte(h.Update)))))
+		return stream.Send(fedtest.AnswerWith(fedtest.SignedReceipt(cred, "c1",
+			fedtest.ReceiptFor(fedtest.Header("node-01"), [32]byte(h.Update)))))
 	}
 	n = p.node(dir, func(c *Config, d *Deps) {
 		c.Control = true
@@ -136,9 +137,9 @@ func TestControlSocketIsTheOwners(t *testing.T) {
 	if !errors.Is(err, ErrNotRunning) {
 		t.Errorf("before the first start: %v", err)
 	}
-	s := newPublisher().service()
-	s.poll = hold
-	p.coordinator("c1", s)
+	s := fedtest.NewPublisher().Service()
+	s.OnPoll = fedtest.Hold
+	p.Coordinator("c1", s)
 	n := p.node(dir, withControl, "c1")
 	killed, err := n.startControl() // and never removed, as after kill -9
 	if err != nil {
@@ -169,9 +170,9 @@ func TestControlSocketIsTheOwners(t *testing.T) {
 // The socket works in a directory whose path is too long for a socket.
 func TestControlSocketInADeepDirectory(t *testing.T) {
 	p, dir := newTestFederation(t, "test"), filepath.Join(t.TempDir(), strings.Repeat("d", 120))
-	s := newPublisher().service()
-	s.poll = hold
-	p.coordinator("c1", s)
+	s := fedtest.NewPublisher().Service()
+	s.OnPoll = fedtest.Hold
+	p.Coordinator("c1", s)
 	if _, err := running(t, p.node(dir, withControl, "c1")).Status(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -230,9 +231,9 @@ func TestJournalIsBoundedAndSurvivesTornLines(t *testing.T) {
 // Feedback over the socket needs no token.
 func TestFeedbackOverTheSocket(t *testing.T) {
 	p := newTestFederation(t, "test")
-	s := newPublisher().service()
-	s.poll = hold
-	p.coordinator("c1", s)
+	s := fedtest.NewPublisher().Service()
+	s.OnPoll = fedtest.Hold
+	p.Coordinator("c1", s)
 	n := p.node(t.TempDir(), func(c *Config, _ *Deps) { c.Control, c.HTTP = true, "127.0.0.1:0" },
 		"c1")
 	if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {

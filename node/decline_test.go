@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
+	"choir.example/node/internal/transport"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -20,9 +22,9 @@ import (
 func TestDeclineIsTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
-		cred := p.certify("coordinator", "c1")
-		empty, few, broken := p.statisticsTask(cred, "c1"), p.statisticsTask(cred, "c1"),
-			p.statisticsTask(cred, "c1")
+		cred := p.Certify("coordinator", "c1")
+		empty, few, broken := p.StatisticsTask(cred, "c1"), p.StatisticsTask(cred, "c1"),
+			p.StatisticsTask(cred, "c1")
 		few.Key.Round, few.Job.MinimumExamples = 4, 6
 		broken.Key.Round, broken.Kind, broken.Model = 5, choirv1.RoundKind_ROUND_KIND_TRAIN,
 			make([]byte, 32)
@@ -32,7 +34,7 @@ func TestDeclineIsTold(t *testing.T) {
 		// by round: a poll that the change of data ends says what the next one repeats
 		told := map[uint64]string{}
 		changed := false
-		s := &service{poll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply,
+		s := &fedtest.Service{OnPoll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply,
 			error) {
 			mu.Lock()
 			defer mu.Unlock() // one node polls once at a time
@@ -51,13 +53,13 @@ func TestDeclineIsTold(t *testing.T) {
 					return &choirv1.PollReply{Task: task}, nil
 				}
 			}
-			return hold(ctx, r)
+			return fedtest.Hold(ctx, r)
 		}}
-		p.serve("c1", cred, p.root, s)
+		p.Serve("c1", cred, p.Root, s)
 		mu.Lock()
 		n = p.node(t.TempDir(), nil, "c1")
 		mu.Unlock()
-		ctx, cancel := context.WithTimeout(t.Context(), 2*fetchTimeout)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*transport.FetchTimeout)
 		defer cancel()
 		if err := n.Run(ctx); err != nil {
 			t.Fatal(err)
@@ -90,24 +92,24 @@ func TestDeclineIsTold(t *testing.T) {
 func TestLargeModelIsDeclined(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
-		cred := p.certify("coordinator", "c1")
-		task := p.statisticsTask(cred, "c1")
+		cred := p.Certify("coordinator", "c1")
+		task := p.StatisticsTask(cred, "c1")
 		task.Kind, task.Model = choirv1.RoundKind_ROUND_KIND_TRAIN, make([]byte, 32)
-		training(func(s *fedavg.Settings) { s.Architecture.Hidden = []int{2000, 2000} })(task)
+		fedtest.WithSettings(func(s *fedavg.Settings) { s.Architecture.Hidden = []int{2000, 2000} })(task)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		told := make(chan string, 1)
-		p.serve("c1", cred, p.root, &service{
-			poll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
+		p.Serve("c1", cred, p.Root, &fedtest.Service{
+			OnPoll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
 				if r.Done == nil {
 					return &choirv1.PollReply{Task: task}, nil
 				}
 				if len(r.Declined) > 0 && len(r.Unfit) > 0 && len(told) == 0 {
 					told <- r.Unfit[0].Reason // the job's status lists the node with it
 				}
-				return hold(ctx, r)
+				return fedtest.Hold(ctx, r)
 			},
-			blob: func(*choirv1.BlobRequest, choirv1.Nodes_GetBlobServer) error {
+			OnBlob: func(*choirv1.BlobRequest, choirv1.Nodes_GetBlobServer) error {
 				t.Error("the node fetches the model")
 				return nil
 			}})
@@ -133,8 +135,8 @@ func TestLargeModelIsDeclined(t *testing.T) {
 func TestLargeFileIsDeclined(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
-		p.serve("c1", p.certify("coordinator", "c1"), p.root, &service{
-			blob: func(_ *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
+		p.Serve("c1", p.Certify("coordinator", "c1"), p.Root, &fedtest.Service{
+			OnBlob: func(_ *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
 				return stream.Send(&choirv1.BlobChunk{Total: 100 << 20, Data: []byte{1}})
 			}})
 		n := p.node(t.TempDir(), func(cfg *Config, _ *Deps) { cfg.Memory = "48MiB" }, "c1")

@@ -7,22 +7,20 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/pause"
 	"choir.example/internal/protocol"
+	"choir.example/node/internal/identity"
+	"choir.example/node/internal/transport"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
 // headerOf checks a task and returns the header for its payload. The task's cluster must be the one
 // that certified the node.
-func headerOf(t *choirv1.Task, id *identity) (fedavg.Header, error) {
+func headerOf(t *choirv1.Task, id *identity.Identity) (fedavg.Header, error) {
 	h := fedavg.Header{Cluster: t.Cluster, Job: t.Key.GetJob(), Round: t.Key.GetRound(),
-		Attempt: t.Key.GetAttempt(), Node: id.name}
-	switch own := id.trusted().Subject.CommonName; {
+		Attempt: t.Key.GetAttempt(), Node: id.Name}
+	switch own := id.Trusted().Subject.CommonName; {
 	case t.Cluster != own:
 		return h, fmt.Errorf("task of round %d is from cluster %q, not %q: %w", h.Round, t.Cluster, own,
 			seal.ErrForeign)
@@ -42,12 +40,12 @@ func headerOf(t *choirv1.Task, id *identity) (fedavg.Header, error) {
 // coordinator's certificate of this federation must have signed each key. It leaves out
 // coordinators that are not in the roster.
 func recipients(
-	id *identity, cluster string, keys []*choirv1.EpochKey, deps Deps,
+	id *identity.Identity, cluster string, keys []*choirv1.EpochKey, deps Deps,
 ) ([]string, error) {
 	var out []string
 	for _, k := range keys {
-		who, err := id.coordinator(k.Chain, deps.Now())
-		if errors.Is(err, errNotListed) {
+		who, err := id.Coordinator(k.Chain, deps.Now())
+		if errors.Is(err, identity.ErrNotListed) {
 			deps.Log.Warn("update not sealed to a coordinator", "coordinator", k.Coordinator, "error", err)
 			continue
 		}
@@ -86,7 +84,7 @@ func (a *answer) update() [32]byte {
 // verifyAnswer checks that a coordinator of this federation signed an outcome about this update. It
 // returns nil for a pending outcome.
 func verifyAnswer(
-	id *identity, deps Deps, h fedavg.Header, update [32]byte, out *choirv1.Outcome,
+	id *identity.Identity, deps Deps, h fedavg.Header, update [32]byte, out *choirv1.Outcome,
 ) (*answer, error) {
 	if r := out.GetReceipt(); r != nil {
 		if err := verifySigned(id, deps, audit.DomainReceipt, r.Body, r.Signatures, r.Chain); err != nil {
@@ -125,9 +123,9 @@ func verifyAnswer(
 }
 
 func verifySigned(
-	id *identity, deps Deps, domain string, body []byte, sigs []*choirv1.Signature, chain [][]byte,
+	id *identity.Identity, deps Deps, domain string, body []byte, sigs []*choirv1.Signature, chain [][]byte,
 ) error {
-	who, err := id.coordinator(chain, deps.Now())
+	who, err := id.Coordinator(chain, deps.Now())
 	if err != nil {
 		return fmt.Errorf("signed by %s %s: %w", who.Role, who.Name, err)
 	}
@@ -149,26 +147,26 @@ func (n *Node) deliver(
 	ctx context.Context, t *choirv1.Task, h fedavg.Header, payload []byte, to []string,
 ) (*answer, error) {
 	return n.send(ctx, t, h, payload,
-		&upload{to: to, progress: n.progress.in(choirv1.Stage_STAGE_UPLOADING)})
+		&transport.Upload{To: to, Progress: n.progress.in(choirv1.Stage_STAGE_UPLOADING)})
 }
 
 // send is deliver for an upload that has its recipients and progress.
 func (n *Node) send(
-	ctx context.Context, t *choirv1.Task, h fedavg.Header, payload []byte, u *upload,
+	ctx context.Context, t *choirv1.Task, h fedavg.Header, payload []byte, u *transport.Upload,
 ) (*answer, error) {
-	u.key, u.resumes, u.disk = t.Key, t.Protocol >= protocol.V3, n.partialsFor(t)
-	if err := u.seal(payload, n.id.key); err != nil {
+	u.Key, u.Resumes, u.Disk = t.Key, t.Protocol >= protocol.V3, n.partialsFor(t)
+	if err := u.Seal(payload, n.id.Key); err != nil {
 		return nil, err
 	}
-	u.progress(0, uint64(len(u.envelope)))
+	u.Progress(0, uint64(u.Size()))
 	var masks MaskedRound
 	if t.Grouped {
 		masks, _ = n.sessions.Find(t.Key)
 	}
-	if err := n.journal.sending(t, u.update, len(u.envelope), n.deps.Now(), masks); err != nil {
+	if err := n.journal.sending(t, u.Update, u.Size(), n.deps.Now(), masks); err != nil {
 		return nil, err
 	}
-	n.metrics.sending(len(u.envelope))
+	n.metrics.sending(u.Size())
 	if t.Grouped {
 		n.metrics.sendingMasked(masks)
 	}
@@ -181,55 +179,27 @@ func (n *Node) send(
 	return n.ask(ctx, h, u)
 }
 
-// settleTimeout is how long settle tries.
-const settleTimeout = 30 * time.Second
-
 // maxRoundMs is a week: no round takes longer.
 const maxRoundMs = 7 * 24 * 3600 * 1000
 
 // settle asks for the outcome of a payload that was sent before a restart. It does not send the
 // payload again: the next task shows whether the round still runs.
-func (n *Node) settle(ctx context.Context, h fedavg.Header, payload []byte) (*answer, error) {
+func (n *Node) settle(ctx context.Context, h fedavg.Header, payload []byte) (got *answer, err error) {
 	digest := seal.UpdateDigest(payload)
 	key := &choirv1.RoundKey{Job: h.Job, Round: h.Round, Attempt: h.Attempt}
-	ctx, cancel := context.WithTimeout(ctx, n.client.patience(settleTimeout))
-	defer cancel()
-	var got *answer
-	err := n.client.try(ctx, &route{}, func(ctx context.Context, l *link) error {
-		var out *choirv1.Outcome
-		err := l.call(ctx, callTimeout, always, func(ctx context.Context, _ *watchdog) (err error) {
-			out, err = l.GetOutcome(ctx, &choirv1.OutcomeRequest{Key: key, Update: digest[:]})
-			return err
-		})
-		if status.Code(err) == codes.NotFound {
-			return &finalError{err}
-		}
-		if err == nil {
-			got, err = verifyAnswer(n.id, n.deps, h, digest, out)
-		}
+	err = n.client.AskOutcome(ctx, key, digest, func(out *choirv1.Outcome) (err error) {
+		got, err = verifyAnswer(n.id, n.deps, h, digest, out)
 		return err
 	})
 	return got, err
 }
 
 // ask repeats an upload until it brings a verified answer.
-func (n *Node) ask(ctx context.Context, h fedavg.Header, u *upload) (got *answer, err error) {
-	err = n.client.try(ctx, &u.route, func(ctx context.Context, l *link) error {
-		out, err := u.send(ctx, l)
-		if err == nil {
-			got, err = verifyAnswer(n.id, n.deps, h, u.update, out)
-		}
+func (n *Node) ask(ctx context.Context, h fedavg.Header, u *transport.Upload) (got *answer, err error) {
+	err = n.client.Deliver(ctx, u, func(out *choirv1.Outcome) (err error) {
+		got, err = verifyAnswer(n.id, n.deps, h, u.Update, out)
 		if err == nil && got == nil {
-			err = errors.New("the outcome is still pending")
-		}
-		if status.Code(err) == codes.InvalidArgument {
-			// try again: after the round there is a signed refusal
-			n.deps.Log.Warn("update refused without a signature", "job", h.Job, "round", h.Round, "attempt",
-				h.Attempt,
-				"error", err)
-			if pause.For(ctx, lastBackoff) != nil {
-				return err
-			}
+			return errors.New("the outcome is still pending")
 		}
 		return err
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/platform/power"
+	"choir.example/node/internal/refusal"
 )
 
 // hours is the part of the day in which a node trains, from the first hour up to but excluding the
@@ -59,7 +60,7 @@ func (n *Node) rests() string {
 	}
 	switch n.duty.mode() {
 	case dutyPaused:
-		return errPaused.text
+		return errPaused.Text
 	case dutyReady:
 		return ""
 	}
@@ -86,7 +87,7 @@ func (n *Node) TrainNow() { n.duty.set(dutyReady) }
 // Resume ends Pause and TrainNow: the node trains when its Config says, as a new node does.
 func (n *Node) Resume() { n.duty.set(dutyScheduled) }
 
-var errPaused = &unfitError{"it is paused", "it rests"}
+var errPaused = refusal.New("it is paused", "it rests")
 
 type dutyMode int
 

@@ -10,6 +10,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/testutil/slow"
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -21,11 +22,11 @@ func TestNodeKeepsItsHours(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
-		s := newPublisher().service()
-		cred := p.coordinator("c1", s)
+		s := fedtest.NewPublisher().Service()
+		cred := p.Coordinator("c1", s)
 		var mu sync.Mutex
 		rested, worked := map[int]bool{}, map[int]bool{}
-		s.poll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
+		s.OnPoll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			if r.Leaving {
@@ -54,8 +55,8 @@ func TestNodeKeepsItsHours(t *testing.T) {
 			}
 		}
 		time.Sleep(time.Until(time.Date(2030, 1, 1, 12, 0, 0, 0, time.Local)))
-		task := p.statisticsTask(cred, "c1")
-		_, err := n.payload(t.Context(), task, header("node-01"))
+		task := p.StatisticsTask(cred, "c1")
+		_, err := n.payload(t.Context(), task, fedtest.Header("node-01"))
 		nodetest.WantError(t, err, "outside this node's hours, 22-6")
 	})
 }
@@ -63,13 +64,13 @@ func TestNodeKeepsItsHours(t *testing.T) {
 // A node declines a job that its data do not suit, and its status says why.
 func TestDeclinesAreVisible(t *testing.T) {
 	p := newTestFederation(t, "test")
-	cred := p.coordinator("c1", newPublisher().service())
+	cred := p.Coordinator("c1", fedtest.NewPublisher().Service())
 	n := p.node(t.TempDir(), nil, "c1")
 	if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 		t.Fatal(err)
 	}
 	storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
-	task := p.statisticsTask(cred, "c1")
+	task := p.StatisticsTask(cred, "c1")
 	task.Job.MinimumExamples = 6
 	for i := range maxDeclined + 5 {
 		task.Key.Attempt = uint32(i)
@@ -99,11 +100,11 @@ func TestDeclinesAreVisible(t *testing.T) {
 func TestJobsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
-		s := newPublisher().service()
-		cred := p.coordinator("c1", s)
+		s := fedtest.NewPublisher().Service()
+		cred := p.Coordinator("c1", s)
 		var mu, books sync.Mutex
 		uploads, finished := map[string]int{}, []*choirv1.RoundKey{}
-		s.poll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
+		s.OnPoll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
 			books.Lock()
 			finished = r.Finished
 			books.Unlock()
@@ -113,19 +114,19 @@ func TestJobsTakeTurns(t *testing.T) {
 					done = done || k.Job == job
 				}
 				if !done {
-					task := p.statisticsTask(cred, "c1")
+					task := p.StatisticsTask(cred, "c1")
 					task.Key.Job, task.Job.Name = job, job
 					return &choirv1.PollReply{Task: task}, nil
 				}
 			}
-			return hold(ctx, r)
+			return fedtest.Hold(ctx, r)
 		}
-		s.upload = func(stream choirv1.Nodes_UploadServer) error {
+		s.OnUpload = func(stream choirv1.Nodes_UploadServer) error {
 			if !mu.TryLock() {
 				t.Error("two uploads at once")
 			}
 			defer mu.Unlock()
-			h, _, err := drain(stream)
+			h, _, err := fedtest.Drain(stream)
 			if err != nil {
 				return err
 			}
@@ -133,9 +134,9 @@ func TestJobsTakeTurns(t *testing.T) {
 			uploads[h.Key.Job]++
 			books.Unlock()
 			time.Sleep(time.Second)
-			receipt := receiptFor(header("node-01"), [32]byte(h.Update))
+			receipt := fedtest.ReceiptFor(fedtest.Header("node-01"), [32]byte(h.Update))
 			receipt.Job = h.Key.Job
-			return stream.Send(answerWith(signedReceipt(cred, "c1", receipt)))
+			return stream.Send(fedtest.AnswerWith(fedtest.SignedReceipt(cred, "c1", receipt)))
 		}
 		n := p.node(t.TempDir(), nil, "c1")
 		if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
@@ -157,7 +158,7 @@ func TestJobsTakeTurns(t *testing.T) {
 
 func TestStatusSaysWhenRowsAreCut(t *testing.T) {
 	p := newTestFederation(t, "test")
-	p.coordinator("c1", newPublisher().service())
+	p.Coordinator("c1", fedtest.NewPublisher().Service())
 	n := p.node(t.TempDir(), func(c *Config, _ *Deps) { c.Memory, c.RoundRows = "64MiB", 3 }, "c1")
 	if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 		t.Fatal(err)

@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/node/internal/fedtest"
+	"choir.example/node/internal/identity"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -21,64 +23,19 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// registrar certifies every key that comes with a valid token, and the same key again on request.
-type registrar struct {
-	p    *testFederation
-	keys map[string][]byte // by token id
-	lose int               // how many answers are lost after the key was bound
-	busy int               // calls that it has no time for
-}
-
-func (r *registrar) enrol(
-	_ context.Context, req *choirv1.EnrolRequest,
-) (*choirv1.EnrolReply, error) {
-	if !seal.VerifyEnrolment(req.PublicKey, req.TokenId, req.Name, req.Proof) {
-		return nil, status.Error(codes.PermissionDenied, "no proof")
-	}
-	if held, ok := r.keys[req.TokenId]; ok && !bytes.Equal(held, req.PublicKey) {
-		return nil, status.Error(codes.PermissionDenied, "the token was used with another key")
-	}
-	r.keys[req.TokenId] = req.PublicKey
-	if r.busy--; r.busy >= 0 {
-		return nil, status.Error(codes.ResourceExhausted,
-			"address 10.0.0.1 has 16 calls under way, which is the limit")
-	}
-	if r.lose--; r.lose >= 0 {
-		return nil, status.Error(codes.Unavailable, "the power failed")
-	}
-	chain, err := r.p.issuer("c1").CertifyNode(req.Name, req.PublicKey, time.Now(), time.Hour)
-	return &choirv1.EnrolReply{Chain: chain, Root: r.p.root.Certificate().Raw}, err
-}
-
-func (p *testFederation) registrar(name string) *registrar {
-	r := &registrar{p: p, keys: map[string][]byte{}}
-	p.coordinator(name, &service{enrol: r.enrol})
-	return r
-}
-
-func (p *testFederation) token(addresses ...string) *seal.Token {
-	p.t.Helper()
-	token, err := seal.NewToken(seal.RoleNode, p.root.Fingerprint(), addresses, nil,
-		time.Now().Add(time.Hour), rand.Reader)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	return token
-}
-
 func configIn(dir string) Config {
 	cfg := DefaultConfig()
 	cfg.Name, cfg.Dir = "node-01", dir
 	return cfg
 }
 
-func loadTestIdentity(t testing.TB, dir string) *identity {
+func loadTestIdentity(t testing.TB, dir string) *identity.Identity {
 	t.Helper()
 	box, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	id, err := loadIdentity(dir, box.Sub("identity"))
+	id, err := identity.Load(dir, box.Sub("identity"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,15 +45,15 @@ func loadTestIdentity(t testing.TB, dir string) *identity {
 func TestEnrolMakesAMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
-		p.registrar("c2")
-		if err := Enrol(t.Context(), configIn(dir), p.deps(), p.token("c1", "c2")); err != nil {
+		p.Registrar("c2")
+		if err := Enrol(t.Context(), configIn(dir), p.deps(), p.Token("c1", "c2")); err != nil {
 			// c1 is away
 			t.Fatal(err)
 		}
 		id := loadTestIdentity(t, dir)
-		who, err := seal.VerifyChain(id.chain, p.root.Certificate(), time.Now())
+		who, err := seal.VerifyChain(id.Chain, p.Root.Certificate(), time.Now())
 		if err != nil || who.Name != "node-01" || who.Role != seal.RoleNode ||
-			!who.Key.Equal(public(id.key)) || !id.root.Equal(p.root.Certificate()) {
+			!who.Key.Equal(fedtest.Public(id.Key)) || !id.Root.Equal(p.Root.Certificate()) {
 			t.Errorf("certified as %v, %v", who, err)
 		}
 		for _, name := range []string{"identity", "keys/unseal.key", "keys/data.key"} {
@@ -105,17 +62,17 @@ func TestEnrolMakesAMember(t *testing.T) {
 			}
 		}
 		for path, body := range nodetest.ReadFiles(t, dir) {
-			if bytes.Contains(body, id.key.Seed()) {
+			if bytes.Contains(body, id.Key.Seed()) {
 				t.Errorf("%s holds the key in the clear", path)
 			}
 		}
-		if err := Enrol(t.Context(), configIn(dir), p.deps(), p.token("nowhere")); err != nil {
+		if err := Enrol(t.Context(), configIn(dir), p.deps(), p.Token("nowhere")); err != nil {
 			t.Errorf("an enrolled node enrolled again: %v", err)
 		}
-		if p.log.count(`msg="node is enrolled"`) != 1 || p.log.count("the token is not used") != 1 {
-			t.Errorf("said:\n%s", p.log)
+		if p.Log.Count(`msg="node is enrolled"`) != 1 || p.Log.Count("the token is not used") != 1 {
+			t.Errorf("said:\n%s", p.Log)
 		}
-		if again := loadTestIdentity(t, dir); !again.key.Equal(id.key) || again.addresses[0] != "c1" {
+		if again := loadTestIdentity(t, dir); !again.Key.Equal(id.Key) || again.Addresses[0] != "c1" {
 			t.Error("enrolling again changed the identity")
 		}
 	})
@@ -126,20 +83,20 @@ func TestEnrolMakesAMember(t *testing.T) {
 func TestEnrolWaitsItsTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, start := newTestFederation(t, "test"), time.Now()
-		p.registrar("c1").busy = 4
-		if err := Enrol(t.Context(), configIn(t.TempDir()), p.deps(), p.token("c1")); err != nil {
+		p.Registrar("c1").Busy = 4
+		if err := Enrol(t.Context(), configIn(t.TempDir()), p.deps(), p.Token("c1")); err != nil {
 			t.Fatal(err)
 		}
 		if waited := time.Since(start); waited < 7*time.Second || waited > 30*time.Second ||
-			p.log.count("busy enrolling other nodes") != 4 {
-			t.Errorf("after %v:\n%s", waited, p.log)
+			p.Log.Count("busy enrolling other nodes") != 4 {
+			t.Errorf("after %v:\n%s", waited, p.Log)
 		}
 		refusing := func(context.Context, *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
 			return nil, status.Error(codes.PermissionDenied, "it has admitted 500 nodes")
 		}
-		p.coordinator("c2", &service{enrol: refusing})
-		p.registrar("c3").busy = 100
-		nodetest.WantError(t, Enrol(t.Context(), configIn(t.TempDir()), p.deps(), p.token("c3", "c2")),
+		p.Coordinator("c2", &fedtest.Service{OnEnrol: refusing})
+		p.Registrar("c3").Busy = 100
+		nodetest.WantError(t, Enrol(t.Context(), configIn(t.TempDir()), p.deps(), p.Token("c3", "c2")),
 			"it has admitted 500 nodes")
 	})
 }
@@ -149,17 +106,17 @@ func TestEnrolWaitsItsTurn(t *testing.T) {
 func TestEnrolGoesOnAfterACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
-		r := p.registrar("c1")
-		r.lose = 1
-		token := p.token("c1")
+		r := p.Registrar("c1")
+		r.Lose = 1
+		token := p.Token("c1")
 		err := Enrol(t.Context(), configIn(dir), p.deps(), token)
 		nodetest.WantError(t, err, "enrol node-01", "c1", "the power failed")
 		if strings.Contains(err.Error(), string(token.Secret)) ||
-			strings.Contains(p.log.String(), token.String()) {
+			strings.Contains(p.Log.String(), token.String()) {
 			t.Error("the token's secret was told")
 		}
 		half := loadTestIdentity(t, dir)
-		if len(half.chain) != 0 {
+		if len(half.Chain) != 0 {
 			t.Error("certified before the certificate came")
 		}
 		_, err = New(configIn(dir), p.deps())
@@ -167,8 +124,8 @@ func TestEnrolGoesOnAfterACrash(t *testing.T) {
 		if err := Enrol(t.Context(), configIn(dir), p.deps(), token); err != nil {
 			t.Fatal(err)
 		}
-		if whole := loadTestIdentity(t, dir); !whole.key.Equal(half.key) ||
-			!bytes.Equal(r.keys[token.ID], public(half.key)) {
+		if whole := loadTestIdentity(t, dir); !whole.Key.Equal(half.Key) ||
+			!bytes.Equal(r.Keys[token.ID], fedtest.Public(half.Key)) {
 			t.Error("another key was enrolled")
 		}
 	})
@@ -178,20 +135,20 @@ func TestEnrolGoesOnAfterACrash(t *testing.T) {
 func TestEnrolMayBeCorrected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
-		nodetest.WantError(t, Enrol(t.Context(), configIn(dir), p.deps(), p.token("old")), "old: ",
+		nodetest.WantError(t, Enrol(t.Context(), configIn(dir), p.deps(), p.Token("old")), "old: ",
 			"nobody listens")
-		p.registrar("new")
+		p.Registrar("new")
 		cfg := configIn(dir)
 		cfg.Name = "node-99"
-		if err := Enrol(t.Context(), cfg, p.deps(), p.token("new")); err != nil {
+		if err := Enrol(t.Context(), cfg, p.deps(), p.Token("new")); err != nil {
 			t.Fatal(err)
 		}
-		if id := loadTestIdentity(t, dir); id.name != "node-99" || len(id.addresses) != 1 ||
-			id.addresses[0] != "new" {
-			t.Errorf("enrolled as %s at %q", id.name, id.addresses)
+		if id := loadTestIdentity(t, dir); id.Name != "node-99" || len(id.Addresses) != 1 ||
+			id.Addresses[0] != "new" {
+			t.Errorf("enrolled as %s at %q", id.Name, id.Addresses)
 		}
 		says := []string{dir, "belongs to node node-99, not node-01", "another directory"}
-		nodetest.WantError(t, Enrol(t.Context(), configIn(dir), p.deps(), p.token("new")), says...)
+		nodetest.WantError(t, Enrol(t.Context(), configIn(dir), p.deps(), p.Token("new")), says...)
 		_, err := New(configIn(dir), p.deps())
 		nodetest.WantError(t, err, says...)
 	})
@@ -213,12 +170,12 @@ func TestEnrolRefusesBadTokens(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
-		p.coordinator("c1",
-			&service{enrol: func(context.Context, *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
+		p.Coordinator("c1",
+			&fedtest.Service{OnEnrol: func(context.Context, *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
 				t.Error("a coordinator was asked")
 				return nil, errors.New("no")
 			}})
-		expired := p.token("c1")
+		expired := p.Token("c1")
 		expired.Expires = time.Now().Add(-time.Minute)
 		err := Enrol(t.Context(), configIn(dir), p.deps(), expired)
 		nodetest.WantError(t, err, "enrol node-01", "expired at", "ask the operator")
@@ -226,14 +183,14 @@ func TestEnrolRefusesBadTokens(t *testing.T) {
 			seal.ErrExpired) {
 			t.Errorf("%v is not ErrExpired", err)
 		}
-		wrong := p.token("c1")
+		wrong := p.Token("c1")
 		wrong.Role = seal.RoleOperator
 		nodetest.WantError(t, Enrol(t.Context(), configIn(dir), p.deps(), wrong),
 			"is for the role operator, not node")
 		for _, name := range []string{"", "a b", "../up", "-x", strings.Repeat("n", 64), "nöde"} {
 			cfg := configIn(dir)
 			cfg.Name = name
-			nodetest.WantError(t, Enrol(t.Context(), cfg, p.deps(), p.token("c1")), "node config: Name")
+			nodetest.WantError(t, Enrol(t.Context(), cfg, p.deps(), p.Token("c1")), "node config: Name")
 		}
 		if _, err := os.Stat(filepath.Join(dir, "identity")); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("a refused token left an identity: %v", err)
@@ -244,7 +201,7 @@ func TestEnrolRefusesBadTokens(t *testing.T) {
 // Enrolment trusts only the token's root, and checks the certificate.
 func TestEnrolTrustsTheTokenOnly(t *testing.T) {
 	certify := func(p *testFederation, name string, key ed25519.PublicKey) [][]byte {
-		chain, err := p.issuer("c1").CertifyNode(name, key, time.Now(), time.Hour)
+		chain, err := p.Issuer("c1").CertifyNode(name, key, time.Now(), time.Hour)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -255,58 +212,58 @@ func TestEnrolTrustsTheTokenOnly(t *testing.T) {
 		say   string
 	}{
 		"server of another root": {func(p, foreign *testFederation) {
-			p.serve("c1", foreign.certify(seal.RoleCoordinator, "c1"), foreign.root, &service{})
+			p.Serve("c1", foreign.Certify(seal.RoleCoordinator, "c1"), foreign.Root, &fedtest.Service{})
 		}, "root is not the one in the token"},
 		"server that claims the root": {func(p, foreign *testFederation) {
-			p.serve("c1", foreign.certify(seal.RoleCoordinator, "c1"), p.root, &service{})
+			p.Serve("c1", foreign.Certify(seal.RoleCoordinator, "c1"), p.Root, &fedtest.Service{})
 		}, "c1: "},
 		"server that is a node": {func(p, _ *testFederation) {
-			p.serve("c1", p.certify(seal.RoleNode, "n"), p.root,
-				&service{})
+			p.Serve("c1", p.Certify(seal.RoleNode, "n"), p.Root,
+				&fedtest.Service{})
 		}, "the server is node n"},
 		"reply with another root": {func(p, foreign *testFederation) {
-			p.coordinator("c1",
-				&service{enrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
+			p.Coordinator("c1",
+				&fedtest.Service{OnEnrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
 					return &choirv1.EnrolReply{Chain: certify(foreign, r.Name, r.PublicKey),
-						Root: foreign.root.Certificate().Raw}, nil
+						Root: foreign.Root.Certificate().Raw}, nil
 				}})
 		}, "reply's root is neither the token's"},
 		"certificate of another root": {func(p, foreign *testFederation) {
-			p.coordinator("c1",
-				&service{enrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
+			p.Coordinator("c1",
+				&fedtest.Service{OnEnrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
 					return &choirv1.EnrolReply{Chain: certify(foreign, r.Name, r.PublicKey),
-						Root: p.root.Certificate().Raw}, nil
+						Root: p.Root.Certificate().Raw}, nil
 				}})
 		}, "c1: "},
 		"certificate for another name": {func(p, _ *testFederation) {
-			p.coordinator("c1",
-				&service{enrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
+			p.Coordinator("c1",
+				&fedtest.Service{OnEnrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
 					return &choirv1.EnrolReply{Chain: certify(p, "node-02", r.PublicKey),
-						Root: p.root.Certificate().Raw}, nil
+						Root: p.Root.Certificate().Raw}, nil
 				}})
 		}, "certificate is for node node-02"},
 		"certificate for another key": {func(p, _ *testFederation) {
-			p.coordinator("c1",
-				&service{enrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
-					return &choirv1.EnrolReply{Chain: certify(p, r.Name, public(p.key())),
-						Root: p.root.Certificate().Raw}, nil
+			p.Coordinator("c1",
+				&fedtest.Service{OnEnrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
+					return &choirv1.EnrolReply{Chain: certify(p, r.Name, fedtest.Public(p.Key())),
+						Root: p.Root.Certificate().Raw}, nil
 				}})
 		}, "certificate is for node node-01"},
 		"no certificate": {func(p, _ *testFederation) {
-			p.coordinator("c1",
-				&service{enrol: func(context.Context, *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
-					return &choirv1.EnrolReply{Root: p.root.Certificate().Raw}, nil
+			p.Coordinator("c1",
+				&fedtest.Service{OnEnrol: func(context.Context, *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
+					return &choirv1.EnrolReply{Root: p.Root.Certificate().Raw}, nil
 				}})
 		}, "c1: "},
 		"refusal": {func(p, _ *testFederation) {
-			p.coordinator("c1",
-				&service{enrol: func(context.Context, *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
+			p.Coordinator("c1",
+				&fedtest.Service{OnEnrol: func(context.Context, *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
 					return nil, status.Error(codes.PermissionDenied, "the token is not known")
 				}})
 		}, "the token is not known"},
 		"silence": {func(p, _ *testFederation) {
-			p.coordinator("c1",
-				&service{enrol: func(ctx context.Context, _ *choirv1.EnrolRequest) (*choirv1.EnrolReply,
+			p.Coordinator("c1",
+				&fedtest.Service{OnEnrol: func(ctx context.Context, _ *choirv1.EnrolRequest) (*choirv1.EnrolReply,
 					error) {
 					<-ctx.Done()
 					return nil, ctx.Err()
@@ -317,16 +274,16 @@ func TestEnrolTrustsTheTokenOnly(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p, dir := newTestFederation(t, "test"), t.TempDir()
 				c.serve(p, newTestFederation(t, "test"))
-				err := Enrol(t.Context(), configIn(dir), p.deps(), p.token("c1"))
+				err := Enrol(t.Context(), configIn(dir), p.deps(), p.Token("c1"))
 				nodetest.WantError(t, err, "enrol node-01", "c1", c.say)
 				if unfit := errors.Is(err, seal.ErrUnfitToken); unfit != strings.Contains(c.say, "root is ") {
 					t.Errorf("%v is ErrUnfitToken: %v", err, unfit)
 				}
-				if id := loadTestIdentity(t, dir); len(id.chain) != 0 {
+				if id := loadTestIdentity(t, dir); len(id.Chain) != 0 {
 					t.Error("it is enrolled all the same")
 				}
-				p.registrar("c2") // the next address helps
-				if err := Enrol(t.Context(), configIn(dir), p.deps(), p.token("c1", "c2")); err != nil {
+				p.Registrar("c2") // the next address helps
+				if err := Enrol(t.Context(), configIn(dir), p.deps(), p.Token("c1", "c2")); err != nil {
 					t.Error(err)
 				}
 			})
@@ -371,7 +328,7 @@ func TestEnrolWhereNothingCanBeWritten(t *testing.T) {
 	p, file := newTestFederation(t, "test"), filepath.Join(t.TempDir(), "file")
 	nodetest.WriteFile(t, file, nil)
 	nodetest.WantError(t, Enrol(context.Background(), configIn(filepath.Join(file, "node")), p.deps(),
-		p.token("c1")), file, "not a directory")
+		p.Token("c1")), file, "not a directory")
 }
 
 func TestConfigNamesTheField(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"choir.example/internal/canon/blob"
 	"choir.example/internal/rpc/ownerid"
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
@@ -37,17 +38,17 @@ func (s *erasureSender) Sync(
 func TestALyingCoordinatorErasesNothing(t *testing.T) {
 	for _, lie := range []string{"", "alone", "operator", "coordinator", "other node", "other id"} {
 		synctest.Test(t, func(t *testing.T) {
-			p, s, liar := newTestFederation(t, "test"), newPublisher(), &erasureSender{}
-			s.coordinators["c1"] = p.coordinator("c1",
-				&service{more: func(r *grpc.Server) { choirv1.RegisterOrdersServer(r, liar) }})
-			s.open(p, "c2", "c3")
+			p, s, liar := newTestFederation(t, "test"), fedtest.NewPublisher(), &erasureSender{}
+			s.Coordinators["c1"] = p.Coordinator("c1",
+				&fedtest.Service{Register: func(r *grpc.Server) { choirv1.RegisterOrdersServer(r, liar) }})
+			s.Open(p.Federation, "c2", "c3")
 			n := p.node(t.TempDir(), func(c *Config, _ *Deps) { c.Erasures.Delay = 5 * time.Minute }, "c1")
-			n.updateRoster(t.Context(), &choirv1.PollReply{Roster: rosterOf(1, s.coordinators, "c1", "c2")})
+			n.member.UpdateRoster(t.Context(), &choirv1.PollReply{Roster: fedtest.RosterOf(1, s.Coordinators, "c1", "c2")})
 			table := customers(t, n, 1, 1)
 
 			secret, _ := ownerid.Pack("1")
 			o := &audit.Order{Cluster: "test", Number: 1, Action: audit.OrderErase, By: "olga",
-				Nodes: []string{n.id.name}, Secret: blob.ID(secret), TimeMS: time.Now().UnixMilli()}
+				Nodes: []string{n.id.Name}, Secret: blob.ID(secret), TimeMS: time.Now().UnixMilli()}
 			role, signers, want := seal.RoleOfficer, []string{"c1", "c2"}, 2
 			switch lie {
 			case "":
@@ -61,8 +62,8 @@ func TestALyingCoordinatorErasesNothing(t *testing.T) {
 			case "other id":
 				secret, _ = ownerid.Pack("2")
 			}
-			o.Sign(p.certify(role, o.By))
-			liar.order.Store(&choirv1.ProvenOrder{Proof: s.prove(o, signers...).Encode(), Secret: secret})
+			o.Sign(p.Certify(role, o.By))
+			liar.order.Store(&choirv1.ProvenOrder{Proof: s.Prove(o, signers...).Encode(), Secret: secret})
 
 			defer n.keepRows(t.Context())()
 			defer n.followOrders(t.Context())()
@@ -72,7 +73,7 @@ func TestALyingCoordinatorErasesNothing(t *testing.T) {
 				synctest.Wait()
 				storetest.WantCount(t, table, store.Train, want)
 				if t.Failed() {
-					t.Fatalf("lie %q: %s", lie, p.log)
+					t.Fatalf("lie %q: %s", lie, p.Log)
 				}
 			}
 		})

@@ -14,6 +14,7 @@ import (
 
 	outside "choir.example/internal/job/trainer"
 	"choir.example/model"
+	"choir.example/node/internal/refusal"
 )
 
 // TrainerConfig names the program that trains and runs external models; see docs/how-to/trainer.md.
@@ -110,8 +111,8 @@ func (p programs) describeUser() string {
 	return fmt.Sprintf("runs as user %d, apart from the node", user)
 }
 
-var errNoTrainer = &unfitError{"the model is external, and the node's configuration names no trainer",
-	"it has no trainer"}
+var errNoTrainer = refusal.New("the model is external, and the node's configuration names no trainer",
+	"it has no trainer")
 
 // personalFile is where a node keeps its personal tensors of a job.
 func personalFile(job string) string { return "personal-" + jobFile(job) }
@@ -149,7 +150,7 @@ func (n *Node) runnable(
 	}
 	if err := probe(s); err != nil {
 		s.Close()
-		return nil, because(err, "its trainer does not run the release")
+		return nil, refusal.Because(err, "its trainer does not run the release")
 	}
 	name, served, external := m.Name, *m, *m.External
 	served.Params, served.External = nil, &external

@@ -9,7 +9,9 @@ import (
 	"choir.example/internal/testutil/python"
 	"choir.example/internal/testutil/slow"
 	"choir.example/model"
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/transport"
 )
 
 func TestAReleaseNeedsAnAnswerOfItsOwnTrainer(t *testing.T) {
@@ -33,8 +35,8 @@ choir.serve({"w": [1]})`
 		}
 		m.Network, m.Params, m.External = e.Network, e.Params, e.External
 		body, _ := nodetest.Encode(t, m)
-		err = n.install(t.Context(), ref(name, 1), body, "float32", false)
-		if (err == nil) != runs || isFinal(err) {
+		err = n.install(t.Context(), fedtest.Ref(name, 1), body, "float32", false)
+		if (err == nil) != runs || transport.IsFinal(err) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -41,7 +42,7 @@ func fill(t *testing.T, dir string) (empty func()) {
 func TestNodeStartsOnAFullDisk(t *testing.T) {
 	p, dir := newTestFederation(t, "test"), nodetest.SmallDisk(t, 24<<20)
 	counted := make(chan [32]byte, 1)
-	s := p.counts("c1", counted)
+	s := p.CountingCoordinator("c1", counted)
 	tune := func(c *Config, _ *Deps) {
 		c.HTTP, c.Health, c.Control = "127.0.0.1:0", "127.0.0.1:0",
 			true
@@ -60,9 +61,9 @@ func TestNodeStartsOnAFullDisk(t *testing.T) {
 	empty := fill(t, dir)
 
 	declined, room := make(chan string, 1), make(chan struct{})
-	task := p.statisticsTask(p.certify("coordinator", "c1"), "c1")
+	task := p.StatisticsTask(p.Certify("coordinator", "c1"), "c1")
 	var given atomic.Int32
-	s.poll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
+	s.OnPoll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
 		if len(r.Declined) > 0 {
 			declined <- r.Declined[0].Reason
 			select {
@@ -73,7 +74,7 @@ func TestNodeStartsOnAFullDisk(t *testing.T) {
 		if given.Add(1) <= 2 {
 			return &choirv1.PollReply{Task: task}, nil
 		}
-		return hold(ctx, r)
+		return fedtest.Hold(ctx, r)
 	}
 	n = p.node(dir, tune, "c1")
 	n.server.Swap(nodetest.Model(t, "toy", 1), 1, [32]byte{})

@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/data"
+	"choir.example/node/internal/refusal"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -61,14 +62,14 @@ func (plain) checkCount(w *trainer, job *choirv1.JobSpec, schema *data.Schema) e
 	n, err := w.countRows(schema, store.Train)
 	if most := w.examples.Budget().Limit(schema, store.Train); err == nil &&
 		int64(most) < job.MinimumExamples {
-		return &unfitError{fmt.Sprintf("job %s needs at least %d training examples, but round_rows in "+
+		return refusal.New(fmt.Sprintf("job %s needs at least %d training examples, but round_rows in "+
 			"this node's configuration is %d", job.Name, job.MinimumExamples, most),
-			fmt.Sprintf("it trains on fewer than %d examples", job.MinimumExamples)}
+			fmt.Sprintf("it trains on fewer than %d examples", job.MinimumExamples))
 	}
 	if err == nil && int64(n) < job.MinimumExamples {
-		err = &unfitError{fmt.Sprintf("job %s needs at least %d training examples, but this node has %d",
+		err = refusal.New(fmt.Sprintf("job %s needs at least %d training examples, but this node has %d",
 			job.Name, job.MinimumExamples, n),
-			fmt.Sprintf("it has fewer than %d training examples", job.MinimumExamples)}
+			fmt.Sprintf("it has fewer than %d training examples", job.MinimumExamples))
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"choir.example/internal/protocol"
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -18,14 +19,14 @@ import (
 // forker is a coordinator that signs and proves whichever log it has at the moment.
 type forker struct {
 	choirv1.UnimplementedHeadsServer
-	*publisher
+	*fedtest.Publisher
 	log audit.Log
 }
 
 func (f *forker) head() audit.Head {
 	h := audit.Head{Cluster: "test", Size: f.log.Size(), Root: f.log.Root()}
 	h.Signatures = []audit.Signature{{Signer: "c1",
-		Signature: seal.Sign(f.coordinators["c1"].Key, audit.DomainHead, h.Message())}}
+		Signature: seal.Sign(f.Coordinators["c1"].Key, audit.DomainHead, h.Message())}}
 	return h
 }
 
@@ -52,23 +53,23 @@ func (f *forker) Prove(
 
 func TestNodeRefusesTheOtherHistoryAndGoesOnServing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, f := newTestFederation(t, "test"), &forker{publisher: newPublisher()}
-		s := f.service()
-		s.more = func(server *grpc.Server) { choirv1.RegisterHeadsServer(server, f) }
-		s.release = func(*choirv1.ReleaseRequest) (*choirv1.Release, error) {
+		p, f := newTestFederation(t, "test"), &forker{Publisher: fedtest.NewPublisher()}
+		s := f.Service()
+		s.Register = func(server *grpc.Server) { choirv1.RegisterHeadsServer(server, f) }
+		s.OnRelease = func(*choirv1.ReleaseRequest) (*choirv1.Release, error) {
 			return &choirv1.Release{Proof: f.proof()}, nil
 		}
-		f.coordinators["c1"] = p.coordinator("c1", s)
-		n := p.follower(f.publisher, t.TempDir(), "c1")
+		f.Coordinators["c1"] = p.Coordinator("c1", s)
+		n := p.follower(f.Publisher, t.TempDir(), "c1")
 		n.metrics.observe(n)
 		release := func(version uint64) bool {
-			f.log = f.log.Append(audit.Encode(f.add(t, nodetest.Model(t, "toy", 1), version)))
-			return n.follow(t.Context(), ref("toy", version))
+			f.log = f.log.Append(audit.Encode(f.Add(t, nodetest.Model(t, "toy", 1), version)))
+			return n.follow(t.Context(), fedtest.Ref("toy", version))
 		}
 		first := release(1)
 		early := f.log
 		if !first || !release(2) || n.rests() != "" {
-			t.Fatalf("one history: %s", p.log)
+			t.Fatalf("one history: %s", p.Log)
 		}
 
 		f.log = early
@@ -88,8 +89,8 @@ func TestNodeRefusesTheOtherHistoryAndGoesOnServing(t *testing.T) {
 		if !n.request(nil).Resting || n.beforeWork(t.Context(), &choirv1.Task{}) == nil {
 			t.Error("the node trains")
 		}
-		if strings.Count(p.log.String(), "the audit log forked") != 1 {
-			t.Errorf("the log does not tell of the fork once: %s", p.log)
+		if strings.Count(p.Log.String(), "the audit log forked") != 1 {
+			t.Errorf("the log does not tell of the fork once: %s", p.Log)
 		}
 		families, err := n.metrics.registry.Gather()
 		forked := false

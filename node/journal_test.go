@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/node/internal/fedtest"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -39,8 +40,8 @@ func TestCountedUpdateStaysCounted(t *testing.T) {
 // at the same time offer old ones. It does not report rounds without an answer.
 func TestFinishedRoundsAreNotDoneAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, dir, heard := newTestFederation(t, "test"), t.TempDir(), &polls{}
-		p.coordinator("c1", heard.service())
+		p, dir, heard := newTestFederation(t, "test"), t.TempDir(), &fedtest.PollRecorder{}
+		p.Coordinator("c1", heard.Service())
 		now := time.Now().Add(time.Hour)
 		j, err := openJournal(dir)
 		if err != nil {
@@ -64,7 +65,7 @@ func TestFinishedRoundsAreNotDoneAgain(t *testing.T) {
 		stop := started(t, p.node(dir, nil, "c1"))
 		synctest.Wait()
 		stop()
-		first := heard.all()[0]
+		first := heard.All()[0]
 		if f := first.Finished; len(f) != 2 || f[0].Job != "b" || f[0].Attempt != 2 || f[1].Job != "a" ||
 			f[1].Round != 7 || first.Done.Job != "a" {
 			t.Errorf("it has finished with %v", f)

@@ -13,10 +13,11 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"choir.example/internal/canon/blob"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/shadow"
 	"choir.example/internal/platform/diskspace"
+	"choir.example/node/internal/partial"
+	"choir.example/node/internal/transport"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -37,12 +38,12 @@ const (
 func (n *Node) keptDir() string { return filepath.Join(n.cfg.Dir, "kept") }
 
 // kept returns one directory of a job's kept blobs.
-func (n *Node) kept(job, part string) partials {
-	return partials{filepath.Join(n.keptDir(), jobFile(job), part), n.box}
+func (n *Node) kept(job, part string) partial.Dir {
+	return partial.In(filepath.Join(n.keptDir(), jobFile(job), part), n.box)
 }
 
 // keptFor returns the directory for a task's blobs.
-func (n *Node) keptFor(t *choirv1.Task) partials {
+func (n *Node) keptFor(t *choirv1.Task) partial.Dir {
 	if len(t.Candidates) > 0 {
 		return n.kept(t.Key.GetJob(), keptCandidates)
 	}
@@ -61,21 +62,16 @@ func (n *Node) keptJobs() (jobs []string) {
 }
 
 // findKept returns a blob that any job has kept, and its directory. body is nil if there is none.
-func (n *Node) findKept(id []byte) (body []byte, in partials) {
+func (n *Node) findKept(id []byte) (body []byte, in partial.Dir) {
 	for _, job := range n.keptJobs() {
 		for _, part := range []string{keptTraining, keptCandidates} {
 			in = n.kept(job, part)
-			if body, _ = in.peek(hex.EncodeToString(id)); body != nil && hasID(body, id) {
+			if body, _ = in.Peek(hex.EncodeToString(id)); body != nil && transport.HasID(body, id) {
 				return body, in
 			}
 		}
 	}
-	return nil, partials{}
-}
-
-func hasID(body, id []byte) bool {
-	own := blob.ID(body)
-	return bytes.Equal(own[:], id)
+	return nil, partial.Dir{}
 }
 
 // forgetKept removes the blobs of jobs that have ended. While the node has a release to take it
@@ -97,12 +93,12 @@ func (n *Node) noteBase(t *choirv1.Task, file []byte) {
 	if job := n.trainer.lastJob; job != nil {
 		frozen = shadow.Frozen(file, job.Network)
 	}
-	n.keptFor(t).write(baseFile, 0, binary.AppendUvarint(slices.Clone(t.Model), uint64(frozen)))
+	n.keptFor(t).Write(baseFile, 0, binary.AppendUvarint(slices.Clone(t.Model), uint64(frozen)))
 }
 
 // base returns what noteBase last recorded for a job. id is nil if there is nothing.
 func (n *Node) base(job string) (id []byte, frozen uint64) {
-	b, _ := n.kept(job, keptTraining).peek(baseFile)
+	b, _ := n.kept(job, keptTraining).Peek(baseFile)
 	if len(b) <= 32 {
 		return nil, 0
 	}
@@ -129,10 +125,6 @@ func (n *Node) frozenTensors(job string) []byte {
 	return file[uint64(len(file))-min(frozen, uint64(len(file))):]
 }
 
-// chainFile names the download of the differences from a base. A later round's chain begins with
-// the same bytes.
-func chainFile(base []byte) string { return "chain-" + hex.EncodeToString(base) }
-
 // fetchKept returns a blob of a task: from the disk, by differences, or whole. It then keeps the
 // blob in place of older ones.
 func (n *Node) fetchKept(ctx context.Context, t *choirv1.Task, id []byte) (body []byte, err error) {
@@ -147,22 +139,22 @@ func (n *Node) fetchKept(ctx context.Context, t *choirv1.Task, id []byte) (body 
 	if body == nil {
 		d := n.downloadForTask(id)
 		if isModel || len(t.Candidates) > 0 {
-			d.tail = n.frozenTensors(t.Key.GetJob())
+			d.Tail = n.frozenTensors(t.Key.GetJob())
 		}
 		if body, err = n.fetchWhole(ctx, d); err != nil {
 			return nil, err
 		}
-		if d.written == len(body) {
-			from = d.disk
+		if d.IsOnDisk() {
+			from = d.Disk
 		}
 	}
 	to := n.keptFor(t)
 	if isModel || len(t.Candidates) > 0 {
-		to.keepOnly(transfersOf(t)...)
+		to.KeepOnly(transfersOf(t)...)
 	}
 	// twice the size leaves room for the update
 	if diskspace.Check(n.cfg.Dir, 2*uint64(len(body))) == nil && to != from {
-		to.take(hex.EncodeToString(id), body, from)
+		to.Take(hex.EncodeToString(id), body, from)
 	}
 	// checked last, because a recall may come during the download
 	if o := n.recalling("", 0, [32]byte(id)); o != nil {
@@ -186,16 +178,16 @@ func (n *Node) catchUp(ctx context.Context, t *choirv1.Task) []byte {
 		return nil
 	}
 	d := n.downloadForTask(t.Model)
-	d.base = base
-	chain, err := n.client.fetch(ctx, d)
+	d.Base = base
+	chain, err := n.client.Fetch(ctx, d)
 	if ctx.Err() != nil || err == nil && len(chain) == 0 {
 		return nil
 	}
-	d.disk.remove(d.file())
+	d.Disk.Remove(d.File())
 	if err == nil {
 		err = shadow.Apply(file, chain)
 	}
-	if err == nil && !hasID(file, t.Model) {
+	if err == nil && !transport.HasID(file, t.Model) {
 		err = errors.New("they give another model than the task names")
 	}
 	if err != nil {
@@ -223,13 +215,7 @@ func (n *Node) servedFile(t *choirv1.Task, id []byte) []byte {
 const maxCatalogues = 16
 
 // catalogues returns the directory of these files.
-func (n *Node) catalogues() partials {
-	p := n.partialsOf(ofTask)
-	if p.dir != "" {
-		p.dir = filepath.Join(n.cfg.Dir, "catalogues")
-	}
-	return p
-}
+func (n *Node) catalogues() partial.Dir { return n.partials.Sub("catalogues") }
 
 // withSchema returns a task whose job has its whole schema.
 func (n *Node) withSchema(ctx context.Context, t *choirv1.Task) (*choirv1.Task, error) {
@@ -238,8 +224,8 @@ func (n *Node) withSchema(ctx context.Context, t *choirv1.Task) (*choirv1.Task, 
 		return t, nil
 	}
 	name := hex.EncodeToString(t.Job.SchemaBlob)
-	schema := n.catalogues().read(name)
-	if !hasID(schema, t.Job.SchemaBlob) {
+	schema := n.catalogues().Read(name)
+	if !transport.HasID(schema, t.Job.SchemaBlob) {
 		var err error
 		if schema, err = n.fetchForTask(ctx, t.Job.SchemaBlob); err != nil {
 			return t, fmt.Errorf("schema of job %s: %w", t.Job.Name, err)
@@ -254,13 +240,13 @@ func (n *Node) withSchema(ctx context.Context, t *choirv1.Task) (*choirv1.Task, 
 
 // fetchAfterHeader fetches the model of a task. It lets the download resume after the header of the
 // job's last model. Should that differ, the download begins again.
-func (n *Node) fetchAfterHeader(ctx context.Context, t *choirv1.Task, d *download) ([]byte, error) {
+func (n *Node) fetchAfterHeader(ctx context.Context, t *choirv1.Task, d *transport.Download) ([]byte, error) {
 	name := fmt.Sprintf("header-%x", sha256.Sum256(append([]byte(t.Job.Name), t.Statistics...)))
-	header, file := n.catalogues().read(name), hex.EncodeToString(d.id)
-	if len(d.disk.read(file)) < len(header) {
-		d.disk.write(file, 0, header)
+	header, file := n.catalogues().Read(name), hex.EncodeToString(d.ID)
+	if len(d.Disk.Read(file)) < len(header) {
+		d.Disk.Write(file, 0, header)
 	}
-	body, err := n.client.fetch(ctx, d)
+	body, err := n.client.Fetch(ctx, d)
 	if len(body) >= 8 { // a safetensors file begins with the length of its header
 		now := body[:min(binary.LittleEndian.Uint64(body), uint64(len(body)))]
 		if !bytes.Equal(now, header) {
@@ -274,7 +260,7 @@ func (n *Node) fetchAfterHeader(ctx context.Context, t *choirv1.Task, d *downloa
 func (n *Node) keepCatalogue(name string, body []byte) {
 	disk := n.catalogues()
 	var files []os.FileInfo
-	for _, e := range disk.files() {
+	for _, e := range disk.Files() {
 		if info, err := e.Info(); err == nil {
 			files = append(files, info)
 		}
@@ -284,6 +270,6 @@ func (n *Node) keepCatalogue(name string, body []byte) {
 	for _, f := range files[:min(len(files), maxCatalogues-1)] {
 		newest = append(newest, f.Name())
 	}
-	disk.keepOnly(newest...)
-	disk.write(name, 0, body)
+	disk.KeepOnly(newest...)
+	disk.Write(name, 0, body)
 }

@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/canon/blob"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/shadow"
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -44,7 +45,7 @@ func (s *blobShelf) serve(r *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobSe
 
 func withShelf(t *testing.T, dir string) (*Node, *blobShelf) {
 	p, s := newTestFederation(t, "test"), &blobShelf{blobs: map[[32]byte][]byte{}}
-	p.coordinator("c1", &service{blob: s.serve})
+	p.Coordinator("c1", &fedtest.Service{OnBlob: s.serve})
 	return p.node(dir, nil, "c1"), s
 }
 

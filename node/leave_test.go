@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
@@ -34,22 +35,22 @@ func (w *withdrawals) Withdraw(
 
 func TestALyingCoordinatorGivesNoReceipt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, s, liar, dir := newTestFederation(t, "test"), newPublisher(), &withdrawals{}, t.TempDir()
-		s.coordinators["c1"] = p.coordinator("c1",
-			&service{more: func(r *grpc.Server) { choirv1.RegisterWithdrawalsServer(r, liar) }})
-		s.open(p, "c2", "c3")
+		p, s, liar, dir := newTestFederation(t, "test"), fedtest.NewPublisher(), &withdrawals{}, t.TempDir()
+		s.Coordinators["c1"] = p.Coordinator("c1",
+			&fedtest.Service{Register: func(r *grpc.Server) { choirv1.RegisterWithdrawalsServer(r, liar) }})
+		s.Open(p.Federation, "c2", "c3")
 		n := p.node(dir, nil, "c1", "c2")
-		n.updateRoster(t.Context(), &choirv1.PollReply{Roster: rosterOf(1, s.coordinators, "c1", "c2")})
+		n.member.UpdateRoster(t.Context(), &choirv1.PollReply{Roster: fedtest.RosterOf(1, s.Coordinators, "c1", "c2")})
 		table := customers(t, n, 1, 1)
 		for lie, prove := range map[string]func(*audit.Withdrawn) audit.Proof{
-			"a majority is 2": func(w *audit.Withdrawn) audit.Proof { return s.prove(w, "c1") },
+			"a majority is 2": func(w *audit.Withdrawn) audit.Proof { return s.Prove(w, "c1") },
 			"another record": func(w *audit.Withdrawn) audit.Proof {
-				return s.prove(&audit.NodeRevoked{Node: w.Node})
+				return s.Prove(&audit.NodeRevoked{Node: w.Node})
 			},
 			"not enrolled with the key": func(w *audit.Withdrawn) audit.Proof {
 				w.Node = "node-02"
-				w.Sign(p.key())
-				return s.prove(w)
+				w.Sign(p.Key())
+				return s.Prove(w)
 			},
 		} {
 			liar.prove = prove
@@ -62,7 +63,7 @@ func TestALyingCoordinatorGivesNoReceipt(t *testing.T) {
 		}
 		storetest.WantCount(t, table, store.Train, 2)
 
-		liar.prove = func(w *audit.Withdrawn) audit.Proof { return s.prove(w, "c1", "c3") }
+		liar.prove = func(w *audit.Withdrawn) audit.Proof { return s.Prove(w, "c1", "c3") }
 		if err := n.Leave(t.Context(), Leaving{}); err != nil {
 			t.Fatal(err)
 		}

@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/mechanism"
 	"choir.example/internal/sealedfile"
 	"choir.example/internal/setting"
+	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/succession"
 	"choir.example/node/store"
 	"choir.example/privacy/dp"
@@ -83,7 +84,7 @@ func (p Policy) check() error {
 // forbidden returns a refusal by the policy. It says nothing about rows, so coordinators hear it.
 func forbidden(format string, args ...any) error {
 	text := "its owner's policy " + fmt.Sprintf(format, args...)
-	return &unfitError{text, text}
+	return refusal.New(text, text)
 }
 
 // allows refuses a job whose settings are weaker than the policy.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"choir.example/internal/pause"
+	"choir.example/node/internal/transport"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -24,7 +25,7 @@ var errRoundOver = errors.New("the round ended before this node was done")
 // progress, follows releases, sends the masked updates of other rounds, and stops the task when its
 // round is over. The rounds of an experiment wait for all nodes, so these need not listen.
 func (n *Node) work(ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey) (ok bool) {
-	defer func() { n.client.worked = time.Now() }()
+	defer n.client.NoteTaskEnd()
 	if n.deps.Lab != nil {
 		return n.handleTask(ctx, t)
 	}
@@ -48,7 +49,7 @@ func (n *Node) work(ctx context.Context, t *choirv1.Task, finished []*choirv1.Ro
 	})
 	if over {
 		if n.progress.of(t.Key).Stage == choirv1.Stage_STAGE_UPLOADING {
-			_ = pause.For(working, answerTimeout) // its update may have closed the round
+			_ = pause.For(working, transport.AnswerTimeout) // its update may have closed the round
 		}
 		stop(errRoundOver)
 	}
@@ -66,16 +67,16 @@ func (n *Node) listen(
 	ctx, working context.Context, key *choirv1.RoundKey, request func() *choirv1.PollRequest,
 ) (over bool) {
 	began := time.Now()
-	_, busy := n.client.line.state()
+	busy := n.client.Busy()
 	for wait := listenAfter + busy/2; pause.For(working, wait) == nil && working.Err() == nil; {
 		current, cancel := n.beforePoll(ctx)
 		release := context.AfterFunc(working, cancel)
 		req, hold := request(), min(max(time.Since(began), time.Second), progressEvery)+busy/2
 		req.Working, req.WaitMs = n.progress.of(key), uint64(hold.Milliseconds())
-		reply, err := n.client.poll(current, req)
+		reply, err := n.client.Poll(current, req)
 		release()
 		cancel()
-		wait = firstBackoff
+		wait = transport.FirstBackoff
 		if err != nil {
 			continue
 		}

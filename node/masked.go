@@ -14,6 +14,8 @@ import (
 	"choir.example/internal/setting"
 	"choir.example/model/data"
 	"choir.example/node/internal/masking"
+	"choir.example/node/internal/refusal"
+	"choir.example/node/internal/transport"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	"choir.example/privacy/secagg"
@@ -94,8 +96,8 @@ func (w *trainer) demand(job fedavg.Privacy) (d secagg.Demand, err error) {
 		return d, nil
 	}
 	if d.Peers, err = masking.ReadPeers(w.policy.Peers, w.key); err != nil {
-		return d, &unfitError{err.Error(),
-			"its owner's file of peers cannot be used; choir node status on its machine says why"}
+		return d, refusal.New(err.Error(),
+			"its owner's file of peers cannot be used; choir node status on its machine says why")
 	}
 	return d, nil
 }
@@ -126,8 +128,8 @@ func enoughPeers(d secagg.Demand) error {
 func (n *Node) openSessions(box *seal.Box) (err error) {
 	w := n.trainer
 	w.records, err = masking.OpenRecords(n.cfg.Dir, box.Sub(masking.Dir),
-		n.id.root.Subject.CommonName, !n.journal.noSync)
-	w.sessions = masking.New(masking.Deps{Key: n.id.key, Rand: n.deps.Rand, Log: n.deps.Log,
+		n.id.Root.Subject.CommonName, !n.journal.noSync)
+	w.sessions = masking.New(masking.Deps{Key: n.id.Key, Rand: n.deps.Rand, Log: n.deps.Log,
 		Records: w.records, Ended: n.sessionEnded, Step: n.observeStep, Exchange: n.exchange,
 		Masked: n.observeMasked})
 	n.sessions = w.sessions
@@ -146,7 +148,7 @@ func (n *Node) checkPeers() error {
 func (n *Node) exchange(
 	ctx context.Context, req *choirv1.ExchangeRequest,
 ) (*choirv1.ExchangeReply, error) {
-	return n.client.exchange(ctx, req, max(n.cfg.Poll, leastExchangeWait))
+	return n.client.Exchange(ctx, req, n.cfg.Poll)
 }
 
 // leavingLab is a Lab whose nodes drop out of masked rounds midway.
@@ -161,7 +163,7 @@ func (n *Node) observeStep(key *choirv1.RoundKey, step choirv1.Step) error {
 	if f := n.deps.Observe.Step; f != nil {
 		f(key.Job, key.Round, key.Attempt, name)
 	}
-	if lab, ok := n.deps.Lab.(leavingLab); ok && lab.Leaves(n.id.name, key.Round, name) {
+	if lab, ok := n.deps.Lab.(leavingLab); ok && lab.Leaves(n.id.Name, key.Round, name) {
 		return errLeaves
 	}
 	return nil
@@ -277,7 +279,7 @@ func (n *Node) sessionEnded(key *choirv1.RoundKey, why error) *choirv1.Decline {
 		n.settleMasked(key, OutcomeCounted, "")
 		return nil
 	case left && n.journal.has(key):
-		n.settleMasked(key, OutcomeUncounted, store.Shorten(out.Reason, maxReason))
+		n.settleMasked(key, OutcomeUncounted, store.Shorten(out.Reason, refusal.MaxReason))
 		return nil
 	}
 	n.progress.decline(&choirv1.Task{Key: key}, n.deps.Now(), why)
@@ -338,7 +340,7 @@ func (n *Node) uploadMeanwhile(ctx context.Context) (sent bool) {
 			n.progress.decline(t, n.deps.Now(), err)
 			n.sessions.Decline(declineFor(t.Key, err))
 		}
-		n.partialsOf(ofMasked).keepOnly()
+		n.partialsOf(ofMasked).KeepOnly()
 	}
 	return sent
 }
@@ -350,7 +352,7 @@ func (n *Node) uploadSpooled(ctx context.Context, t *choirv1.Task) error {
 	}
 	payload, err := n.spool.get(h)
 	if payload != nil { // otherwise its attempt is over
-		_, err = n.send(ctx, t, h, payload, &upload{to: to, progress: func(uint64, uint64) {}})
+		_, err = n.send(ctx, t, h, payload, &transport.Upload{To: to, Progress: func(uint64, uint64) {}})
 	}
 	return err
 }

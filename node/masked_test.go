@@ -2,7 +2,6 @@ package node
 
 import (
 	"bytes"
-	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
@@ -19,8 +18,8 @@ import (
 	"choir.example/internal/job/protect"
 	"choir.example/internal/mechanism"
 	"choir.example/internal/testutil/slow"
-	"choir.example/internal/testutil/slowline"
 	"choir.example/model"
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -53,7 +52,7 @@ func (c *puppet) wantDecline(m *member, t *choirv1.Task, silent choirv1.Step, te
 }
 
 func (m *member) files(pattern string) []string {
-	return got(filepath.Glob(filepath.Join(m.dir, pattern)))
+	return fedtest.Must(filepath.Glob(filepath.Join(m.dir, pattern)))
 }
 
 // Three nodes mask; the sum is exact. Owners see with whom, and whether the update counted.
@@ -63,7 +62,7 @@ func TestMaskedRound(t *testing.T) {
 		if sum := a.unmask(); sum.Weight != 8+9+10 || sum.Evaluations[0].Examples != 12 {
 			t.Errorf("weight %d, evaluations %v", sum.Weight, sum.Evaluations)
 		}
-		s := got(all[0].Status())
+		s := fedtest.Must(all[0].Status())
 		want := MaskedRound{Job: "job", Round: 1, Attempt: 1, Step: "unmask", Among: 3, Threshold: 3}
 		if x := s.Sent[0]; x.Policy != "masked" || x.Among != 3 || x.Threshold != 3 ||
 			x.Outcome != OutcomeReceived || s.Jobs[0].Counted != 0 ||
@@ -73,7 +72,7 @@ func TestMaskedRound(t *testing.T) {
 		a.end(all[0])
 		for i, outcome := range []string{OutcomeCounted, OutcomeUncounted} {
 			m := all[i]
-			s, page := got(m.Status()), metricsPage(m.metrics)
+			s, page := fedtest.Must(m.Status()), metricsPage(m.metrics)
 			if s.Sent[0].Outcome != outcome || (s.Sent[0].Reason != "") != (i == 1) || s.Waiting != 0 ||
 				len(s.Masking)+len(s.Declined)+len(m.declines)+len(m.files("masks/*.answer")) > 0 {
 				t.Errorf("%+v, with %v", s, m.files("masks/*"))
@@ -104,7 +103,7 @@ func TestGuardOneAnswerOverRestarts(t *testing.T) {
 			t.Errorf("after a restart it confirms %x, before %x", again, confirmation)
 		}
 		time.Sleep(victim.cfg.Poll) // the others repeat theirs
-		certificate := got(first.roster.Groups[0].Certificate(first.all(stepConfirm)))
+		certificate := fedtest.Must(first.roster.Groups[0].Certificate(first.all(stepConfirm)))
 
 		second := c.open(c.task(1, 2, 1), stepInput, all[:3]...)
 		c.ask(victim, first.Task, stepUnmask, certificate)
@@ -159,11 +158,11 @@ func TestGuardPinnedNodeAmongStrangers(t *testing.T) {
 		g := &secagg.Group{Terms: terms, Unit: 16,
 			Members: []secagg.Member{c.announcement(victim, task).Member}}
 		for range 5 {
-			key := c.p.key()
-			made := got(secagg.NewNode(secagg.Config{Key: key, Work: work, Weight: 1, Job: terms},
+			key := c.p.Key()
+			made := fedtest.Must(secagg.NewNode(secagg.Config{Key: key, Work: work, Weight: 1, Job: terms},
 				rand.Reader))
 			g.Members = append(g.Members,
-				got(secagg.ReadKeys(work, "made", public(key), made.Keys())).Member)
+				fedtest.Must(secagg.ReadKeys(work, "made", fedtest.Public(key), made.Keys())).Member)
 		}
 		c.ask(victim, task, stepShares, g.Message())
 		c.settle()
@@ -177,7 +176,7 @@ func TestGuardPinnedNodeAmongStrangers(t *testing.T) {
 			c.offer(task, victim)
 			c.wantDecline(victim, task, stepKeys, text)
 		}
-		if m := got(victim.Status()).Masks; m.Peers != 1 || !strings.Contains(m.Trouble, "needs 2") {
+		if m := fedtest.Must(victim.Status()).Masks; m.Peers != 1 || !strings.Contains(m.Trouble, "needs 2") {
 			t.Errorf("%+v", m)
 		}
 	})
@@ -229,7 +228,7 @@ func TestGuardPolicyDeclinesWeakerJobs(t *testing.T) {
 			m.tune = func(cfg *Config, _ *Deps) { cfg.Policy = x.policy }
 			c.restart(m)
 			task := c.task(uint64(i+1), 1, 1)
-			training(func(s *fedavg.Settings) { s.Privacy = x.job })(task)
+			fedtest.WithSettings(func(s *fedavg.Settings) { s.Privacy = x.job })(task)
 			c.offer(task, m)
 			c.wantDecline(m, task, stepKeys, x.want)
 			if c.message(m, task, stepInput) != nil || m.held != nil || len(m.unfit) != 1 ||
@@ -244,8 +243,8 @@ func TestGuardPolicyDeclinesWeakerJobs(t *testing.T) {
 func TestPolicyHoldsBackAPlainSpool(t *testing.T) {
 	withPuppet(t, 1, func(t *testing.T, c *puppet, all []*member) {
 		m, masked := all[0], c.task(1, 1, 1)
-		plain, h := proto.CloneOf(masked), got(headerOf(masked, m.id))
-		training(func(s *fedavg.Settings) { s.Privacy.Updates = "" })(plain)
+		plain, h := proto.CloneOf(masked), fedtest.Must(headerOf(masked, m.id))
+		fedtest.WithSettings(func(s *fedavg.Settings) { s.Privacy.Updates = "" })(plain)
 		c.ok(m.spool.put(h, (&fedavg.Payload{Header: h, Update: fedavg.Update{Weight: 1}}).Encode()))
 		m.tune = func(cfg *Config, _ *Deps) { cfg.Policy.Updates = "masked" }
 		c.restart(m)
@@ -278,12 +277,12 @@ func TestGuardUsedRoundAfterARestore(t *testing.T) {
 		next.end()
 
 		record := m.files("masks/*.used")[0]
-		flip(t, record)
+		fedtest.Flip(t, record)
 		c.restart(m)
 		task := c.task(6, 2, 1)
 		c.offer(task, m)
 		c.wantDecline(m, task, stepKeys, "unmasked rounds is damaged")
-		if why := got(m.Status()).Declined[0].Reason; !strings.Contains(why, "a copy of "+record) {
+		if why := fedtest.Must(m.Status()).Declined[0].Reason; !strings.Contains(why, "a copy of "+record) {
 			t.Error(why)
 		}
 	})
@@ -297,7 +296,7 @@ func TestGuardRepeatingSumsKeepTheirNodes(t *testing.T) {
 			t.Kind, t.Candidates, t.Model = choirv1.RoundKind_ROUND_KIND_EVALUATE, [][]byte{t.Model}, nil
 		},
 		"fixed groups": func(c *puppet, t *choirv1.Task) {
-			training(func(s *fedavg.Settings) {
+			fedtest.WithSettings(func(s *fedavg.Settings) {
 				*s = fedavg.Settings{Architecture: model.Architecture{Name: "trees", Trees: 4, Depth: 2},
 					Privacy: fedavg.Privacy{Updates: fedavg.UpdatesMasked}}
 			})(t)
@@ -364,17 +363,17 @@ func TestNoSecondEvaluationAfterAVoidRound(t *testing.T) {
 func TestGuardLostPayloadIsADropOut(t *testing.T) {
 	slow.Test(t)
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
-		c.service.upload = func(choirv1.Nodes_UploadServer) error {
+		c.service.OnUpload = func(choirv1.Nodes_UploadServer) error {
 			return status.Error(codes.Unavailable, "")
 		}
 		a := c.open(c.task(1, 1, 1), stepInput, all...)
 		damaged, intact := all[0], all[1]
-		spooled := got(intact.spool.get(got(headerOf(a.Task, intact.id))))
+		spooled := fedtest.Must(intact.spool.get(fedtest.Must(headerOf(a.Task, intact.id))))
 		for _, m := range all {
 			m.stop()
 		}
-		c.service.upload = c.upload
-		flip(t, damaged.files("spool/*")[0])
+		c.service.OnUpload = c.upload
+		fedtest.Flip(t, damaged.files("spool/*")[0])
 		c.forget(stepKeys)
 		grouped := proto.CloneOf(a.Task)
 		grouped.Grouped = true
@@ -399,12 +398,12 @@ func TestGuardLostPayloadIsADropOut(t *testing.T) {
 // round would wait for its shares.
 func TestRestartWithoutAReceiptDeclines(t *testing.T) {
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
-		c.service.upload = func(choirv1.Nodes_UploadServer) error {
+		c.service.OnUpload = func(choirv1.Nodes_UploadServer) error {
 			return status.Error(codes.Unavailable, "")
 		}
 		a, m := c.open(c.task(1, 1, 1), stepInput, all...), all[0]
 		m.stop()
-		flip(t, m.files("spool/*")[0])
+		fedtest.Flip(t, m.files("spool/*")[0])
 		c.change(func() { m.declines = nil })
 		c.restart(m)
 		time.Sleep(time.Second)
@@ -434,14 +433,14 @@ func TestGuardAnswersDuringAnotherJob(t *testing.T) {
 				t.Fatalf("%v: answers of %03b", step, a.all(step).Senders())
 			}
 		}
-		if s := got(all[0].Status()); !strings.Contains(s.Doing, "job other") || s.Resting == "" {
+		if s := fedtest.Must(all[0].Status()); !strings.Contains(s.Doing, "job other") || s.Resting == "" {
 			t.Errorf("it does %q, and rests: %q", s.Doing, s.Resting)
 		}
 		a.unmask()
 		a.end(all...)
 		c.task(1, 1, 2) // the model arrives
 		time.Sleep(5 * time.Second)
-		if s := got(all[0].Status()); s.Sent[0].Outcome != OutcomeCounted || s.Waiting != 0 ||
+		if s := fedtest.Must(all[0].Status()); s.Sent[0].Outcome != OutcomeCounted || s.Waiting != 0 ||
 			c.declined(all[0], a.Task) != nil {
 			t.Errorf("%+v", s)
 		}
@@ -474,7 +473,7 @@ func TestGuardErasedRowsDropTheUpdate(t *testing.T) {
 		m := all[0]
 		a := c.open(c.task(1, 1, 1), stepShares, all...)
 		for _, imported := range m.Store().List() {
-			got(m.Store().Delete(imported.ID))
+			fedtest.Must(m.Store().Delete(imported.ID))
 		}
 		c.settle()
 		if d := c.declined(m, a.Task); d.GetReason() != defaultReason || m.sessions.Held("") != 0 {
@@ -498,16 +497,16 @@ func TestNoisedUpdateOutlivesItsRows(t *testing.T) {
 	slow.Proof(t)
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		task := c.task(1, 1, 1)
-		training(func(s *fedavg.Settings) {
+		fedtest.WithSettings(func(s *fedavg.Settings) {
 			s.Local, s.Compression = fedavg.LocalSettings{LearningRate: 1}, fedavg.Compression{}
-			s.Privacy = got(protect.Plan(fedavg.Privacy{Protect: "example", Epsilon: 8, Clip: .1,
+			s.Privacy = fedtest.Must(protect.Plan(fedavg.Privacy{Protect: "example", Epsilon: 8, Clip: .1,
 				SampleRate: .5, Steps: 1, Updates: fedavg.UpdatesMasked}, 1))
 		})(task)
 		for _, m := range all {
 			storetest.Import(t, m.Store(), store.Train, nodetest.CSV(400))
 		}
 		a := c.open(task, stepShares, all...)
-		got(all[0].Store().Delete(all[0].Store().List()[0].ID))
+		fedtest.Must(all[0].Store().Delete(all[0].Store().List()[0].ID))
 		for step := stepInput; step <= stepUnmask; step++ {
 			a.step(step)
 		}
@@ -544,7 +543,7 @@ func TestMaskedStrategyStateFollowsTheNode(t *testing.T) {
 	slow.Proof(t)
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		task := c.task(1, 1, 1)
-		training(func(s *fedavg.Settings) { s.Strategy.Name, s.Privacy.Clip = "scaffold", 0 })(task)
+		fedtest.WithSettings(func(s *fedavg.Settings) { s.Strategy.Name, s.Privacy.Clip = "scaffold", 0 })(task)
 		c.offer(task, all[3]) // it is in no group
 		a := c.open(task, stepUnmask, all[:3]...)
 		a.unmask()
@@ -556,7 +555,7 @@ func TestMaskedStrategyStateFollowsTheNode(t *testing.T) {
 				t.Errorf("%s keeps %v", m.name, files)
 			}
 		}
-		if d := got(all[3].Status()).Declined; len(d) != 1 ||
+		if d := fedtest.Must(all[3].Status()).Declined; len(d) != 1 ||
 			!strings.Contains(d[0].Reason, "left it out") {
 			t.Errorf("%v", d)
 		}
@@ -618,68 +617,6 @@ func TestHeldUpdatesCountAgainstMemory(t *testing.T) {
 	})
 }
 
-// echo is a coordinator that answers an exchange with as many bytes as the largest question.
-type echo struct {
-	choirv1.UnimplementedMaskingServer
-	after time.Duration
-	calls chan struct{}
-}
-
-func (e *echo) Exchange(
-	ctx context.Context, r *choirv1.ExchangeRequest,
-) (*choirv1.ExchangeReply, error) {
-	e.calls <- struct{}{}
-	select {
-	case <-time.After(e.after):
-	case <-ctx.Done():
-	}
-	return &choirv1.ExchangeReply{Step: r.Step + 1, Question: make([]byte, 24_000)}, nil
-}
-
-func TestExchangeOnTheLine(t *testing.T) {
-	exchange := func(t *testing.T, c *client) time.Duration {
-		began := time.Now()
-		req := &choirv1.ExchangeRequest{Step: stepShares, Message: make([]byte, 12_000)}
-		got(c.exchange(t.Context(), req, 20*time.Second))
-		return time.Since(began)
-	}
-	coordinators := func(t *testing.T, first, second time.Duration) (*testFederation, chan struct{}) {
-		p, calls := newTestFederation(t, "test"), make(chan struct{}, 100)
-		p.coordinator("c1", &service{masking: &echo{after: first, calls: calls}})
-		p.coordinator("c2", &service{masking: &echo{after: second, calls: calls}})
-		return p, calls
-	}
-	synctest.Test(t, func(t *testing.T) { // the first one freezes while it holds the call
-		p, calls := coordinators(t, time.Hour, 0)
-		c := p.client("c1", "c2")
-		h := c.halts("c1")
-		go func() {
-			<-calls
-			h.stopped.Store(true)
-		}()
-		if took := exchange(t, c); took > 2*time.Second {
-			t.Errorf("it moved on after %v", took)
-		}
-	})
-	for _, rate := range []int{64, 32} {
-		synctest.Test(t, func(t *testing.T) {
-			p, calls := coordinators(t, 10*time.Second, 10*time.Second)
-			var line slowline.Line
-			line.Set(slowline.Shape{Up: rate, Down: rate, RoundTrip: 300 * time.Millisecond})
-			deps := p.deps()
-			deps.Dial = line.Over(deps.Dial)
-			c := newClient(p.identity("a", "c1", "c2"), deps)
-			defer line.Cut(0)
-			defer c.close()
-			took, least := exchange(t, c), 10*time.Second+slowline.Time(36_000, rate)
-			sent := line.Traffic().Up
-			if len(calls) != 1 || took > least+5*time.Second {
-				t.Errorf("%d kbit/s: %d calls, %d bytes up, %v", rate, len(calls), sent, took)
-			}
-		})
-	}
-}
-
 func TestPolicyOfMasks(t *testing.T) {
 	for policy, want := range map[Policy]string{
 		{Updates: "hidden"}:                "Updates is",
@@ -704,12 +641,12 @@ func TestStartChecksPeers(t *testing.T) {
 		p, path := newTestFederation(t, "test"), filepath.Join(t.TempDir(), "peers")
 		n := p.node(t.TempDir(), func(c *Config, _ *Deps) { c.Policy.Peers = path }, "c1")
 		nodetest.WantError(t, n.Run(t.Context()), path, "choir node fingerprint")
-		if err := os.WriteFile(path, []byte(masking.Fingerprint(public(p.key()))), 0o600); err != nil {
+		if err := os.WriteFile(path, []byte(masking.Fingerprint(fedtest.Public(p.Key()))), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		started(t, n)()
-		if p.log.count("can take part in no job", "lists 1, and needs 2") != 1 {
-			t.Error(p.log)
+		if p.Log.Count("can take part in no job", "lists 1, and needs 2") != 1 {
+			t.Error(p.Log)
 		}
 	})
 }
@@ -717,7 +654,7 @@ func TestStartChecksPeers(t *testing.T) {
 // Under a policy of masks, and after a masked job, nodes with different rows send the same poll.
 func TestPollHidesRowsOfMaskedNodes(t *testing.T) {
 	slow.Proof(t)
-	good, bad := judging(t)
+	good, bad := fedtest.GoodAndBadModel(t)
 	for name, mask := range map[string]func(*Node){
 		"policy": func(n *Node) { n.trainer.policy.Updates = "masked" },
 		"job":    func(n *Node) { _ = n.sessions.Admit(&choirv1.RoundKey{Job: "old"}) },
@@ -726,14 +663,14 @@ func TestPollHidesRowsOfMaskedNodes(t *testing.T) {
 		for _, rows := range []int{0, 200} {
 			synctest.Test(t, func(t *testing.T) {
 				s := newShop(t, rows, good)
-				s.add(t, bad, 2)
+				s.Add(t, bad, 2)
 				n := s.start(false)
 				defer n.Close()
 				mask(n)
 				n.measure([]*choirv1.ReleaseRef{{Model: "toy", Version: 2}})
 				s.offer(t, n, 2)
-				task := &choirv1.Task{Job: toyJob(t)}
-				training(func(s *fedavg.Settings) { s.Privacy.Updates = fedavg.UpdatesMasked })(task)
+				task := &choirv1.Task{Job: fedtest.ToyJob(t)}
+				fedtest.WithSettings(func(s *fedavg.Settings) { s.Privacy.Updates = fedavg.UpdatesMasked })(task)
 				n.declineBecause(t.Context(), task,
 					fmt.Errorf("%w", map[int]error{0: os.ErrInvalid, 200: model.ErrDiverged}[rows]))
 				polls = append(polls, n.request(nil))

@@ -9,6 +9,7 @@ import (
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/slow"
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -39,7 +40,7 @@ func (a *attempt) prepare(t *choirv1.Task) *attempt {
 	var announced []*secagg.Announcement
 	for _, m := range a.in {
 		announced = append(announced,
-			got(secagg.ReadKeys(work, m.name, m.key, a.message(m, early.Task, stepKeys))))
+			fedtest.Must(secagg.ReadKeys(work, m.name, m.key, a.message(m, early.Task, stepKeys))))
 	}
 	early.roster, _ = secagg.Arrange(a.Key.Job, work, encoding.Terms(masksOf(a.Job)), announced, nil)
 	for _, m := range a.in {
@@ -130,8 +131,8 @@ func TestGuardAdoptedRoundBindsModelAndWeight(t *testing.T) {
 		c.offer(a.Task, append(all[:4:4], grown)...)
 		c.wantDecline(grown, a.Task, stepInput, "not as it announced")
 
-		round := got(jobspec.Parse(a.Job, nil)).Round(a.Kind, 2, 0)
-		masked := got(round.Masked(a.roster, []secagg.Set{a.survivors}))
+		round := fedtest.Must(jobspec.Parse(a.Job, nil)).Round(a.Kind, 2, 0)
+		masked := fedtest.Must(round.Masked(a.roster, []secagg.Set{a.survivors}))
 		for _, m := range all[3:5] {
 			input := c.message(m, a.Task, stepInput)
 			_, err := masked.Scan(bytes.NewReader(input), int64(len(input)))
@@ -144,7 +145,7 @@ func TestGuardAdoptedRoundBindsModelAndWeight(t *testing.T) {
 			c.ask(m, a.Task, stepConfirm, survivors)
 		}
 		c.settle()
-		c.ask(victim, a.Task, stepUnmask, got(a.roster.Groups[0].Certificate(a.all(stepConfirm))))
+		c.ask(victim, a.Task, stepUnmask, fedtest.Must(a.roster.Groups[0].Certificate(a.all(stepConfirm))))
 		c.settle()
 		c.wantDecline(victim, a.Task, stepUnmask, "it refuses to unmask")
 	})

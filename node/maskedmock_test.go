@@ -19,6 +19,7 @@ import (
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/pause"
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -48,7 +49,7 @@ type puppet struct {
 	p       *testFederation
 	cred    *seal.Credential
 	epoch   *seal.EpochKey
-	service *service
+	service *fedtest.Service
 	members []*member
 	spoil   func(answers slot, question []byte) []byte // changes questions; may be nil
 
@@ -91,27 +92,20 @@ func newPuppet(t *testing.T, nodes int, tune func(*Config, *Deps)) *puppet {
 	c := &puppet{t: t, p: newTestFederation(t, "test"), changed: make(chan struct{}),
 		models: map[string][]byte{}, messages: map[slot][]byte{},
 		replies: map[slot]*choirv1.ExchangeReply{}, closed: map[slot]bool{}}
-	c.service = &service{poll: c.poll, upload: c.upload, outcome: c.outcome, blob: c.blob, masking: c}
-	c.cred = c.p.coordinator("c1", c.service)
-	c.epoch = got(seal.NewEpochKey(1))
+	c.service = &fedtest.Service{OnPoll: c.poll, OnUpload: c.upload, OnOutcome: c.outcome, OnBlob: c.blob, Masking: c}
+	c.cred = c.p.Coordinator("c1", c.service)
+	c.epoch = fedtest.Must(seal.NewEpochKey(1))
 	for i := range nodes {
 		m := &member{name: string(rune('a' + i)), dir: t.TempDir(), tune: tune}
-		id, box := c.p.identity(m.name, "c1"), got(seal.OpenKeys(m.dir+"/keys", rand.Reader))
-		c.ok(id.save(m.dir, box.Sub("identity")))
-		m.key, c.members = id.public(), append(c.members, m)
+		id, box := c.p.Identity(m.name, "c1"), fedtest.Must(seal.OpenKeys(m.dir+"/keys", rand.Reader))
+		c.ok(id.Save(m.dir, box.Sub("identity")))
+		m.key, c.members = id.Public(), append(c.members, m)
 	}
 	for i, m := range c.members { // their calls read the list
 		c.start(m)
 		storetest.Import(t, storetest.Fill(t, m.Store(), 8+i), store.Validation, nodetest.CSV(4))
 	}
 	return c
-}
-
-func got[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }
 
 func (c *puppet) ok(err error) {
@@ -226,14 +220,14 @@ func (c *puppet) Exchange(
 }
 
 func (c *puppet) upload(stream choirv1.Nodes_UploadServer) error {
-	h, envelope, err := drain(stream)
+	h, envelope, err := fedtest.Drain(stream)
 	if err != nil {
 		return err
 	}
-	payload := got(seal.DecryptUpdate(envelope, c.epoch)).Payload
+	payload := fedtest.Must(seal.DecryptUpdate(envelope, c.epoch)).Payload
 	at := slotOf(c.caller(stream.Context()).name, h.Key, stepInput)
 	c.change(func() { c.messages[at] = payload })
-	return stream.Send(answerWith(got(c.outcome(&choirv1.OutcomeRequest{Update: h.Update}))))
+	return stream.Send(fedtest.AnswerWith(fedtest.Must(c.outcome(&choirv1.OutcomeRequest{Update: h.Update}))))
 }
 
 func (c *puppet) outcome(r *choirv1.OutcomeRequest) (*choirv1.Outcome, error) {
@@ -241,7 +235,7 @@ func (c *puppet) outcome(r *choirv1.OutcomeRequest) (*choirv1.Outcome, error) {
 	defer c.mu.Unlock()
 	for at, payload := range c.messages {
 		if digest := seal.UpdateDigest(payload); digest == [32]byte(r.Update) {
-			return signedReceipt(c.cred, "c1", audit.Receipt{Cluster: "test", Job: at.job,
+			return fedtest.SignedReceipt(c.cred, "c1", audit.Receipt{Cluster: "test", Job: at.job,
 				Round: at.round, Attempt: at.attempt, Node: at.node, Update: digest}), nil
 		}
 	}
@@ -263,7 +257,7 @@ func (c *puppet) blob(r *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer
 
 // task returns a masked training task for the model of a seed.
 func (c *puppet) task(round uint64, attempt uint32, seed uint64) *choirv1.Task {
-	t := c.p.statisticsTask(c.cred, "c1")
+	t := c.p.StatisticsTask(c.cred, "c1")
 	t.Keys[0].Recipient = c.epoch.Recipient()
 	t.Keys[0].Signature = c.epoch.Sign("test", "c1", c.cred.Key)
 	body, id := nodetest.Encode(c.t, nodetest.Model(c.t, "toy", seed))
@@ -271,7 +265,7 @@ func (c *puppet) task(round uint64, attempt uint32, seed uint64) *choirv1.Task {
 	t.Key.Round, t.Key.Attempt = round, attempt
 	t.Kind, t.Model = choirv1.RoundKind_ROUND_KIND_TRAIN, id[:]
 	t.Job.MinimumCohort, t.Protocol = 3, 3
-	training(func(s *fedavg.Settings) { s.Privacy.Updates = fedavg.UpdatesMasked })(t)
+	fedtest.WithSettings(func(s *fedavg.Settings) { s.Privacy.Updates = fedavg.UpdatesMasked })(t)
 	return t
 }
 
@@ -323,7 +317,7 @@ func (c *puppet) announcement(m *member, t *choirv1.Task) *secagg.Announcement {
 	c.t.Helper()
 	a, err := secagg.ReadKeys(jobspec.WorkDigest(t), m.name, m.key, c.message(m, t, stepKeys))
 	if err != nil {
-		c.t.Fatalf("keys of %s: %v; it declined with %v\n%s", m.name, err, c.declined(m, t), c.p.log)
+		c.t.Fatalf("keys of %s: %v; it declined with %v\n%s", m.name, err, c.declined(m, t), c.p.Log)
 	}
 	return a
 }
@@ -371,11 +365,11 @@ func (a *attempt) step(step choirv1.Step) {
 		question := g.Message()
 		switch step {
 		case stepInput:
-			question = got(g.Boxes(i, a.all(stepShares)))
+			question = fedtest.Must(g.Boxes(i, a.all(stepShares)))
 		case stepConfirm:
 			question = binary.BigEndian.AppendUint64(nil, uint64(a.survivors))
 		case stepUnmask:
-			question = got(g.Certificate(a.all(stepConfirm)))
+			question = fedtest.Must(g.Certificate(a.all(stepConfirm)))
 		}
 		a.ask(m, a.Task, step, question)
 	}
@@ -385,7 +379,7 @@ func (a *attempt) step(step choirv1.Step) {
 // shares opens what a node returned in the last step; nil if it returned nothing.
 func (a *attempt) shares(m *member) []byte {
 	if sealed := a.message(m, a.Task, stepUnmask); sealed != nil {
-		return got(seal.OpenFrom(sealed, a.epoch))
+		return fedtest.Must(seal.OpenFrom(sealed, a.epoch))
 	}
 	return nil
 }
@@ -393,22 +387,22 @@ func (a *attempt) shares(m *member) []byte {
 // unmask returns the sum of the survivors, after checking it against their unmasked updates.
 func (a *attempt) unmask() *fedavg.Sum {
 	a.t.Helper()
-	round := got(jobspec.Parse(a.Job, nil)).Round(a.Kind, a.Key.Round, len(a.Candidates))
+	round := fedtest.Must(jobspec.Parse(a.Job, nil)).Round(a.Kind, a.Key.Round, len(a.Candidates))
 	sharers := a.all(stepShares).Senders()
-	masked := got(round.Masked(a.roster, []secagg.Set{sharers}))
+	masked := fedtest.Must(round.Masked(a.roster, []secagg.Set{sharers}))
 	sum, answers := masked.NewSum(), make(secagg.Messages, len(a.in))
 	var plain []*encoding.Held
 	for i := range a.survivors.All() {
 		m := a.in[i]
 		payload := a.message(m, a.Task, stepInput)
-		got(sum.AddFrom(bytes.NewReader(payload), int64(len(payload))))
+		fedtest.Must(sum.AddFrom(bytes.NewReader(payload), int64(len(payload))))
 		answers[i] = a.shares(m)
 		plain = append(plain,
-			got(round.Hold(&got(fedavg.DecodePayload(m.held)).Update, nodeSeed(a.Task, m.name))))
+			fedtest.Must(round.Hold(&fedtest.Must(fedavg.DecodePayload(m.held)).Update, nodeSeed(a.Task, m.name))))
 	}
 	total, _, err := masked.Unmask(a.t.Context(), 0, sum, a.all(stepShares), answers)
 	a.ok(err)
-	want := got(round.Unmasked(a.roster.Unit, a.roster.Groups[0].Evaluates(sharers), plain...))
+	want := fedtest.Must(round.Unmasked(a.roster.Unit, a.roster.Groups[0].Evaluates(sharers), plain...))
 	if fmt.Sprint(total) != fmt.Sprint(want) {
 		a.t.Errorf("the sum is\n%v, want\n%v", total, want)
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"testing"
 
+	"choir.example/node/internal/fedtest"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -12,7 +13,7 @@ func TestGuardOneProbeForAnUpdate(t *testing.T) {
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		a := c.open(c.task(1, 1, 1), stepConfirm, all...)
 		early, restarted := all[2], all[3]
-		certificate := got(a.roster.Groups[0].Certificate(a.all(stepConfirm)))
+		certificate := fedtest.Must(a.roster.Groups[0].Certificate(a.all(stepConfirm)))
 		c.change(func() {
 			c.replies[slotOf(early.name, a.Key, stepConfirm)] = &choirv1.ExchangeReply{Step: stepProbe}
 		})

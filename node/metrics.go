@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/metrics/scrape"
 	"choir.example/internal/rpc"
 	"choir.example/node/inference"
+	"choir.example/node/internal/identity"
 	"choir.example/node/internal/masking"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -132,10 +133,10 @@ func (m *metrics) observe(n *Node) {
 		})
 	gauge("choir_node_certificate_expiry_timestamp_seconds",
 		"When this node's certificate ends, in seconds since 1970.", nil,
-		func() float64 { return float64(n.client.leaf().NotAfter.Unix()) })
+		func() float64 { return float64(n.client.Leaf().NotAfter.Unix()) })
 	gauge("choir_node_root_expiry_timestamp_seconds",
 		"When the federation's root ends, in seconds since 1970.", nil,
-		func() float64 { return float64(n.id.trusted().NotAfter.Unix()) })
+		func() float64 { return float64(n.id.Trusted().NotAfter.Unix()) })
 	gauge("choir_node_audit_head_records", "Records under the newest verified head of the audit log.",
 		nil, func() float64 { return float64(n.witness.Records()) })
 	gauge("choir_node_audit_fork", "1 if this node has seen a fork of the audit log.", nil,
@@ -252,14 +253,14 @@ func (n *Node) startScraped() (stop func()) {
 
 // ready explains why the node cannot work now. It returns nil if it can.
 func (n *Node) ready() error {
-	if now := n.deps.Now(); now.After(n.client.leaf().NotAfter) {
-		return clockError(fmt.Errorf("the certificate expired at %s: %w",
-			n.client.leaf().NotAfter.UTC().Format(time.DateTime), seal.ErrExpired), now)
+	if now := n.deps.Now(); now.After(n.client.Leaf().NotAfter) {
+		return identity.ClockError(fmt.Errorf("the certificate expired at %s: %w",
+			n.client.Leaf().NotAfter.UTC().Format(time.DateTime), seal.ErrExpired), now)
 	}
 	if err := n.tables.Ready(); err != nil {
 		return err
 	}
-	if err := n.client.reachability.check(); err != nil {
+	if err := n.client.CheckReachable(); err != nil {
 		return err
 	}
 	if why := n.releaseTrouble(); why != nil {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -35,14 +36,14 @@ func get(t *testing.T, url string) (int, string) {
 }
 
 // secondPoll returns a channel that closes at the second poll, when the first one was answered.
-func (s *service) secondPoll() <-chan struct{} {
+func secondPoll(s *fedtest.Service) <-chan struct{} {
 	var polls atomic.Int64
 	again := make(chan struct{})
-	s.poll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
+	s.OnPoll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
 		if polls.Add(1) == 2 {
 			close(again)
 		}
-		return hold(ctx, r)
+		return fedtest.Hold(ctx, r)
 	}
 	return again
 }
@@ -50,9 +51,9 @@ func (s *service) secondPoll() <-chan struct{} {
 // The health server reports that the node runs, whether it can work, and its metrics.
 func TestHealthAndMetrics(t *testing.T) {
 	p := newTestFederation(t, "test")
-	s := newPublisher().service()
-	again := s.secondPoll()
-	p.coordinator("c1", s)
+	s := fedtest.NewPublisher().Service()
+	again := secondPoll(s)
+	p.Coordinator("c1", s)
 	var off atomic.Int64 // by which the clock is wrong
 	n := p.node(t.TempDir(), func(c *Config, d *Deps) {
 		c.HTTP, c.Health, c.Control, d.Now = "127.0.0.1:0", "127.0.0.1:0", true,
@@ -72,7 +73,7 @@ func TestHealthAndMetrics(t *testing.T) {
 	if code, body := get(t, base+"/readyz"); code != 200 {
 		t.Errorf("readyz: %d %s", code, body)
 	}
-	task := p.statisticsTask(p.certify("coordinator", "c1"), "c1")
+	task := p.StatisticsTask(p.Certify("coordinator", "c1"), "c1")
 	task.Job.MinimumExamples = 6
 	n.handleTask(t.Context(), task)
 	predict(t, n)
@@ -105,9 +106,9 @@ func TestHealthAndMetrics(t *testing.T) {
 // A node is not ready while its disk is too full for the store.
 func TestNodeWithoutRoomIsNotReady(t *testing.T) {
 	p, dir := newTestFederation(t, "test"), nodetest.SmallDisk(t, 24<<20)
-	s := newPublisher().service()
-	again := s.secondPoll()
-	p.coordinator("c1", s)
+	s := fedtest.NewPublisher().Service()
+	again := secondPoll(s)
+	p.Coordinator("c1", s)
 	n := p.node(dir, func(c *Config, _ *Deps) {
 		c.HTTP, c.Health, c.Control = "", "127.0.0.1:0",
 			true

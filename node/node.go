@@ -26,10 +26,14 @@ import (
 	"choir.example/node/internal/erasures"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/heads"
+	"choir.example/node/internal/identity"
 	"choir.example/node/internal/leaving"
 	"choir.example/node/internal/masking"
+	"choir.example/node/internal/membership"
 	"choir.example/node/internal/orders"
+	"choir.example/node/internal/partial"
 	"choir.example/node/internal/retention"
+	"choir.example/node/internal/transport"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -37,18 +41,19 @@ import (
 
 // Node is an edge agent. Create it with New, start it with Run.
 type Node struct {
-	cfg     Config
-	deps    Deps // Now is the clock's
-	clock   *clock
-	id      *identity
-	box     *seal.Box // seals id
-	tables  *store.Tables
-	spool   *spool
-	client  *client
-	trainer *trainer
-	server  *inference.Server // nil without HTTP and InProcess
-	health  *health           // nil without Health
-	scraped *scrape.Server    // nil without Metrics
+	cfg  Config
+	deps Deps // Now is the clock's
+
+	id       *identity.Identity
+	box      *seal.Box // seals id
+	tables   *store.Tables
+	spool    *spool
+	partials partial.Dir
+	client   *transport.Client
+	trainer  *trainer
+	server   *inference.Server // nil without HTTP and InProcess
+	health   *health           // nil without Health
+	scraped  *scrape.Server    // nil without Metrics
 
 	budget   *Budget
 	keeper   *retention.Keeper
@@ -80,9 +85,8 @@ type Node struct {
 	fetched    map[string][]byte // by model: a release that could not be installed yet
 
 	// for Run's goroutine, which polls
-	officers officers
-	renewal  renewal
-	trust
+	officers *identity.Officers
+	member   *membership.Member
 }
 
 // New opens the directory of an enrolled node. Close releases what it opened.
@@ -95,7 +99,7 @@ func New(cfg Config, deps Deps) (_ *Node, err error) {
 	}
 	// Check first, without creating keys: another process may be enrolling here now, with its own
 	// keys.
-	if _, err := os.Stat(filepath.Join(cfg.Dir, identityFile)); errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(cfg.Dir, identity.File)); errors.Is(err, os.ErrNotExist) {
 		return nil, notEnrolled(cfg)
 	}
 	box, err := deps.dataKey(cfg.Dir)
@@ -104,23 +108,19 @@ func New(cfg Config, deps Deps) (_ *Node, err error) {
 	}
 	n := &Node{cfg: cfg, deps: deps, box: box.Sub("identity"), offers: newOffers(cfg.serves),
 		fetched: map[string][]byte{}}
-	if n.id, err = loadIdentity(cfg.Dir, n.box); err != nil {
+	if n.id, err = identity.Load(cfg.Dir, n.box); err != nil {
 		return nil, err
 	}
-	if n.id == nil || len(n.id.chain) == 0 {
+	if n.id == nil || len(n.id.Chain) == 0 {
 		return nil, notEnrolled(cfg)
 	}
-	if err := n.id.checkName(cfg); err != nil {
+	if err := n.id.CheckName(cfg.Dir, cfg.Name); err != nil {
 		return nil, err
 	}
-	n.id.known = &seal.Known{}
-	if n.id.roster, err = openRoster(cfg.Dir, n.box); err != nil {
+	if err := n.id.OpenTrust(cfg.Dir, n.box, deps.Log); err != nil {
 		return nil, err
 	}
-	if n.id.roots, err = openRoots(cfg.Dir, n.id.root, n.box, deps.Log); err != nil {
-		return nil, err
-	}
-	if n.officers, err = loadOfficers(cfg.Dir, n.box); err != nil {
+	if n.officers, err = identity.OpenOfficers(cfg.Dir, n.box, deps.Log); err != nil {
 		return nil, err
 	}
 	if err := n.open(box); err != nil {
@@ -145,27 +145,25 @@ func (n *Node) open(box *seal.Box) (err error) {
 	if n.deps.Lab != nil {
 		n.spool.keepInMemory()
 		n.journal.noSync = true
+	} else {
+		n.partials = partial.In(n.cfg.Dir, n.box)
 	}
 	machine := n.deps.Now
-	if err := n.openClock(); err != nil {
-		return err
-	}
-	n.client = newClient(n.id, n.deps)
-	if err := n.client.line.limit(n.cfg.Bandwidth); err != nil {
+	if err := n.openClient(); err != nil {
 		return err
 	}
 	budget, err := n.cfg.budget()
 	if err != nil {
 		return err
 	}
-	n.trainer = &trainer{tables: n.tables, fetch: n.fetchForTask, name: n.id.name, testbed: n.deps.Lab,
+	n.trainer = &trainer{tables: n.tables, fetch: n.fetchForTask, name: n.id.Name, testbed: n.deps.Lab,
 		algorithm: n.deps.Algorithm, policy: n.cfg.Policy, chance: n.deps.Chance,
-		examples: examples.NewPool(budget), key: n.id.public(), now: n.deps.Now}
+		examples: examples.NewPool(budget), key: n.id.Public(), now: n.deps.Now}
 	if n.trainer.ledger, err = openLedger(n.cfg.Dir, n.box); err != nil {
 		return err
 	}
 	n.budget = newBudget(n.id, n.trainer.ledger, n.cfg.Policy, n.tables, n.deps.Now)
-	n.budget.ask = n.client.succeed
+	n.budget.ask = n.askSuccession
 	n.trainer.ledger.journal = n.journal
 	if n.deps.Lab == nil {
 		n.trainer.epochTimes.now = n.deps.Now
@@ -243,7 +241,7 @@ func (n *Node) Address() string {
 func (n *Node) Close() error {
 	var errs []error
 	if n.client != nil {
-		n.client.close()
+		n.client.Close()
 	}
 	if n.trainer != nil {
 		errs = append(errs, n.trainer.programs.close())
@@ -302,7 +300,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	n.checkPower()
 	if err := n.checkPeers(); err != nil {
-		return fmt.Errorf("run node %s: %w", n.id.name, err)
+		return fmt.Errorf("run node %s: %w", n.id.Name, err)
 	}
 	ctx, quit := context.WithCancel(ctx)
 	defer quit()
@@ -314,7 +312,7 @@ func (n *Node) Run(ctx context.Context) error {
 	n.loadReleases()
 	stop, err := n.serveAll()
 	if err != nil {
-		return fmt.Errorf("run node %s: %w", n.id.name, err)
+		return fmt.Errorf("run node %s: %w", n.id.Name, err)
 	}
 	defer stop()
 	if f := n.deps.Observe.Started; f != nil {
@@ -323,14 +321,15 @@ func (n *Node) Run(ctx context.Context) error {
 	defer n.beside(ctx)()
 	defer n.startFollowing(ctx)()
 	defer n.followOrders(ctx)()
-	n.client.renewIfDue, n.client.stranded = n.renewIfDue, n.isStranded
-	n.renewIfDue(ctx)
+	n.client.OnPollFailure = transport.PollFailure{Recover: n.member.RenewIfDue,
+		IsStranded: n.member.IsStranded, Revoked: n.orders.Inquire}
+	n.member.RenewIfDue(ctx)
 	defer n.settleClaims(ctx)()
 	stopSessions := n.sessions.Start(ctx)
 	finished, err := n.takeTasks(ctx)
 	stopSessions()
 	if err != nil {
-		return fmt.Errorf("run node %s: %w", n.id.name, err)
+		return fmt.Errorf("run node %s: %w", n.id.Name, err)
 	}
 	n.sayGoodbye(ctx, finished)
 	return nil
@@ -344,7 +343,7 @@ func (n *Node) takeTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ e
 	n.declineLost(n.journal.latestMasked(OutcomeReceived)...)
 	n.inDoubt = n.journal.latestMasked(OutcomePending)
 	// coordinators that replay their log offer old rounds again
-	finished = n.journal.finished(n.id.root.NotBefore)
+	finished = n.journal.finished(n.id.Root.NotBefore)
 	for ctx.Err() == nil {
 		if t := n.sessions.Upload(); t != nil {
 			n.work(ctx, t, finished)
@@ -375,4 +374,24 @@ func (n *Node) takeTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ e
 		}
 	}
 	return finished, nil
+}
+
+// openClient makes the node tell the time by its identity's clock, and prepares its calls.
+func (n *Node) openClient() error {
+	if err := n.id.OpenClock(n.cfg.Dir, n.box, n.deps.Now); err != nil {
+		return err
+	}
+	if n.id.Clock.IsDoubted() {
+		n.deps.Log.Warn("this machine's clock must be wrong; using a later time", "clock", n.deps.Now(),
+			"taken", n.id.Clock.Now())
+	}
+	n.deps.Now = n.id.Clock.Now
+	bandwidth, err := transport.ParseBandwidth(n.cfg.Bandwidth)
+	if err != nil {
+		return err
+	}
+	n.client = transport.New(n.id, transport.Options{Log: n.deps.Log, Dial: n.deps.Dial,
+		Now: n.deps.Now, Bandwidth: bandwidth, IgnoreSilence: n.deps.Lab != nil})
+	n.member, err = membership.Open(n.id, n.client, n.deps.membership(n.cfg.Dir, n.box))
+	return err
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/node/internal/refusal"
+	"choir.example/node/internal/transport"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -48,10 +50,10 @@ func newOffers(wants func(model string) bool) offers {
 }
 
 // errUnwanted settles the offer of a model that the owner has left out.
-var errUnwanted = &finalError{errors.New("the configuration names other models")}
+var errUnwanted = transport.Final(errors.New("the configuration names other models"))
 
 // isAskedFor reports whether a failed offer waits for a coordinator to repeat it.
-func (o *offer) isAskedFor() bool { return !o.queued && !isFinal(o.err) && o.again.IsZero() }
+func (o *offer) isAskedFor() bool { return !o.queued && !transport.IsFinal(o.err) && o.again.IsZero() }
 
 // onNews sets the function that ends the next poll.
 func (o *offers) onNews(f func()) {
@@ -157,7 +159,7 @@ func (o *offers) settle(ref *choirv1.ReleaseRef, err error, jitter func(time.Dur
 	one.queued, one.err, one.failures = false, err, one.failures+1
 	if err == nil {
 		o.all = slices.Delete(o.all, i, i+1)
-	} else if !isFinal(err) {
+	} else if !transport.IsFinal(err) {
 		one.again = time.Now().Add(jitter(min(time.Second<<min(one.failures, 16), lastRefetch)))
 	}
 }
@@ -247,25 +249,25 @@ func (n *Node) betweenDownloads(ctx context.Context, f func() error) error {
 	}
 }
 
-var errNoSchema = &unfitError{"without a schema nobody knows its inputs", "the release has no schema"}
+var errNoSchema = refusal.New("without a schema nobody knows its inputs", "the release has no schema")
 
 // follow fetches a release and uses it. It reports whether the release is settled: in use, or
 // unusable, so that it is not fetched again.
 func (n *Node) follow(ctx context.Context, ref *choirv1.ReleaseRef) (settled bool) {
 	err := n.adopt(ctx, ref)
-	settled = err == nil || isFinal(err)
+	settled = err == nil || transport.IsFinal(err)
 	switch {
 	case !settled && ctx.Err() != nil:
 		return false // it stays queued
 	case errors.Is(err, errNoSchema):
-		n.deps.Log.Info("release not served: "+errNoSchema.text, "model", ref.Model)
+		n.deps.Log.Info("release not served: "+errNoSchema.Text, "model", ref.Model)
 	case err != nil:
 		n.metrics.refused.Inc()
 		n.complain(ref, "release refused; the old one stays in use", "error", err)
 	}
-	if isFinal(err) {
+	if transport.IsFinal(err) {
 		n.server.Skip(ref.Model, ref.Version)
 	}
-	n.offers.settle(ref, err, n.client.jitter)
+	n.offers.settle(ref, err, n.client.Jitter)
 	return settled
 }

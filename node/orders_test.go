@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -55,24 +56,24 @@ func (d *orderDesk) seen() (calls int, confirmed []audit.Confirmation) {
 // recallScene is a node that serves release 1 of toy, and its three coordinators.
 type recallScene struct {
 	*testFederation
-	*publisher
+	*fedtest.Publisher
 	n     *Node
 	rel   *audit.Released
 	desks map[string]*orderDesk
 }
 
 func newRecallScene(t *testing.T) *recallScene {
-	s := &recallScene{testFederation: newTestFederation(t, "test"), publisher: newPublisher(),
+	s := &recallScene{testFederation: newTestFederation(t, "test"), Publisher: fedtest.NewPublisher(),
 		desks: map[string]*orderDesk{}}
 	for _, name := range []string{"c1", "c2", "c3"} {
-		one := s.service()
+		one := s.Service()
 		s.desks[name] = &orderDesk{}
-		one.orders = s.desks[name]
-		s.coordinators[name] = s.coordinator(name, one)
+		one.Orders = s.desks[name]
+		s.Coordinators[name] = s.Coordinator(name, one)
 	}
-	s.rel = s.add(t, nodetest.Model(t, "toy", 1), 1)
-	s.n = s.follower(s.publisher, t.TempDir(), "c1", "c2", "c3")
-	if err := s.n.install(t.Context(), ref("toy", 1), s.blobs[string(s.rel.Variants[0].Blob[:])], "float32",
+	s.rel = s.Add(t, nodetest.Model(t, "toy", 1), 1)
+	s.n = s.follower(s.Publisher, t.TempDir(), "c1", "c2", "c3")
+	if err := s.n.install(t.Context(), fedtest.Ref("toy", 1), s.Blobs[string(s.rel.Variants[0].Blob[:])], "float32",
 		false); err != nil {
 		t.Fatal(err)
 	}
@@ -87,13 +88,13 @@ func (s *recallScene) recallBy(name string, who *seal.Credential) *audit.Order {
 }
 
 func (s *recallScene) recall() *audit.Order {
-	return s.recallBy("olga", s.certify(seal.RoleOfficer, "olga"))
+	return s.recallBy("olga", s.Certify(seal.RoleOfficer, "olga"))
 }
 
 // hearFor lets the node follow orders for a while, with polls that tell of one.
 func (s *recallScene) hearFor(d time.Duration) {
-	defer s.n.startFollowing(s.t.Context())()
-	defer s.n.followOrders(s.t.Context())()
+	defer s.n.startFollowing(s.T.Context())()
+	defer s.n.followOrders(s.T.Context())()
 	for range d / (30 * time.Second) {
 		s.n.orders.Hear(oneOrder)
 		time.Sleep(30 * time.Second)
@@ -103,30 +104,30 @@ func (s *recallScene) hearFor(d time.Duration) {
 // O1: neither a coordinator nor a majority of them can make an order.
 func TestForgedOrdersAreRefused(t *testing.T) {
 	for name, lie := range map[string]func(s *recallScene) audit.Proof{
-		"one coordinator signed the head": func(s *recallScene) audit.Proof { return s.prove(s.recall(), "c1") },
+		"one coordinator signed the head": func(s *recallScene) audit.Proof { return s.Prove(s.recall(), "c1") },
 		"it is not in the log": func(s *recallScene) audit.Proof {
-			p := s.prove(s.rel)
+			p := s.Prove(s.rel)
 			p.Record = audit.Encode(s.recall())
 			return p
 		},
-		"genuine":        func(s *recallScene) audit.Proof { return s.prove(s.recall()) },
-		"another record": func(s *recallScene) audit.Proof { return s.prove(s.rel) },
+		"genuine":        func(s *recallScene) audit.Proof { return s.Prove(s.recall()) },
+		"another record": func(s *recallScene) audit.Proof { return s.Prove(s.rel) },
 		"by a coordinator": func(s *recallScene) audit.Proof {
-			return s.prove(s.recallBy("c1", s.coordinators["c1"]))
+			return s.Prove(s.recallBy("c1", s.Coordinators["c1"]))
 		},
 		"by an auditor": func(s *recallScene) audit.Proof {
-			return s.prove(s.recallBy("al", s.certify(seal.RoleAuditor, "al")))
+			return s.Prove(s.recallBy("al", s.Certify(seal.RoleAuditor, "al")))
 		},
 		"by an officer whom only polls name": func(s *recallScene) audit.Proof {
-			foreign := newTestFederation(s.t, "test").certify(seal.RoleOfficer, "olga")
-			print := seal.KeyFingerprint(public(foreign.Key))
-			s.n.updateOfficers([][]byte{print[:]})
-			return s.prove(s.recallBy("olga", foreign))
+			foreign := newTestFederation(s.T, "test").Certify(seal.RoleOfficer, "olga")
+			print := seal.KeyFingerprint(fedtest.Public(foreign.Key))
+			s.n.officers.Update([][]byte{print[:]})
+			return s.Prove(s.recallBy("olga", foreign))
 		},
 		"changed after signing": func(s *recallScene) audit.Proof {
 			o := s.recall()
 			o.Reason = "other"
-			return s.prove(o)
+			return s.Prove(o)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -150,9 +151,9 @@ func TestRecallPassesALiarAndLasts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newRecallScene(t)
 		n, o := s.n, s.recall()
-		again, next := s.add(t, nodetest.Model(t, "toy", 1), 2), s.add(t, nodetest.Model(t, "toy", 2), 3)
-		s.history = []audit.Record{o, again, next}
-		s.desks["c2"].proof = s.prove(o).Encode()
+		again, next := s.Add(t, nodetest.Model(t, "toy", 1), 2), s.Add(t, nodetest.Model(t, "toy", 2), 3)
+		s.History = []audit.Record{o, again, next}
+		s.desks["c2"].proof = s.Prove(o).Encode()
 		saved, _ := os.ReadFile(n.releasePath("toy"))
 		name := hex.EncodeToString(o.Blobs[0][:])
 		copies := []string{"release-746f79.int8.choir", "release-746f79.choir.new",
@@ -179,7 +180,7 @@ func TestRecallPassesALiarAndLasts(t *testing.T) {
 		told, orders := 0, audit.Orders{}.With(o, 0, []string{"node-01"})
 		for _, d := range s.desks {
 			_, confirmed := d.seen()
-			fresh, _ := orders.Sift(confirmed, func(string) []byte { return n.id.public() })
+			fresh, _ := orders.Sift(confirmed, func(string) []byte { return n.id.Public() })
 			told += len(fresh)
 		}
 		if len(n.server.InUse()) > 0 || told < 2 {
@@ -188,18 +189,18 @@ func TestRecallPassesALiarAndLasts(t *testing.T) {
 
 		_ = n.Close()
 		write("release-746f79.choir")
-		n = s.follower(s.publisher, n.cfg.Dir, "c1")
+		n = s.follower(s.Publisher, n.cfg.Dir, "c1")
 		n.finishRecalls()
 		n.loadReleases()
-		s.releases["toy"] = again
-		if !n.follow(t.Context(), ref("toy", 2)) {
-			t.Errorf("release 2 is not refused for good: %s", s.log)
+		s.Releases["toy"] = again
+		if !n.follow(t.Context(), fedtest.Ref("toy", 2)) {
+			t.Errorf("release 2 is not refused for good: %s", s.Log)
 		}
 		if _, err := os.Stat(n.releasePath("toy")); err == nil || len(n.server.InUse()) > 0 {
 			t.Errorf("serves %v; its file: %v", n.server.InUse(), err)
 		}
-		s.releases["toy"] = next
-		n.follow(t.Context(), ref("toy", 3))
+		s.Releases["toy"] = next
+		n.follow(t.Context(), fedtest.Ref("toy", 3))
 		serves(t, n, nodetest.Model(t, "toy", 2), 3)
 	})
 }
@@ -208,22 +209,22 @@ func TestRecallPassesALiarAndLasts(t *testing.T) {
 func TestRecallInterruptsADownload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newRecallScene(t)
-		slow := s.service()
-		s.history = []audit.Record{s.recall(), s.add(t, nodetest.Model(t, "toy", 2), 2)}
-		slow.orders = &orderDesk{proof: s.prove(s.history[0]).Encode()}
-		slow.blob = func(_ *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
+		slow := s.Service()
+		s.History = []audit.Record{s.recall(), s.Add(t, nodetest.Model(t, "toy", 2), 2)}
+		slow.Orders = &orderDesk{proof: s.Prove(s.History[0]).Encode()}
+		slow.OnBlob = func(_ *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
 			<-stream.Context().Done()
 			return stream.Context().Err()
 		}
-		s.serve("slow", s.coordinators["c1"], s.root, slow)
-		s.n.client.setAddresses([]*choirv1.UploadAddress{{Address: "slow"}})
+		s.Serve("slow", s.Coordinators["c1"], s.Root, slow)
+		s.n.client.TakeAdvice([]*choirv1.UploadAddress{{Address: "slow"}})
 		defer s.n.startFollowing(t.Context())()
 		defer s.n.followOrders(t.Context())()
-		s.n.offers.take(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{ref("toy", 2)}}, 1)
+		s.n.offers.take(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy", 2)}}, 1)
 		synctest.Wait()
 		s.n.orders.Hear(oneOrder)
 		synctest.Wait()
-		if _, confirmed := slow.orders.(*orderDesk).seen(); len(confirmed) != 1 || len(s.n.server.InUse()) > 0 {
+		if _, confirmed := slow.Orders.(*orderDesk).seen(); len(confirmed) != 1 || len(s.n.server.InUse()) > 0 {
 			t.Errorf("confirmed %v, serves %v", confirmed, s.n.server.InUse())
 		}
 	})

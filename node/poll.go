@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/pause"
 	"choir.example/internal/protocol"
+	"choir.example/node/internal/transport"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -47,7 +48,7 @@ func (n *Node) requestDuringTask(finished []*choirv1.RoundKey) *choirv1.PollRequ
 		Resting: n.rests() != "", Protocol: protocol.Current, Serving: n.serving(), Report: n.report(),
 		Declined: n.sessions.Declines(), LastOrder: n.orders.LastHeard(),
 	}
-	n.tellRoster(req)
+	req.Roster = n.member.KnownRoster()
 	if len(finished) > 0 {
 		req.Done = finished[len(finished)-1]
 	}
@@ -63,7 +64,7 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) (*choirv1
 		return nil, context.Canceled
 	}
 	current, stop := n.untilDataChange(current, req.Unfit)
-	reply, err := n.client.poll(current, req)
+	reply, err := n.client.Poll(current, req)
 	stop()
 	if err == nil {
 		n.declined = nil
@@ -78,9 +79,9 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) (*choirv1
 // when the next renewal is due, or when the node has news about a release, a masked round or its
 // duty.
 func (n *Node) beforePoll(ctx context.Context) (context.Context, context.CancelFunc) {
-	n.renewIfDue(ctx)
-	n.warnOfRootExpiry()
-	due := max(n.renewal.due.Sub(n.deps.Now()), n.client.patience(time.Second))
+	n.member.RenewIfDue(ctx)
+	n.member.WarnOfRootExpiry()
+	due := max(n.member.RenewalDue().Sub(n.deps.Now()), n.client.Patience(time.Second))
 	ctx, cancel := context.WithTimeout(ctx, due)
 	n.offers.onNews(cancel)
 	n.sessions.OnNews(cancel)
@@ -98,12 +99,12 @@ func (n *Node) hear(ctx context.Context, req *choirv1.PollRequest, reply *choirv
 		}
 		n.settleMasked(e.Key, outcome, "")
 	}
-	n.updateRoster(ctx, reply)
-	n.updateOfficers(reply.Officers)
+	n.member.UpdateRoster(ctx, reply)
+	n.officers.Update(reply.Officers)
 	n.orders.Hear(reply.Orders)
 	n.witness.Hear(reply.Head)
-	n.client.setAddresses(reply.Addresses)
-	n.offers.take(req.Versions, reply, n.id.roster.version())
+	n.client.TakeAdvice(reply.Addresses)
+	n.offers.take(req.Versions, reply, n.id.Roster.Version())
 	n.measure(reply.Canaries)
 	known := func(r *choirv1.ReleaseRef) bool { return r.Version <= req.Versions[r.Model] }
 	if slices.ContainsFunc(reply.Releases, known) { // a faulty coordinator would repeat it at once
@@ -126,5 +127,5 @@ func (n *Node) rest(ctx, sameDuty context.Context, reply *choirv1.PollReply) {
 // idle returns how long to wait after a poll without finished work: as long as the coordinator
 // asked, but at least firstBackoff, so that the node does not spin.
 func idle(reply *choirv1.PollReply) time.Duration {
-	return max(time.Duration(min(reply.ComeBackMs, 30_000))*time.Millisecond, firstBackoff)
+	return max(time.Duration(min(reply.ComeBackMs, 30_000))*time.Millisecond, transport.FirstBackoff)
 }

@@ -16,6 +16,7 @@ import (
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/examples"
+	"choir.example/node/internal/refusal"
 	"choir.example/node/store"
 	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"
@@ -57,7 +58,7 @@ func (private) admit(w *trainer, job *choirv1.JobSpec, p fedavg.Privacy) error {
 	}
 	if err := a.Enough(p, job.MinimumExamples); err != nil && p.Window == 0 {
 		text := err.Error() + "; a job counts rows once, so more rows help only a new job"
-		return &unfitError{text, text}
+		return refusal.New(text, text)
 	}
 	return nil
 }
@@ -129,7 +130,7 @@ func (w *trainer) checkBudget(job *choirv1.JobSpec, day dp.Day) error {
 	if !entry.Add(round.Times(paid + 1)).Within(dp.Budget(p.Epsilon, p.Delta)) {
 		text := fmt.Sprintf("it has paid for %d rounds, and another would pass the job's epsilon; %s",
 			paid, cure)
-		return &unfitError{text, text}
+		return refusal.New(text, text)
 	}
 	return nil
 }
@@ -153,9 +154,9 @@ func unusable(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, store.ErrUnstableSplit):
-		return &unfitError{err.Error(), "one of its imports cannot be used in a private job"}
+		return refusal.New(err.Error(), "one of its imports cannot be used in a private job")
 	case errors.Is(err, examples.ErrNoKey):
-		return &unfitError{err.Error(), "its table has no key, which a job with a window needs"}
+		return refusal.New(err.Error(), "its table has no key, which a job with a window needs")
 	}
 	return unreadable(err)
 }

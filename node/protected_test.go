@@ -4,6 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -39,12 +40,12 @@ func TestRefusalHidesProtectedSchema(t *testing.T) {
 
 // After a private job of another model, nodes with different rows send the same poll.
 func TestPollHidesRowsAfterAnyPrivateJob(t *testing.T) {
-	good, bad := judging(t)
+	good, bad := fedtest.GoodAndBadModel(t)
 	var polls []*choirv1.PollRequest
 	for _, rows := range []int{0, 200} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newShop(t, rows, good)
-			s.add(t, bad, 2)
+			s.Add(t, bad, 2)
 			n := s.start(false)
 			defer n.Close()
 			afterPrivateJob(n.trainer)

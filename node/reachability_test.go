@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/node/internal/fedtest"
+	"choir.example/node/internal/transport"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -24,24 +26,24 @@ func TestReadyWhileCoordinatorsAnswer(t *testing.T) {
 		p := newTestFederation(t, "test")
 		var down, revoked atomic.Bool
 		var calls atomic.Int64
-		s := &service{
-			poll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
+		s := &fedtest.Service{
+			OnPoll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
 				calls.Add(1)
 				if down.Load() {
 					return nil, status.Error(codes.Unavailable, "away")
 				}
-				return hold(ctx, r)
+				return fedtest.Hold(ctx, r)
 			},
-			ended: func(r *choirv1.MembershipRequest) bool {
-				id, err := seal.VerifyChain(r.Chain, p.root.Certificate(), time.Now())
+			OnEnded: func(r *choirv1.MembershipRequest) bool {
+				id, err := seal.VerifyChain(r.Chain, p.Root.Certificate(), time.Now())
 				if err != nil || !seal.VerifyMembership(id.Key, r.Chain[0], r.Signature) {
 					t.Errorf("who asks? %v", err)
 				}
 				return revoked.Load()
 			},
 		}
-		p.coordinator("c1", s)
-		p.coordinator("c2", s)
+		p.Coordinator("c1", s)
+		p.Coordinator("c2", s)
 		n := p.node(t.TempDir(), nil, "c1", "c2")
 		wants := func(what, text string) {
 			t.Helper()
@@ -60,19 +62,19 @@ func TestReadyWhileCoordinatorsAnswer(t *testing.T) {
 		time.Sleep(n.cfg.Poll + time.Second)
 		wants("all are away", "no coordinator answers: ")
 		down.Store(false)
-		time.Sleep(2 * lastBackoff)
+		time.Sleep(2 * transport.LastBackoff)
 		wants("one is back", "")
 		down.Store(true)
 		revoked.Store(true)
-		time.Sleep(n.cfg.Poll + membershipAgain)
+		time.Sleep(n.cfg.Poll + transport.MembershipAgain)
 		wants("revoked", "under another name, with an empty directory and a new token")
 		if !errors.Is(n.ready(), seal.ErrRevoked) ||
-			p.log.count("level=ERROR", "can no longer take part") != 1 {
-			t.Errorf("said: %v", p.log.count("level=ERROR"))
+			p.Log.Count("level=ERROR", "can no longer take part") != 1 {
+			t.Errorf("said: %v", p.Log.Count("level=ERROR"))
 		}
 		before := calls.Load()
-		time.Sleep(10 * excludedAgain)
-		if made := calls.Load() - before; made > 22 || p.log.count("level=ERROR") != 1 {
+		time.Sleep(10 * transport.ExcludedAgain)
+		if made := calls.Load() - before; made > 22 || p.Log.Count("level=ERROR") != 1 {
 			t.Errorf("a revoked node called %d times in ten minutes", made)
 		}
 	})

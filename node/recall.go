@@ -14,6 +14,8 @@ import (
 	"strings"
 
 	"choir.example/internal/platform/shred"
+	"choir.example/node/internal/refusal"
+	"choir.example/node/internal/transport"
 	"choir.example/privacy/audit"
 )
 
@@ -35,7 +37,7 @@ func (n *Node) checkNotRecalled(model string, version uint64, blobs ...[32]byte)
 		return nil
 	}
 	why := fmt.Sprintf("release %d of %s was recalled", o.Version, o.Model)
-	return &finalError{&unfitError{why + " by " + o.By, why}}
+	return transport.Final(refusal.New(why+" by "+o.By, why))
 }
 
 // obeyRecall stops serving a release and destroys its copies.
@@ -140,7 +142,7 @@ func releaseHeader(path string) (version uint64, id [32]byte) {
 // lostRecalls returns the recalled versions of a model from before the federation's last restore,
 // whose backup may have lacked them.
 func (n *Node) lostRecalls(model string) (versions []uint64) {
-	before := audit.NumbersAfter(audit.RestoreBefore(n.id.roster.version()))
+	before := audit.NumbersAfter(audit.RestoreBefore(n.id.Roster.Version()))
 	for _, o := range n.orders.Recalls() {
 		if o.Model == model && o.Number <= before {
 			versions = append(versions, o.Version)

@@ -19,6 +19,9 @@ import (
 	"choir.example/model"
 	"choir.example/node/inference"
 	"choir.example/node/internal/heads"
+	"choir.example/node/internal/partial"
+	"choir.example/node/internal/refusal"
+	"choir.example/node/internal/transport"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -76,7 +79,7 @@ func (n *Node) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	}
 	var rel *audit.Released
 	rollback, head := false, n.witness.Request()
-	err := n.client.release(ctx, ref, head, func(answer *choirv1.Release, address string) (err error) {
+	err := n.client.AskRelease(ctx, ref, head, func(answer *choirv1.Release, address string) (err error) {
 		rollback = answer.From > 0
 		ctx := heads.WithReply(ctx, head, answer.Head)
 		if rel, err = n.committed(ctx, answer.Proof, ref); err != nil {
@@ -86,14 +89,14 @@ func (n *Node) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 		return err
 	})
 	if err != nil {
-		return because(err, "no coordinator proves the release to it")
+		return refusal.Because(err, "no coordinator proves the release to it")
 	}
 	if err := n.checkNotRecalled(rel.Model, rel.Version, rel.Blobs()...); err != nil {
 		return err
 	}
 	v, err := n.variantOf(rel)
 	if err != nil {
-		return because(err, "the release has no variant for it")
+		return refusal.Because(err, "the release has no variant for it")
 	}
 	if v.Name != n.cfg.Variant && len(rel.Variants) > 1 {
 		n.complain(ref, "the release was not published in the configured variant", "variant",
@@ -102,11 +105,11 @@ func (n *Node) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	disk := n.partialsOf(releasePrefix + hex.EncodeToString([]byte(ref.Model)))
 	body, err := n.fetchRelease(ctx, rel, v, disk)
 	if err != nil {
-		return because(err, "it cannot download the release")
+		return refusal.Because(err, "it cannot download the release")
 	}
-	disk.keepOnly()
+	disk.KeepOnly()
 	delete(n.fetched, ref.Model)
-	if err = n.install(ctx, ref, body, v.Name, rollback); err != nil && !isFinal(err) {
+	if err = n.install(ctx, ref, body, v.Name, rollback); err != nil && !transport.IsFinal(err) {
 		n.fetched[ref.Model] = body
 	}
 	return err
@@ -114,7 +117,7 @@ func (n *Node) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 
 // fetchRelease returns the file of a variant.
 func (n *Node) fetchRelease(
-	ctx context.Context, rel *audit.Released, v *audit.Variant, disk partials,
+	ctx context.Context, rel *audit.Released, v *audit.Variant, disk partial.Dir,
 ) ([]byte, error) {
 	if body := n.fetched[rel.Model]; blob.ID(body) == v.Blob {
 		return body, nil
@@ -127,8 +130,8 @@ func (n *Node) fetchRelease(
 	if body, _ := n.findKept(v.Blob[:]); body != nil {
 		return body, nil
 	}
-	disk.keepOnly(hex.EncodeToString(v.Blob[:]))
-	return n.client.fetch(ctx, &download{id: v.Blob[:], disk: disk, tail: n.frozenTensors(rel.Job)})
+	disk.KeepOnly(hex.EncodeToString(v.Blob[:]))
+	return n.client.Fetch(ctx, &transport.Download{ID: v.Blob[:], Disk: disk, Tail: n.frozenTensors(rel.Job)})
 }
 
 // variantOf returns the configured variant of a release, or if that was not published, int8 or
@@ -144,10 +147,10 @@ func (n *Node) variantOf(rel *audit.Released) (*audit.Variant, error) {
 	}
 	for _, v := range rel.Variants {
 		if v.Name == n.cfg.Variant {
-			return nil, &finalError{fmt.Errorf("variant %s was withheld: %s", v.Name, v.Reason)}
+			return nil, transport.Final(fmt.Errorf("variant %s was withheld: %s", v.Name, v.Reason))
 		}
 	}
-	return nil, &finalError{fmt.Errorf("the release has no variant %s", n.cfg.Variant)}
+	return nil, transport.Final(fmt.Errorf("the release has no variant %s", n.cfg.Variant))
 }
 
 // committed returns the record of a release. The proof must show that the record is in the log
@@ -179,15 +182,15 @@ func (n *Node) install(
 	m, err := model.DecodeAny(body)
 	switch {
 	case err != nil:
-		return &finalError{because(err, "its program cannot read the release")}
+		return transport.Final(refusal.Because(err, "its program cannot read the release"))
 	case m.Schema == nil:
-		return &finalError{errNoSchema}
+		return transport.Final(errNoSchema)
 	}
 	if m.Name != ref.Model || m.Variant != variant {
-		return &finalError{fmt.Errorf("the file holds variant %s of model %q", m.Variant, m.Name)}
+		return transport.Final(fmt.Errorf("the file holds variant %s of model %q", m.Variant, m.Name))
 	}
 	if m, err = n.runnable(m, probeNew(ctx)); errors.Is(err, errNoTrainer) {
-		return &finalError{err}
+		return transport.Final(err)
 	} else if err != nil {
 		return err
 	}
@@ -219,15 +222,15 @@ const worseReason = "it does worse on the node's validation rows than the releas
 // judge refuses a model that fails its self-test, or does worse than the one in use.
 func (n *Node) judge(m *model.Model, version uint64, rollback bool) error {
 	if err := n.server.SelfTest(m); err != nil {
-		return &finalError{because(fmt.Errorf("its self-test: %w", err), "it fails the node's self-test")}
+		return transport.Final(refusal.Because(fmt.Errorf("its self-test: %w", err), "it fails the node's self-test"))
 	}
 	if rollback {
 		return nil
 	}
 	if err := n.checkLabel(m); err != nil {
-		return &finalError{because(err, "it predicts another label than the release in use")}
+		return transport.Final(refusal.Because(err, "it predicts another label than the release in use"))
 	}
-	return because(n.checkWorse(m, version), worseReason)
+	return refusal.Because(n.checkWorse(m, version), worseReason)
 }
 
 // checkLabel refuses a model whose answers applications would take for something else.

@@ -11,36 +11,16 @@ import (
 	"time"
 
 	"choir.example/internal/testutil/slow"
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
-
-// renewer returns a handler that checks name, key, signature and time of a renewal, like a
-// coordinator.
-func (p *testFederation) renewer(
-	key []byte, life time.Duration,
-) func(*choirv1.RenewRequest) (*choirv1.EnrolReply, error) {
-	issuer := p.issuer("c1")
-	return func(r *choirv1.RenewRequest) (*choirv1.EnrolReply, error) {
-		if !seal.VerifyRenewal(key, "test", r.Name, r.TimeMs, r.Signature) {
-			return nil, status.Error(codes.PermissionDenied, "renew: not signed by the enrolled key")
-		}
-		if off := time.Since(time.UnixMilli(r.TimeMs)); off.Abs() > time.Hour {
-			return nil, status.Errorf(codes.InvalidArgument, "renew: the node's clock is %v off", off)
-		}
-		chain, err := issuer.CertifyNode(r.Name, key, time.Now(), life)
-		return &choirv1.EnrolReply{Chain: chain, Root: p.root.Certificate().Raw}, err
-	}
-}
 
 // expires returns when the certificate in a directory expires.
 func expires(t *testing.T, dir string) time.Time {
 	t.Helper()
-	leaf, err := x509.ParseCertificate(loadTestIdentity(t, dir).chain[0])
+	leaf, err := x509.ParseCertificate(loadTestIdentity(t, dir).Chain[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,9 +30,11 @@ func expires(t *testing.T, dir string) time.Time {
 // shorten gives the node a certificate with another lifetime.
 func (n *Node) shorten(t *testing.T, p *testFederation, life time.Duration) {
 	t.Helper()
-	chain, err := p.issuer("c1").CertifyNode(n.id.name, public(n.id.key), time.Now(), life)
+	chain, err := p.Issuer("c1").CertifyNode(n.id.Name, fedtest.Public(n.id.Key), time.Now(), life)
 	if err == nil {
-		err = n.saveCertificate(chain)
+		n.id.Chain = chain
+		n.client.Certify(chain)
+		err = n.id.Save(n.cfg.Dir, n.box)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -65,15 +47,15 @@ func TestCertificatesRenewThemselves(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
-		s := newPublisher().service()
-		p.coordinator("c1", s)
-		s.poll = hold
+		s := fedtest.NewPublisher().Service()
+		p.Coordinator("c1", s)
+		s.OnPoll = fedtest.Hold
 		n := p.node(dir, nil, "c1")
 		const life = 10 * time.Hour
 		n.shorten(t, p, life)
-		answer, renewals := p.renewer(public(n.id.key), life), 0
+		answer, renewals := p.Renewer(fedtest.Public(n.id.Key), life), 0
 		first := expires(t, dir)
-		s.renew = func(r *choirv1.RenewRequest) (*choirv1.EnrolReply, error) {
+		s.OnRenew = func(r *choirv1.RenewRequest) (*choirv1.EnrolReply, error) {
 			renewals++
 			if left := time.Until(expires(t, dir)); left < life*4/10 || left > life*7/10 {
 				t.Errorf("renewal %d with %v left", renewals, left)
@@ -99,63 +81,30 @@ func TestCertificatesRenewThemselves(t *testing.T) {
 func TestExpiredCertificateIsRenewed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
-		s := newPublisher().service()
+		s := fedtest.NewPublisher().Service()
 		polled := make(chan struct{}, 1)
-		s.poll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
+		s.OnPoll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
 			select {
 			case polled <- struct{}{}:
 			default:
 			}
-			return hold(ctx, r)
+			return fedtest.Hold(ctx, r)
 		}
 		n := p.node(dir, nil, "c1")
 		time.Sleep(45 * 24 * time.Hour) // its 30 days are over
-		s.renew = p.renewer(public(n.id.key), 7*24*time.Hour)
-		p.coordinator("c1", s)
+		s.OnRenew = p.Renewer(fedtest.Public(n.id.Key), 7*24*time.Hour)
+		p.Coordinator("c1", s)
 		stop := started(t, n)
 		select {
 		case <-polled:
 		case <-time.After(time.Hour):
-			t.Errorf("it does not poll: %s", p.log)
+			t.Errorf("it does not poll: %s", p.Log)
 		}
 		stop()
 		if left := time.Until(expires(t, dir)); left < 6*24*time.Hour {
 			t.Errorf("the new certificate ends in %v", left)
 		}
 	})
-}
-
-// The node refuses a certificate that is not its own, and keeps the old one.
-func TestRenewalTakesOwnCertificatesOnly(t *testing.T) {
-	p, dir := newTestFederation(t, "test"), t.TempDir()
-	other := newTestFederation(t, "test")
-	s := newPublisher().service()
-	p.coordinator("c1", s)
-	n := p.node(dir, nil, "c1")
-	before := expires(t, dir)
-	for name, c := range map[string]struct {
-		renew func(*choirv1.RenewRequest) (*choirv1.EnrolReply, error)
-		say   string
-	}{
-		"another key": {p.renewer(public(p.key()), time.Hour), "not signed by the enrolled key"},
-		"another's": {func(*choirv1.RenewRequest) (*choirv1.EnrolReply, error) {
-			return &choirv1.EnrolReply{Chain: p.identity("node-02").chain}, nil
-		}, "the certificate is for node node-02"},
-		"another federation": {func(*choirv1.RenewRequest) (*choirv1.EnrolReply, error) {
-			return &choirv1.EnrolReply{Chain: other.identity("node-01").chain}, nil
-		}, "not of this federation"},
-		"none": {func(*choirv1.RenewRequest) (*choirv1.EnrolReply, error) {
-			return &choirv1.EnrolReply{},
-				nil
-		}, ""},
-	} {
-		s.renew = c.renew
-		_, err := n.renewed(t.Context(), time.Now())
-		nodetest.WantError(t, err, c.say)
-		if !expires(t, dir).Equal(before) {
-			t.Errorf("%s: the certificate changed", name)
-		}
-	}
 }
 
 // A machine without a correct clock can connect: it uses the time when its certificate was made.
@@ -170,10 +119,10 @@ func TestClockAtBoot(t *testing.T) {
 	if now := n.deps.Now(); time.Since(now) > 2*time.Hour {
 		t.Errorf("the node takes it for %v", now)
 	}
-	if p.log.count("level=WARN", "clock must be wrong") != 1 {
-		t.Errorf("the log says %s", p.log)
+	if p.Log.Count("level=WARN", "clock must be wrong") != 1 {
+		t.Errorf("the log says %s", p.Log)
 	}
-	right := newClock(time.Now, time.Now().Add(-time.Hour))
+	right := p.Enrolled(t.TempDir()).Clock
 	if off := time.Since(right.Now()); off.Abs() > time.Minute {
 		t.Errorf("a right clock is corrected by %v", off)
 	}
@@ -182,13 +131,13 @@ func TestClockAtBoot(t *testing.T) {
 // Errors about expired certificates mention the machine's clock.
 func TestWrongClockIsNamed(t *testing.T) {
 	p := newTestFederation(t, "test")
-	r := p.registrar("c1")
-	p.coordinator("c1", &service{enrol: r.enrol})
+	r := p.Registrar("c1")
+	p.Coordinator("c1", &fedtest.Service{OnEnrol: r.Enrol})
 	for name, off := range map[string]time.Duration{"a day behind": -24 * time.Hour,
 		"a day ahead": 24 * time.Hour} {
 		deps := p.deps()
 		deps.Now = func() time.Time { return time.Now().Add(off) }
-		err := Enrol(t.Context(), configIn(t.TempDir()), deps, p.token("c1"))
+		err := Enrol(t.Context(), configIn(t.TempDir()), deps, p.Token("c1"))
 		if err == nil {
 			t.Errorf("%s: enrolled", name)
 		}
@@ -202,7 +151,7 @@ func TestTokenOfAnotherFederation(t *testing.T) {
 	p, other, dir := newTestFederation(t, "test"), newTestFederation(t, "other"), t.TempDir()
 	p.node(dir, nil, "c1")
 	err := Enrol(t.Context(), func() Config { c := configIn(dir); c.Name = "node-01"; return c }(),
-		other.deps(), other.token("c1"))
+		other.deps(), other.Token("c1"))
 	nodetest.WantError(t, err, "belongs to a node of federation test", "the token is of another",
 		"use another directory")
 	if !errors.Is(err, seal.ErrForeign) {

@@ -6,22 +6,16 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/node/internal/refusal"
+	"choir.example/node/internal/transport"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// because adds a reason for coordinators to an error, unless that is nil.
-func because(err error, public string) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("%w%w", err, &unfitError{public: public})
-}
-
 // publicReason tells coordinators why a release was not taken.
 func publicReason(err error) string {
-	if why, ok := errors.AsType[*unfitError](err); ok {
-		return why.public
+	if why, ok := errors.AsType[*refusal.Error](err); ok {
+		return why.Public
 	}
 	if store.IsDiskFull(err) {
 		return "its disk is full"
@@ -31,15 +25,15 @@ func publicReason(err error) string {
 
 // releaseTrouble explains why the node cannot take releases, nil if it can. That one release does not
 // suit the node is no such trouble, nor is a single failure.
-func (n *Node) releaseTrouble() *unfitError {
-	if why := n.trustTrouble(); why != nil {
+func (n *Node) releaseTrouble() *refusal.Error {
+	if why := n.member.Trouble(); why != nil {
 		return why
 	}
 	all, _ := n.offers.list()
 	for _, one := range all {
-		if one.failures > 1 && !isFinal(one.err) {
-			return &unfitError{fmt.Sprintf("release %d of %s: %v", one.Version, one.Model, one.err),
-				publicReason(one.err)}
+		if one.failures > 1 && !transport.IsFinal(one.err) {
+			return refusal.New(fmt.Sprintf("release %d of %s: %v", one.Version, one.Model, one.err),
+				publicReason(one.err))
 		}
 	}
 	return nil
@@ -49,7 +43,7 @@ func (n *Node) releaseTrouble() *unfitError {
 func (n *Node) report() *choirv1.NodeReport {
 	r := &choirv1.NodeReport{Version: n.deps.Version, Predicts: n.server != nil}
 	if why := n.releaseTrouble(); why != nil {
-		r.Trouble = why.public
+		r.Trouble = why.Public
 	}
 	if n.witness.Fork() != "" {
 		r.Trouble = "it has seen a fork of the audit log"

@@ -5,21 +5,23 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	choirv1 "choir.example/proto/choir/v1"
+
 	"google.golang.org/protobuf/proto"
 )
 
 // offer lets a node hear of a release and try it.
 func (s *shop) offer(t *testing.T, n *Node, version uint64) {
-	n.offers.take(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{ref("toy", version)}}, 1)
+	n.offers.take(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy", version)}}, 1)
 	n.followNext(t.Context())
 }
 
 // A node says that it kept an older release, unless its rows are protected. Then its report and its
 // readiness are those of a node without rows, also after a restart.
 func TestReportHidesProtectedRows(t *testing.T) {
-	good, bad := judging(t)
+	good, bad := fedtest.GoodAndBadModel(t)
 	hidden := &choirv1.ModelReport{Model: "toy", Version: 2, VerifiedOnly: true}
 	for _, c := range []struct {
 		rows    int
@@ -32,7 +34,7 @@ func TestReportHidesProtectedRows(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newShop(t, c.rows, good)
-			s.add(t, bad, 2)
+			s.Add(t, bad, 2)
 			for _, restarted := range []bool{false, true} {
 				n := s.start(false)
 				n.trainer.policy.Epsilon = c.epsilon
@@ -50,11 +52,11 @@ func TestReportHidesProtectedRows(t *testing.T) {
 
 // A node that cannot take a release is not ready and serves the old one, until the offer is withdrawn.
 func TestNotReadyWithoutReleases(t *testing.T) {
-	good, _ := judging(t)
+	good, _ := fedtest.GoodAndBadModel(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newShop(t, 0, good)
 		n := s.start(false)
-		n.client.reachability.noteAnswer()
+		fedtest.Must(n.client.Poll(t.Context(), &choirv1.PollRequest{}))
 		for range 2 {
 			if err := n.ready(); err != nil {
 				t.Errorf("before a second failure: %v", err)

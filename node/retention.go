@@ -12,7 +12,6 @@ import (
 	"choir.example/node/internal/retention"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
-	choirv1 "choir.example/proto/choir/v1"
 )
 
 // openKeeper sets the tables' clocks, and joins the parts of the node that hold something of the
@@ -68,27 +67,12 @@ func (n *Node) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
 	if err != nil || o.Count() == 0 {
 		return o, err
 	}
-	if all, err := n.client.learnt(ctx); err != nil {
+	if all, err := n.client.AskLearnt(ctx); err != nil {
 		o.ReleasesUnknown = err.Error()
 	} else {
 		o.Releases = learnt.From(o, all, n.journal.lastSent)
 	}
 	return o, nil
-}
-
-// learnt asks which releases have learnt from this node. A person waits for the answer, so it tries
-// each coordinator only once.
-func (c *client) learnt(ctx context.Context) (all []*choirv1.LearntRelease, err error) {
-	ctx, cancel := context.WithTimeout(ctx, c.patience(callTimeout))
-	defer cancel()
-	err = c.once(ctx, &route{}, func(ctx context.Context, l *link) error {
-		return l.call(ctx, callTimeout, always, func(ctx context.Context, _ *watchdog) error {
-			reply, err := choirv1.NewLineageClient(l.conn).Learnt(ctx, &choirv1.LearntRequest{})
-			all = reply.GetReleases()
-			return err
-		})
-	})
-	return all, err
 }
 
 // EraseOwner destroys what ShowOwner returns, and keeps the owner's earlier rows out from then on.

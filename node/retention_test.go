@@ -60,7 +60,7 @@ func TestRunningNodeExpiresRowsByItsOwnClock(t *testing.T) {
 		after(time.Minute, 3, 1)
 		jump.Store(0)
 		after(time.Minute, 4, 0)
-		if err := n.clock.borrow(time.Now().Add(50 * time.Hour)); err != nil {
+		if err := n.id.Clock.Borrow(time.Now().Add(50 * time.Hour)); err != nil {
 			t.Fatal(err)
 		}
 		after(3*time.Hour, 3, 1)

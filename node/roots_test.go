@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"strings"
@@ -10,32 +9,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
-
-// rotate replaces the federation's root.
-func (p *testFederation) rotate() {
-	p.t.Helper()
-	next, err := seal.NewRoot("test", time.Now(), rand.Reader)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	cross, err := p.root.CertifySuccessor(next.Certificate(), time.Now())
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	if p.past == nil {
-		l := seal.LineageFrom(p.root.Certificate())
-		p.past = &l
-	}
-	l, err := p.past.Succeed(cross, next.Certificate().Raw, time.Now())
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	p.root, p.past = next, &l
-}
 
 // handshake connects to the server at an address.
 func (n *Node) handshake(t *testing.T, p *testFederation, address string) error {
@@ -45,22 +23,22 @@ func (n *Node) handshake(t *testing.T, p *testFederation, address string) error 
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	return tls.Client(conn, n.client.tls(nil)).HandshakeContext(t.Context())
+	return tls.Client(conn, n.client.TLS(nil)).HandshakeContext(t.Context())
 }
 
 // A node that missed two rotations meets a coordinator certified by the newest root. It accepts it,
 // saves the root and renews its certificate at once. After that it rejects the older roots.
 func TestNodeLearnsTheRoots(t *testing.T) {
 	p, dir := newTestFederation(t, "test"), t.TempDir()
-	first := p.root
+	first := p.Root
 	n := p.node(dir, nil, "c1")
-	p.serve("old", p.certify(seal.RoleCoordinator, "c1"), first, newPublisher().service())
-	p.rotate()
-	p.rotate()
-	s := newPublisher().service()
+	p.Serve("old", p.Certify(seal.RoleCoordinator, "c1"), first, fedtest.NewPublisher().Service())
+	p.Rotate()
+	p.Rotate()
+	s := fedtest.NewPublisher().Service()
 	polled := make(chan struct{}, 1)
-	s.poll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
-		if !n.id.hasOldRoot(n.client.certificate(), time.Now()) {
+	s.OnPoll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
+		if !n.id.HasOldRoot(n.client.Certificate(), time.Now()) {
 			select {
 			case polled <- struct{}{}:
 			default:
@@ -68,8 +46,8 @@ func TestNodeLearnsTheRoots(t *testing.T) {
 		}
 		return &choirv1.PollReply{}, nil
 	}
-	s.renew = p.renewer(public(n.id.key), time.Hour)
-	p.coordinator("c1", s)
+	s.OnRenew = p.Renewer(fedtest.Public(n.id.Key), time.Hour)
+	p.Coordinator("c1", s)
 	if err := n.handshake(t, p, "old"); err != nil {
 		t.Errorf("before it knows better: %v", err)
 	}
@@ -78,21 +56,21 @@ func TestNodeLearnsTheRoots(t *testing.T) {
 	select {
 	case <-polled:
 	case <-time.After(20 * time.Second):
-		t.Errorf("it does not poll with a new certificate: %s", p.log)
+		t.Errorf("it does not poll with a new certificate: %s", p.Log)
 	}
 	stop()
-	if p.log.count("the federation has a new root", first.Fingerprint(), p.root.Fingerprint()) != 1 {
-		t.Errorf("it does not say so once: %s", p.log)
+	if p.Log.Count("the federation has a new root", first.Fingerprint(), p.Root.Fingerprint()) != 1 {
+		t.Errorf("it does not say so once: %s", p.Log)
 	}
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
 	}
 
 	again := p.node(dir, nil, "c1")
-	if !again.id.trusted().Equal(p.root.Certificate()) {
+	if !again.id.Trusted().Equal(p.Root.Certificate()) {
 		t.Error("the newest root is forgotten over a restart")
 	}
-	if _, err := seal.VerifyChain(again.id.chain, p.root.Certificate(), time.Now()); err != nil {
+	if _, err := seal.VerifyChain(again.id.Chain, p.Root.Certificate(), time.Now()); err != nil {
 		t.Errorf("the certificate kept: %v", err)
 	}
 	if err := again.handshake(t, p, "old"); !errors.Is(err, seal.ErrForeign) {
@@ -101,46 +79,24 @@ func TestNodeLearnsTheRoots(t *testing.T) {
 	if err := again.handshake(t, p, "c1"); err != nil {
 		t.Errorf("a coordinator of the newest root: %v", err)
 	}
-	flip(t, dir+"/"+rootsFile)
+	fedtest.Flip(t, dir+"/roots")
 	_ = again.Close()
 	_, err := New(again.cfg, p.deps())
-	nodetest.WantError(t, err, rootsFile, "it is damaged; remove it")
+	nodetest.WantError(t, err, "roots", "it is damaged; remove it")
 }
 
 // A node does not learn a foreign root, whatever certificates come with it.
 func TestForgedRootIsNotLearnt(t *testing.T) {
 	p, other := newTestFederation(t, "test"), newTestFederation(t, "test")
 	n := p.node(t.TempDir(), nil, "c1")
-	other.rotate()
-	p.serve("forged", other.certify(seal.RoleCoordinator, "c1"), other.root, newPublisher().service())
+	other.Rotate()
+	p.Serve("forged", other.Certify(seal.RoleCoordinator, "c1"), other.Root, fedtest.NewPublisher().Service())
 	if err := n.handshake(t, p, "forged"); !errors.Is(err, seal.ErrForeign) {
 		t.Errorf("a stranger: %v", err)
 	}
-	n.id.roots.learn(append(other.past.Roots(), p.root.Certificate()), time.Now())
-	if !n.id.trusted().Equal(p.root.Certificate()) {
+	n.id.Roots.Learn(append(other.Past.Roots(), p.Root.Certificate()), time.Now())
+	if !n.id.Trusted().Equal(p.Root.Certificate()) {
 		t.Error("a root was learnt that nobody certified")
-	}
-}
-
-// A node saves the officers' keys and warns once when they change.
-func TestOfficersAreRemembered(t *testing.T) {
-	p, dir := newTestFederation(t, "test"), t.TempDir()
-	olga, olaf := make([]byte, 32), append(make([]byte, 31), 1)
-	n := p.node(dir, nil, "c1")
-	n.updateOfficers([][]byte{olga}) // for the first time: there is nothing to compare it with
-	n.updateOfficers([][]byte{olga})
-	if p.log.count("officers' keys") != 0 {
-		t.Errorf("nothing has changed: %s", p.log)
-	}
-	if err := n.Close(); err != nil {
-		t.Fatal(err)
-	}
-	n = p.node(dir, nil, "c1")
-	n.updateOfficers([][]byte{olga})
-	n.updateOfficers([][]byte{olga, olaf})
-	n.updateOfficers([][]byte{olga, olaf})
-	if p.log.count("level=WARN", "the officers' keys of this federation have changed") != 1 {
-		t.Errorf("it is not said once: %s", p.log)
 	}
 }
 
@@ -149,33 +105,33 @@ func TestOfficersAreRemembered(t *testing.T) {
 func TestTokensOverRotations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, other, dir := newTestFederation(t, "test"), newTestFederation(t, "test"), t.TempDir()
-		before := p.token("c1")
-		p.rotate()
-		r := p.registrar("c1")
+		before := p.Token("c1")
+		p.Rotate()
+		r := p.Registrar("c1")
 		cfg := configIn(dir)
 		if err := Enrol(t.Context(), cfg, p.deps(), before); err != nil {
 			t.Fatal(err)
 		}
-		if id := loadTestIdentity(t, dir); !id.root.Equal(p.root.Certificate()) {
+		if id := loadTestIdentity(t, dir); !id.Root.Equal(p.Root.Certificate()) {
 			t.Error("it did not enrol under the newest root")
 		}
-		if err := Enrol(t.Context(), cfg, p.deps(), p.token("c1")); err != nil {
+		if err := Enrol(t.Context(), cfg, p.deps(), p.Token("c1")); err != nil {
 			t.Errorf("again, with a token of the newest root: %v", err)
 		}
 		time.Sleep(45 * 24 * time.Hour)
-		p.rotate()
-		p.rotate()
-		p.registrar("c1")
-		other.registrar("c1")
-		if err := Enrol(t.Context(), cfg, other.deps(), other.token("c1")); !errors.Is(err,
+		p.Rotate()
+		p.Rotate()
+		p.Registrar("c1")
+		other.Registrar("c1")
+		if err := Enrol(t.Context(), cfg, other.deps(), other.Token("c1")); !errors.Is(err,
 			seal.ErrForeign) && !strings.Contains(err.Error(), "the token is of another") {
 			t.Errorf("a federation of the same name: %v", err)
 		}
-		if err := Enrol(t.Context(), cfg, p.deps(), p.token("c1")); err != nil {
+		if err := Enrol(t.Context(), cfg, p.deps(), p.Token("c1")); err != nil {
 			t.Errorf("after two more rotations: %v", err)
 		}
-		if id := loadTestIdentity(t, dir); !id.root.Equal(p.root.Certificate()) || len(r.keys) != 1 {
-			t.Errorf("it did not come back under the newest root; %d keys", len(r.keys))
+		if id := loadTestIdentity(t, dir); !id.Root.Equal(p.Root.Certificate()) || len(r.Keys) != 1 {
+			t.Errorf("it did not come back under the newest root; %d keys", len(r.Keys))
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -23,20 +24,20 @@ import (
 // declines tasks. Deleting the import clears the damage.
 func TestDamagedRowIsFound(t *testing.T) {
 	p := newTestFederation(t, "test")
-	s := newPublisher().service()
-	task := p.statisticsTask(p.certify("coordinator", "c1"), "c1")
+	s := fedtest.NewPublisher().Service()
+	task := p.StatisticsTask(p.Certify("coordinator", "c1"), "c1")
 	var polls atomic.Int64
 	var told atomic.Pointer[choirv1.Decline]
-	s.poll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
+	s.OnPoll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
 		if len(r.Declined) > 0 {
 			told.Store(r.Declined[0])
 		}
 		if polls.Add(1) == 1 {
 			return &choirv1.PollReply{Task: task}, nil
 		}
-		return hold(ctx, r)
+		return fedtest.Hold(ctx, r)
 	}
-	p.coordinator("c1", s)
+	p.Coordinator("c1", s)
 	tune := func(c *Config, _ *Deps) {
 		c.HTTP, c.Health, c.Control = "127.0.0.1:0", "127.0.0.1:0", true
 	}

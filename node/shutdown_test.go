@@ -7,8 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
+	"choir.example/node/internal/transport"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -17,12 +19,12 @@ import (
 // A stopping node says so, and declines its present task. The update stays in the spool.
 func TestGoodbye(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, heard := newTestFederation(t, "test"), &polls{}
-		cred := p.certify("coordinator", "c1")
-		task := p.statisticsTask(cred, "c1")
-		s := heard.service(task)
-		s.upload = func(stream choirv1.Nodes_UploadServer) error { <-stream.Context().Done(); return nil }
-		p.serve("c1", cred, p.root, s)
+		p, heard := newTestFederation(t, "test"), &fedtest.PollRecorder{}
+		cred := p.Certify("coordinator", "c1")
+		task := p.StatisticsTask(cred, "c1")
+		s := heard.Service(task)
+		s.OnUpload = func(stream choirv1.Nodes_UploadServer) error { <-stream.Context().Done(); return nil }
+		p.Serve("c1", cred, p.Root, s)
 		n := p.node(t.TempDir(), nil, "c1")
 		if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 			t.Fatal(err)
@@ -31,15 +33,15 @@ func TestGoodbye(t *testing.T) {
 		stop := started(t, n)
 		time.Sleep(time.Second) // of the bubble: the upload is under way
 		stop()
-		if all := heard.all(); len(all) != 3 || all[0].Leaving || all[1].Working == nil {
+		if all := heard.All(); len(all) != 3 || all[0].Leaving || all[1].Working == nil {
 			t.Fatalf("polled %v", all)
 		}
-		last := heard.last()
+		last := heard.Last()
 		if !last.Leaving || !last.Resting || last.WaitMs != 0 || len(last.Declined) != 1 ||
 			last.Declined[0].Reason != stopped || last.Declined[0].Key.Round != 3 {
 			t.Errorf("its last poll was %v", last)
 		}
-		if kept, err := n.spool.get(header("node-01")); kept == nil || err != nil {
+		if kept, err := n.spool.get(fedtest.Header("node-01")); kept == nil || err != nil {
 			t.Errorf("the update is gone: %v", err)
 		}
 	})
@@ -50,7 +52,7 @@ func TestGoodbye(t *testing.T) {
 func TestGoodbyeDeclinesNothingDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, got := newTestFederation(t, "test"), make(chan [32]byte, 1)
-		p.counts("c1", got)
+		p.CountingCoordinator("c1", got)
 		ctx, cancel := context.WithCancel(t.Context())
 		n := p.node(t.TempDir(), func(_ *Config, d *Deps) {
 			d.Observe.Receipt = func(audit.Receipt,
@@ -62,11 +64,11 @@ func TestGoodbyeDeclinesNothingDone(t *testing.T) {
 			t.Fatal(err)
 		}
 		storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
-		if err := n.spool.put(payloadAt(1, "node-01")); err != nil {
+		if err := n.spool.put(fedtest.PayloadAt(1, "node-01")); err != nil {
 			t.Fatal(err)
 		}
 		n.unanswered = true
-		n.handleTask(ctx, p.statisticsTask(p.certify("coordinator", "c1"), "c1"))
+		n.handleTask(ctx, p.StatisticsTask(p.Certify("coordinator", "c1"), "c1"))
 		if len(got) != 1 || len(n.declined) > 0 {
 			t.Errorf("%d updates counted, declined %v", len(got), n.declined)
 		}
@@ -78,16 +80,16 @@ func TestGoodbyeIsShort(t *testing.T) {
 	for name, c := range map[string]struct {
 		second bool // answers
 		want   time.Duration
-	}{"the second hears it": {true, goodbyeTimeout}, "nobody does": {false, 2 * goodbyeTimeout}} {
+	}{"the second hears it": {true, transport.GoodbyeTimeout}, "nobody does": {false, 2 * transport.GoodbyeTimeout}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := newTestFederation(t, "test")
 				var heard atomic.Int64
-				silent := func(answers bool) *service {
-					return &service{poll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply,
+				silent := func(answers bool) *fedtest.Service {
+					return &fedtest.Service{OnPoll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply,
 						error) {
 						if !r.Leaving {
-							return hold(ctx, r)
+							return fedtest.Hold(ctx, r)
 						}
 						heard.Add(1)
 						if !answers {
@@ -97,9 +99,9 @@ func TestGoodbyeIsShort(t *testing.T) {
 						return &choirv1.PollReply{}, nil
 					}}
 				}
-				p.coordinator("c1", silent(false))
-				p.coordinator("c2", silent(c.second))
-				p.coordinator("c3", silent(false))
+				p.Coordinator("c1", silent(false))
+				p.Coordinator("c2", silent(c.second))
+				p.Coordinator("c3", silent(false))
 				stop := started(t, p.node(t.TempDir(), nil, "c1", "c2", "c3"))
 				time.Sleep(time.Minute)
 				start := time.Now()

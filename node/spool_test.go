@@ -11,11 +11,10 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/jobspec"
-	"choir.example/internal/pause"
-	"choir.example/model"
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
+	"choir.example/node/internal/transport"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -38,19 +37,11 @@ func testSpool(t testing.TB, dir string) *spool {
 	return s
 }
 
-// payloadAt returns a payload for a round.
-func payloadAt(round uint64, node string) (fedavg.Header, []byte) {
-	h := header(node)
-	h.Round = round
-	return h, (&fedavg.Payload{Header: h,
-		Update: fedavg.Update{Weight: 1, Scalars: []int64{int64(round)}}}).Encode()
-}
-
 func TestSpoolKeepsPayloads(t *testing.T) {
 	dir := t.TempDir()
 	s := testSpool(t, dir)
-	h, payload := payloadAt(1, "node-01")
-	h2, payload2 := payloadAt(2, "node-01")
+	h, payload := fedtest.PayloadAt(1, "node-01")
+	h2, payload2 := fedtest.PayloadAt(2, "node-01")
 	if b, err := s.get(h); b != nil || err != nil {
 		t.Errorf("before it was put: %q, %v", b, err)
 	}
@@ -114,8 +105,8 @@ func TestSpoolWhereNothingCanBeWritten(t *testing.T) {
 func (p *testFederation) settles(
 	name string, asked map[uint64]int, answer func(round uint64) (*choirv1.Outcome, error),
 ) {
-	p.coordinator(name, &service{
-		outcome: func(r *choirv1.OutcomeRequest) (*choirv1.Outcome, error) {
+	p.Coordinator(name, &fedtest.Service{
+		OnOutcome: func(r *choirv1.OutcomeRequest) (*choirv1.Outcome, error) {
 			asked[r.Key.Round]++
 			return answer(r.Key.Round)
 		},
@@ -129,7 +120,7 @@ func TestRestartSettlesTheSpool(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
 		n := p.node(dir, nil, "c1")
 		for round := range uint64(8) {
-			h, payload := payloadAt(round, "node-01")
+			h, payload := fedtest.PayloadAt(round, "node-01")
 			if err := n.spool.put(h, payload); err != nil {
 				t.Fatal(err)
 			}
@@ -138,11 +129,11 @@ func TestRestartSettlesTheSpool(t *testing.T) {
 			t.Fatal(err)
 		}
 		at := func(round uint64) string {
-			h, _ := payloadAt(round, "node-01")
+			h, _ := fedtest.PayloadAt(round, "node-01")
 			return filepath.Join(dir, "spool", spoolName(h))
 		}
-		flip(t, at(5))
-		other, payload := payloadAt(6, "node-02") // opens, but is not this node's
+		fedtest.Flip(t, at(5))
+		other, payload := fedtest.PayloadAt(6, "node-02") // opens, but is not this node's
 		if err := testSpool(t, dir).put(other, payload); err != nil {
 			t.Fatal(err)
 		}
@@ -152,23 +143,23 @@ func TestRestartSettlesTheSpool(t *testing.T) {
 		if err := os.Mkdir(at(7), 0o700); err != nil { // cannot be read
 			t.Fatal(err)
 		}
-		cred := p.certify(seal.RoleCoordinator, "c1")
-		forger := newTestFederation(t, "test").certify(seal.RoleCoordinator, "c1")
+		cred := p.Certify(seal.RoleCoordinator, "c1")
+		forger := newTestFederation(t, "test").Certify(seal.RoleCoordinator, "c1")
 		asked := map[uint64]int{}
 		p.settles("c1", asked, func(round uint64) (*choirv1.Outcome, error) {
-			h, payload := payloadAt(round, "node-01")
+			h, payload := fedtest.PayloadAt(round, "node-01")
 			update := seal.UpdateDigest(payload)
 			switch round {
 			case 0:
-				return signedReceipt(cred, "c1", receiptFor(h, update)), nil
+				return fedtest.SignedReceipt(cred, "c1", fedtest.ReceiptFor(h, update)), nil
 			case 1:
-				return signedRefusal(cred, "c1", refusalFor(h, update)), nil
+				return fedtest.SignedRefusal(cred, "c1", fedtest.RefusalFor(h, update)), nil
 			case 2:
-				return pendingOutcome, nil
+				return fedtest.PendingOutcome, nil
 			case 3:
 				return nil, status.Error(codes.NotFound, "never heard of")
 			}
-			return signedReceipt(forger, "c1", receiptFor(h, update)), nil
+			return fedtest.SignedReceipt(forger, "c1", fedtest.ReceiptFor(h, update)), nil
 		})
 		var receipts, refusals int
 		n = p.node(dir, func(_ *Config, d *Deps) {
@@ -179,7 +170,7 @@ func TestRestartSettlesTheSpool(t *testing.T) {
 		if err := n.resume(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(start); took > settleTimeout+time.Second {
+		if took := time.Since(start); took > transport.SettleTimeout+time.Second {
 			t.Errorf("it took %v", took)
 		}
 		for round, kept := range map[uint64]bool{0: false, 1: false, 2: true, 3: true, 4: true, 5: false,
@@ -191,9 +182,9 @@ func TestRestartSettlesTheSpool(t *testing.T) {
 		if receipts != 1 || refusals != 1 || asked[4] < 2 || asked[5]+asked[6]+asked[7] != 0 {
 			t.Errorf("%d receipts, %d refusals, asked %v", receipts, refusals, asked)
 		}
-		if p.log.count("level=ERROR", "spooled update is damaged and is removed") != 2 ||
-			p.log.count("level=ERROR", "cannot be read") != 1 {
-			t.Errorf("log: %s", p.log)
+		if p.Log.Count("level=ERROR", "spooled update is damaged and is removed") != 2 ||
+			p.Log.Count("level=ERROR", "cannot be read") != 1 {
+			t.Errorf("log: %s", p.Log)
 		}
 		if !n.unanswered {
 			t.Error("a forged receipt is not asked about again")
@@ -201,94 +192,38 @@ func TestRestartSettlesTheSpool(t *testing.T) {
 	})
 }
 
-func flip(t testing.TB, path string) {
-	t.Helper()
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b[len(b)/2] ^= 4
-	nodetest.WriteFile(t, path, b)
-}
-
-// statisticsTask returns a task for a statistics round with the toy schema.
-func (p *testFederation) statisticsTask(cred *seal.Credential, coordinator string) *choirv1.Task {
-	return &choirv1.Task{
-		Key:  &choirv1.RoundKey{Job: "job", Round: 3, Attempt: 1},
-		Kind: choirv1.RoundKind_ROUND_KIND_STATISTICS, Cluster: "test",
-		Plan: make([]byte, 32), Job: toyJob(p.t),
-		Keys: []*choirv1.EpochKey{epochKey(p.t, cred, "test", coordinator, nil)}, RemainingMs: 60_000,
-	}
-}
-
-func toyJob(t testing.TB) *choirv1.JobSpec {
-	algorithm, err := jobspec.Encode(&fedavg.Settings{
-		Architecture: model.Architecture{Name: "mlp", Hidden: []int{4}},
-		Local:        fedavg.LocalSettings{Epochs: 2, Batch: 4, LearningRate: .1},
-		Compression:  fedavg.Compression{Range: 4},
-		Privacy:      fedavg.Privacy{Clip: 1},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &choirv1.JobSpec{
-		Name: "job", Model: "toy", Schema: nodetest.Schema(t).Encode(), Algorithm: algorithm,
-		WeightCap: 100, Rounds: 1,
-	}
-}
-
-// training changes a task's job in what it says of training.
-func training(change func(*fedavg.Settings)) func(*choirv1.Task) {
-	return func(t *choirv1.Task) {
-		s, err := jobspec.Settings(t.Job)
-		if err != nil {
-			panic(err)
-		}
-		change(s)
-		if t.Job.Algorithm, err = jobspec.Encode(s); err != nil {
-			panic(err)
-		}
-	}
-}
-
-// hold answers a poll after the maximum wait, without work.
-func hold(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
-	_ = pause.For(ctx, time.Duration(r.WaitMs)*time.Millisecond)
-	return &choirv1.PollReply{}, nil
-}
-
 // The payload is saved before its first byte is sent. If the node restarts before the answer, it
 // sends the same bytes, even if its data have changed. It removes them only with the receipt.
 func TestSameBytesAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
-		s := &service{}
-		cred := p.coordinator("c1", s)
-		task := p.statisticsTask(cred, "c1")
-		s.poll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
+		s := &fedtest.Service{}
+		cred := p.Coordinator("c1", s)
+		task := p.StatisticsTask(cred, "c1")
+		s.OnPoll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
 			if r.Done.GetJob() == "" {
 				return &choirv1.PollReply{Task: task}, nil
 			}
-			return hold(ctx, r)
+			return fedtest.Hold(ctx, r)
 		}
-		s.outcome = func(*choirv1.OutcomeRequest) (*choirv1.Outcome, error) { return pendingOutcome, nil }
+		s.OnOutcome = func(*choirv1.OutcomeRequest) (*choirv1.Outcome, error) { return fedtest.PendingOutcome, nil }
 		var digests [][32]byte
 		answered := make(chan bool, 1)
-		s.upload = func(stream choirv1.Nodes_UploadServer) error {
-			h, _, err := drain(stream)
+		s.OnUpload = func(stream choirv1.Nodes_UploadServer) error {
+			h, _, err := fedtest.Drain(stream)
 			if err != nil {
 				return err
 			}
 			digests = append(digests, [32]byte(h.Update))
 			select {
 			case <-answered:
-				return stream.Send(answerWith(signedReceipt(cred, "c1",
-					receiptFor(header("node-01"), [32]byte(h.Update)))))
+				return stream.Send(fedtest.AnswerWith(fedtest.SignedReceipt(cred, "c1",
+					fedtest.ReceiptFor(fedtest.Header("node-01"), [32]byte(h.Update)))))
 			default:
 				return status.Error(codes.Unavailable, "the leader is gone")
 			}
 		}
-		spoolPath := filepath.Join(dir, "spool", spoolName(header("node-01")))
+		spoolPath := filepath.Join(dir, "spool", spoolName(fedtest.Header("node-01")))
 		var sent [][]byte
 		run := func(until func(cancel func()) Observer) {
 			ctx, cancel := context.WithCancel(t.Context())

@@ -89,10 +89,10 @@ type Declined struct {
 // Status returns the node's status.
 func (n *Node) Status() (*Status, error) {
 	s := &Status{
-		Name: n.id.name, Federation: n.id.root.Subject.CommonName,
-		Fingerprint:        masking.Fingerprint(n.id.public()),
-		Coordinators:       n.client.addressesInOrder(),
-		CertificateExpires: n.client.leaf().NotAfter,
+		Name: n.id.Name, Federation: n.id.Root.Subject.CommonName,
+		Fingerprint:        masking.Fingerprint(n.id.Public()),
+		Coordinators:       n.client.Addresses(),
+		CertificateExpires: n.client.Leaf().NotAfter,
 		Damaged:            n.tables.Damage(), Trainer: n.trainer.programs.describe(),
 		Spent:   n.budget.spent(),
 		Resting: n.rests(), Sent: n.journal.all(), Worth: n.worths.all(),

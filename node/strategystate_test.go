@@ -13,6 +13,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -94,7 +95,7 @@ func (r *stateTest) train(round uint64, attempt uint32) (fedavg.Header, []byte, 
 
 func (r *stateTest) receive(h fedavg.Header, payload []byte) {
 	r.t.Helper()
-	receipt := receiptFor(h, seal.UpdateDigest(payload))
+	receipt := fedtest.ReceiptFor(h, seal.UpdateDigest(payload))
 	if err := r.answered(h, payload, &answer{receipt: &receipt}); err != nil {
 		r.t.Fatal(err)
 	}
@@ -156,7 +157,7 @@ func TestStrategyStateIsCommittedAtTheClose(t *testing.T) {
 	if second == first {
 		t.Error("the memory changes nothing")
 	}
-	refusal := refusalFor(h, seal.UpdateDigest(payload))
+	refusal := fedtest.RefusalFor(h, seal.UpdateDigest(payload))
 	if err := r.answered(h, payload, &answer{refusal: &refusal}); err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,10 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/node/internal/identity"
+	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/succession"
+	"choir.example/node/internal/transport"
 	"choir.example/node/store"
 	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
@@ -47,10 +50,10 @@ func OpenBudget(
 	cfg Config, dataKey *seal.Box, tables *store.Tables, now func() time.Time,
 ) (*Budget, error) {
 	box := dataKey.Sub("identity")
-	id, err := loadIdentity(cfg.Dir, box)
+	id, err := identity.Load(cfg.Dir, box)
 	if err != nil {
 		return nil, err
-	} else if id == nil || id.root == nil {
+	} else if id == nil || id.Root == nil {
 		return nil, notEnrolled(cfg)
 	}
 	l, err := openLedger(cfg.Dir, box)
@@ -61,14 +64,14 @@ func OpenBudget(
 }
 
 func newBudget(
-	id *identity, l *ledger, p Policy, tables *store.Tables, now func() time.Time,
+	id *identity.Identity, l *ledger, p Policy, tables *store.Tables, now func() time.Time,
 ) *Budget {
 	portable := func(b books) succession.Books {
 		t := b.totals()
 		return succession.Books{Alone: t.alone, Honest: t.honest, Jobs: b.Jobs,
 			Unprotected: l.unprotected(), Estate: b.Estate}
 	}
-	k := &succession.Keeper{Node: id.name, Cluster: id.root.Subject.CommonName, Key: id.key,
+	k := &succession.Keeper{Node: id.Name, Cluster: id.Root.Subject.CommonName, Key: id.Key,
 		Policy: p.protects(), Now: now, Wake: make(chan struct{}, 1),
 		Read: func() succession.Books { return portable(l.read()) }}
 	k.Change = func(edit func(*succession.Books) error) error {
@@ -108,7 +111,7 @@ func (b *Budget) Succeed(ctx context.Context, c Claim) (_ *Spent, err error) {
 		err = b.keeper.TrustLog(c.From)
 	}
 	if err == nil && b.ask != nil {
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		ctx, cancel := context.WithTimeout(ctx, transport.CallTimeout)
 		defer cancel()
 		_ = b.keeper.Settle(ctx, b.ask) // the result shows what still waits
 	}
@@ -129,7 +132,7 @@ func (b *Budget) spent() *Spent {
 // mayPay refuses days that count as spent, and all days once the node has retired.
 func (b books) mayPay(days dp.Window) error {
 	if text, public := b.Estate.Refuses(days); text != "" {
-		return &unfitError{text, public}
+		return refusal.New(text, public)
 	}
 	return nil
 }
@@ -141,7 +144,7 @@ func (b books) mayJoin(job string, entered bool, p fedavg.Privacy) error {
 		return nil
 	case !entered && slices.Contains(b.Estate.Entered, job):
 		const text = "its rows entered this job on a lost machine; a new job needs a new name"
-		return &unfitError{text, text}
+		return refusal.New(text, text)
 	}
 	return b.mayPay(dp.Window{})
 }
@@ -150,31 +153,11 @@ func (b books) mayJoin(job string, entered bool, p fedavg.Privacy) error {
 func (n *Node) settleClaims(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
-	wg.Go(func() { n.budget.keeper.Run(ctx, n.client.succeed, n.deps.Log) })
+	wg.Go(func() { n.budget.keeper.Run(ctx, n.askSuccession, n.deps.Log) })
 	return func() {
 		cancel()
 		wg.Wait()
 	}
-}
-
-// succeed asks one coordinator after the other, once each, until one accepts or refuses a claim.
-func (c *client) succeed(
-	ctx context.Context, req *choirv1.SucceedRequest,
-) (reply *choirv1.SucceedReply, err error) {
-	var said error
-	err = c.once(ctx, &route{}, func(ctx context.Context, l *link) error {
-		return l.call(ctx, callTimeout, always, func(ctx context.Context, _ *watchdog) error {
-			reply, said = choirv1.NewSuccessionsClient(l.conn).Succeed(ctx, req)
-			if succession.Answers(said) {
-				return nil
-			}
-			return said
-		})
-	})
-	if err != nil {
-		return nil, err
-	}
-	return reply, said
 }
 
 // serveBudget adds the handlers for Retire and Succeed.
@@ -211,4 +194,10 @@ func (c *Controller) Retire(ctx context.Context, successor string) ([]byte, erro
 // Succeed is Budget.Succeed for a running node.
 func (c *Controller) Succeed(ctx context.Context, claim Claim) (*Spent, error) {
 	return askBudget[*Spent](ctx, c, "succeed", claim)
+}
+
+func (n *Node) askSuccession(
+	ctx context.Context, req *choirv1.SucceedRequest,
+) (*choirv1.SucceedReply, error) {
+	return n.client.Succeed(ctx, req, succession.Answers)
 }

@@ -10,7 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
@@ -44,8 +46,8 @@ func TestAJobFindsItsTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := b.work(t.Context(), other(statistics()))
-	if why, ok := errors.AsType[*unfitError](err); !ok || why.public != "it has no table other" ||
-		!strings.Contains(why.text, "third, toy") {
+	if why, ok := errors.AsType[*refusal.Error](err); !ok || why.Public != "it has no table other" ||
+		!strings.Contains(why.Text, "third, toy") {
 		t.Errorf("without the table: %#v", err)
 	}
 }
@@ -90,19 +92,19 @@ func TestModelsLimitReleases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		toy, wanted := nodetest.Model(t, "toy", 1), nodetest.Model(t, "wanted", 2)
 		s := newShop(t, 0, toy)
-		s.add(t, toy, 2)
-		s.add(t, wanted, 1)
-		n := s.p.follower(s.publisher, s.dir, "c1")
+		s.Add(t, toy, 2)
+		s.Add(t, wanted, 1)
+		n := s.p.follower(s.Publisher, s.dir, "c1")
 		n.cfg.Models = "wanted,later"
-		n.offers.wants, s.fetched = n.cfg.serves, 0
+		n.offers.wants, s.Fetched = n.cfg.serves, 0
 		n.loadReleases()
-		n.client.reachability.noteAnswer()
+		fedtest.Must(n.client.Poll(t.Context(), &choirv1.PollRequest{}))
 		n.offers.take(nil, &choirv1.PollReply{Rollback: true,
-			Releases: []*choirv1.ReleaseRef{ref("wanted", 1), ref("toy", 2)}}, 1)
+			Releases: []*choirv1.ReleaseRef{fedtest.Ref("wanted", 1), fedtest.Ref("toy", 2)}}, 1)
 		n.followNext(t.Context())
 		n.followNext(t.Context()) // waits in vain
-		if used := n.server.InUse(); len(used) != 1 || used[0].Name != "wanted" || s.fetched != 1 {
-			t.Errorf("it serves %v after %d downloads", used, s.fetched)
+		if used := n.server.InUse(); len(used) != 1 || used[0].Name != "wanted" || s.Fetched != 1 {
+			t.Errorf("it serves %v after %d downloads", used, s.Fetched)
 		}
 		req := n.request(nil)
 		if r := req.Report; req.Versions["toy"] != 2 || r.Trouble != "" || len(r.Models) != 1 ||
@@ -121,11 +123,11 @@ func TestModelsLimitReleases(t *testing.T) {
 // each.
 func TestUnfitJobsAreCheckedAtAPace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, heard := newTestFederation(t, "test"), &polls{}
-		cred := p.certify("coordinator", "c1")
-		task := p.statisticsTask(cred, "c1")
+		p, heard := newTestFederation(t, "test"), &fedtest.PollRecorder{}
+		cred := p.Certify("coordinator", "c1")
+		task := p.StatisticsTask(cred, "c1")
 		task.Job.MinimumExamples = 3
-		p.serve("c1", cred, p.root, heard.service(task))
+		p.Serve("c1", cred, p.Root, heard.Service(task))
 		n := p.node(t.TempDir(), nil, "c1")
 		storetest.Fill(t, n.Store(), 0)
 		defer started(t, n)()
@@ -135,11 +137,11 @@ func TestUnfitJobsAreCheckedAtAPace(t *testing.T) {
 				fmt.Sprintf("%s%d,1,red,1,1\n", nodetest.Header, i))
 			time.Sleep(20 * time.Millisecond)
 		}
-		if len(heard.last().Unfit) != 1 {
+		if len(heard.Last().Unfit) != 1 {
 			t.Error("it checked after each change")
 		}
 		time.Sleep(recheckPause)
-		if len(heard.last().Unfit) != 0 {
+		if len(heard.Last().Unfit) != 0 {
 			t.Error("it missed the last change")
 		}
 	})

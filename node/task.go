@@ -10,6 +10,9 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/platform/memory"
+	"choir.example/node/internal/partial"
+	"choir.example/node/internal/refusal"
+	"choir.example/node/internal/transport"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -22,7 +25,7 @@ import (
 func (n *Node) handleTask(ctx context.Context, t *choirv1.Task) bool {
 	defer n.progress.begin(t)()
 	disk := n.partialsFor(t)
-	disk.keepOnly(append(transfersOf(t), chainFile(n.baseOf(t)))...)
+	disk.KeepOnly(append(transfersOf(t), transport.ChainFile(n.baseOf(t)))...)
 	t, err := n.withSchema(ctx, t)
 	if err == nil {
 		n.task = t
@@ -35,12 +38,12 @@ func (n *Node) handleTask(ctx context.Context, t *choirv1.Task) bool {
 	switch {
 	case err != nil && over:
 		err = errRoundOver // the next attempt may need the same model, so its download stays
-	case err != nil && ctx.Err() != nil && len(disk.files()) > 0:
+	case err != nil && ctx.Err() != nil && len(disk.Files()) > 0:
 		n.paused = n.progress.of(t.Key)
 	case err != nil && ctx.Err() != nil:
 		n.decline(&choirv1.Decline{Key: t.Key, Reason: stopped})
 	case err == nil:
-		disk.keepOnly()
+		disk.KeepOnly()
 		n.keepJob(t.Job)
 	}
 	if err == nil && n.unanswered && !over {
@@ -59,7 +62,7 @@ func (n *Node) handleTask(ctx context.Context, t *choirv1.Task) bool {
 
 // transfersOf returns the names of the partials that a task can use.
 func transfersOf(t *choirv1.Task) []string {
-	names := []string{envelopeFile, holderFile}
+	names := transport.UploadFiles()
 	ids := [][]byte{t.Job.GetSchemaBlob(), t.Model, t.Statistics, t.StrategyState}
 	for _, id := range append(ids, t.Candidates...) {
 		names = append(names, hex.EncodeToString(id))
@@ -78,23 +81,23 @@ func (n *Node) fetchForTask(ctx context.Context, id []byte) ([]byte, error) {
 }
 
 // downloadForTask begins a download that the node reports as its progress.
-func (n *Node) downloadForTask(id []byte) *download {
-	d := &download{id: id, disk: n.partialsOf(ofTask),
-		progress: n.progress.in(choirv1.Stage_STAGE_DOWNLOADING)}
+func (n *Node) downloadForTask(id []byte) *transport.Download {
+	d := &transport.Download{ID: id, Disk: n.partialsOf(ofTask),
+		Progress: n.progress.in(choirv1.Stage_STAGE_DOWNLOADING)}
 	// The job does not tell how large a file's frozen tensors are. They are copied out of it.
-	d.fits = func(file int64) error {
+	d.Fits = func(file int64) error {
 		return refusalOf(n.trainer.examples.Budget().CheckModel(2*file, 0))
 	}
-	d.progress(0, 0)
+	d.Progress(0, 0)
 	return d
 }
 
 // fetchWhole fetches a blob of the task under way.
-func (n *Node) fetchWhole(ctx context.Context, d *download) ([]byte, error) {
-	if t := n.outlined; t != nil && bytes.Equal(d.id, t.Model) {
+func (n *Node) fetchWhole(ctx context.Context, d *transport.Download) ([]byte, error) {
+	if t := n.outlined; t != nil && bytes.Equal(d.ID, t.Model) {
 		return n.fetchAfterHeader(ctx, t, d)
 	}
-	return n.client.fetch(ctx, d)
+	return n.client.Fetch(ctx, d)
 }
 
 // perform does a task.
@@ -171,7 +174,7 @@ func (n *Node) payload(ctx context.Context, t *choirv1.Task, h fedavg.Header) ([
 // beforeWork is called before a task reads rows.
 func (n *Node) beforeWork(ctx context.Context, t *choirv1.Task) error {
 	if why := n.rests(); why != "" {
-		return &unfitError{why, "it rests"}
+		return refusal.New(why, "it rests")
 	}
 	if err := n.awaitStrategyState(ctx, t); err != nil {
 		return err
@@ -273,10 +276,10 @@ func (n *Node) resume(ctx context.Context) error {
 			continue
 		}
 		got, err := n.settle(ctx, *h, payload)
-		switch final := (*finalError)(nil); {
+		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case errors.As(err, &final): // the coordinators do not know the round yet
+		case transport.IsFinal(err): // the coordinators do not know the round yet
 		case err != nil:
 			n.unanswered = true
 			n.deps.Log.Warn("no answer yet about a spooled update", "job", h.Job, "round", h.Round,
@@ -305,9 +308,26 @@ func (n *Node) spooled(name string) (*fedavg.Header, []byte, error) {
 	if err == nil {
 		h, _, err = encoding.ReadHeader(payload)
 	}
-	if err == nil && h.Node == n.id.name && spoolName(h) == name {
+	if err == nil && h.Node == n.id.Name && spoolName(h) == name {
 		return &h, payload, nil
 	}
 	n.deps.Log.Error("spooled update is damaged and is removed", "file", name, "error", err)
 	return nil, nil, n.spool.remove(name)
+}
+
+// Owners of transfers.
+const (
+	ofTask   = "task"   // the task under way
+	ofMasked = "masked" // the upload of a masked payload, which may run beside a task
+)
+
+// partialsOf returns the directory of a task's or a release's transfers.
+func (n *Node) partialsOf(owner string) partial.Dir { return n.partials.Sub("transfers").Sub(owner) }
+
+// partialsFor returns the directory of a task's transfers.
+func (n *Node) partialsFor(t *choirv1.Task) partial.Dir {
+	if t.Grouped {
+		return n.partialsOf(ofMasked)
+	}
+	return n.partialsOf(ofTask)
 }

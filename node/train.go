@@ -22,7 +22,9 @@ import (
 	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/node/internal/examples"
+	"choir.example/node/internal/lowpriority"
 	"choir.example/node/internal/masking"
+	"choir.example/node/internal/refusal"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -102,7 +104,7 @@ func (w *trainer) work(
 	defer func() { leave(); w.source = nil }()
 	defer w.takeBack()
 	var u *fedavg.Update
-	do := inBackground
+	do := lowpriority.Run
 	if w.testbed != nil { // an experiment needs no background thread
 		do = func(f func()) { f() }
 	}
@@ -193,7 +195,7 @@ func refusalOf(err error) error {
 		if short.Figures != "" {
 			public += ": " + short.Figures
 		}
-		return &unfitError{short.Error(), public}
+		return refusal.New(short.Error(), public)
 	case errors.As(err, &read):
 		return unreadable(read)
 	}
@@ -223,7 +225,7 @@ func (w *trainer) check(t *choirv1.Task) (*parsedJob, error) {
 	}
 	if s.Schema == nil && w.testbed != nil && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
 		if _, absent := w.testbed.Part(w.name, t.Job.Name, t.Key.GetRound()); absent != "" {
-			return s, &unfitError{absent, absent}
+			return s, refusal.New(absent, absent)
 		}
 		return s, nil
 	}
@@ -263,12 +265,12 @@ func (w *trainer) countRows(schema *data.Schema, part store.Part) (int, error) {
 }
 
 // errNoExamples says that the node has no training examples.
-var errNoExamples = &unfitError{"the node has no training examples; import some",
-	"it has no training examples"}
+var errNoExamples = refusal.New("the node has no training examples; import some",
+	"it has no training examples")
 
 // unreadable says that the node cannot read its own rows.
 func unreadable(err error) error {
-	return &unfitError{err.Error() + "; choir node status says what to do", "its data are damaged"}
+	return refusal.New(err.Error()+"; choir node status says what to do", "its data are damaged")
 }
 
 // statistics sums up what preprocessing needs to know about the training rows.

@@ -20,6 +20,7 @@ import (
 	"choir.example/model/codec"
 	"choir.example/model/data"
 	"choir.example/node/internal/examples"
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -70,7 +71,7 @@ func (b *testTrainer) publish(m *model.Model) []byte {
 func (b *testTrainer) task(change func(*choirv1.Task)) *choirv1.Task {
 	t := &choirv1.Task{
 		Key: &choirv1.RoundKey{Job: "job", Round: 1}, Kind: choirv1.RoundKind_ROUND_KIND_TRAIN,
-		Job: toyJob(b.t), Seed: 42,
+		Job: fedtest.ToyJob(b.t), Seed: 42,
 		Model: b.publish(nodetest.Model(b.t, "toy", 1)),
 	}
 	if change != nil {
@@ -121,7 +122,7 @@ func TestStatisticsByHand(t *testing.T) {
 	storetest.Import(t, s, store.Validation, "age,colour,size,member,y\n99,green,1,yes,true\n")
 	w := &testTrainer{trainer: &trainer{tables: tables, name: "node-01", examples: usualPool()},
 		t: t}
-	job := toyJob(t)
+	job := fedtest.ToyJob(t)
 	job.Schema = schema.Encode()
 	task := &choirv1.Task{Kind: choirv1.RoundKind_ROUND_KIND_STATISTICS, Job: job}
 	const one = 1 << 22
@@ -161,7 +162,7 @@ func TestTrainingIsDeterministic(t *testing.T) {
 			t.Model = b.publish(nodetest.Model(b.t, "toy",
 				2))
 		})),
-		"other epochs": b.do(b.task(training(func(s *fedavg.Settings) { s.Local.Epochs++ }))),
+		"other epochs": b.do(b.task(fedtest.WithSettings(func(s *fedavg.Settings) { s.Local.Epochs++ }))),
 	} {
 		if bytesOf(u) == first {
 			t.Errorf("%s gives the same update", name)
@@ -176,7 +177,7 @@ func TestTrainingIsDeterministic(t *testing.T) {
 func TestUpdatesAreClipped(t *testing.T) {
 	b := newTestTrainer(t, "node-01", 200, 0)
 	norm := func(clip float64) float64 {
-		u := b.do(b.task(training(func(s *fedavg.Settings) { s.Privacy.Clip, s.Local.Epochs = clip, 5 })))
+		u := b.do(b.task(fedtest.WithSettings(func(s *fedavg.Settings) { s.Privacy.Clip, s.Local.Epochs = clip, 5 })))
 		var squared float64
 		for _, q := range u.Vectors[0] {
 			squared += float64(q) * float64(q)
@@ -237,31 +238,14 @@ func TestEvaluationIsOfTheReceivedModel(t *testing.T) {
 	same(u.Evaluations[0], m)
 	u = b.do(b.task(func(t *choirv1.Task) {
 		t.Kind, t.Candidates = choirv1.RoundKind_ROUND_KIND_EVALUATE,
-			[][]byte{b.publish(m2), b.publish(m), b.publish(quantised(b.t))}
+			[][]byte{b.publish(m2), b.publish(m), b.publish(fedtest.Quantised(b.t))}
 	}))
 	if len(u.Evaluations) != 3 || u.Vectors != nil || u.Scalars != nil {
 		t.Fatalf("%d evaluations", len(u.Evaluations))
 	}
 	same(u.Evaluations[0], m2)
 	same(u.Evaluations[1], m)
-	same(u.Evaluations[2], quantised(t))
-}
-
-// quantised returns an int8 model of the toy schema.
-func quantised(t testing.TB) *model.Model {
-	m := nodetest.Model(t, "toy", 1)
-	m.Params, m.Variant = nil, "int8"
-	for _, d := range [][2]int{{6, 4}, {4, 1}} {
-		w := model.Int8Tensor{Weights: make([]int8, d[0]*d[1]), Scales: make([]float32, d[1])}
-		for i := range w.Weights {
-			w.Weights[i] = int8(i*37%101 - 50)
-		}
-		for i := range w.Scales {
-			w.Scales[i] = 0.01
-		}
-		m.Quantised = append(m.Quantised, w, model.Int8Tensor{Floats: make([]float32, d[1])})
-	}
-	return m
+	same(u.Evaluations[2], fedtest.Quantised(t))
 }
 
 // A node without validation rows, or with a single class, trains like any other.
@@ -305,12 +289,12 @@ func TestRunawayTrainingIsAnError(t *testing.T) {
 	want := bytesOf(b.do(b.task(nil)))
 	for _, rate := range []float64{1e30, 1e38, math.MaxFloat64} {
 		_, err := b.work(t.Context(),
-			b.task(training(func(s *fedavg.Settings) { s.Local.LearningRate, s.Local.Epochs = rate, 20 })))
+			b.task(fedtest.WithSettings(func(s *fedavg.Settings) { s.Local.LearningRate, s.Local.Epochs = rate, 20 })))
 		nodetest.WantError(t, err, "lower the learning rate")
 	}
 	for _, rate := range []float64{10, 1e3, 1e6} { // may saturate the grid, and stays within the clip
 		u, err := b.work(t.Context(),
-			b.task(training(func(s *fedavg.Settings) { s.Local.LearningRate, s.Local.Epochs = rate, 20 })))
+			b.task(fedtest.WithSettings(func(s *fedavg.Settings) { s.Local.LearningRate, s.Local.Epochs = rate, 20 })))
 		if err != nil {
 			nodetest.WantError(t, err, "lower the learning rate")
 			continue
@@ -343,17 +327,17 @@ func TestBadTasksAreRefused(t *testing.T) {
 		"negative cap": {func(t *choirv1.Task) { t.Job.WeightCap = -5 },
 			"job job: weight_cap is -5, want 1 to"},
 		"huge cap": {func(t *choirv1.Task) { t.Job.WeightCap = 1 << 40 }, "weight_cap is"},
-		"range negative": {training(func(s *fedavg.Settings) { s.Compression.Range = -1 }),
+		"range negative": {fedtest.WithSettings(func(s *fedavg.Settings) { s.Compression.Range = -1 }),
 			"range is -1"},
-		"clip negative": {training(func(s *fedavg.Settings) { s.Privacy.Clip = -1 }),
+		"clip negative": {fedtest.WithSettings(func(s *fedavg.Settings) { s.Privacy.Clip = -1 }),
 			"clip is -1"},
-		"epochs without end": {training(func(s *fedavg.Settings) { s.Local.Epochs = 1 << 30 }),
+		"epochs without end": {fedtest.WithSettings(func(s *fedavg.Settings) { s.Local.Epochs = 1 << 30 }),
 			"job job: local: epochs is 1073741824, want at most 1000"},
-		"negative batch": {training(func(s *fedavg.Settings) { s.Local.Batch = -1 }),
+		"negative batch": {fedtest.WithSettings(func(s *fedavg.Settings) { s.Local.Batch = -1 }),
 			"batch"},
-		"huge batch": {training(func(s *fedavg.Settings) { s.Local.Batch = 1 << 30 }),
+		"huge batch": {fedtest.WithSettings(func(s *fedavg.Settings) { s.Local.Batch = 1 << 30 }),
 			"batch"},
-		"rate negative": {training(func(s *fedavg.Settings) { s.Local.LearningRate = -1 }),
+		"rate negative": {fedtest.WithSettings(func(s *fedavg.Settings) { s.Local.LearningRate = -1 }),
 			"learning_rate is -1"},
 		"no JSON": {func(t *choirv1.Task) { t.Job.Algorithm = []byte("{") }, "algorithm: "},
 		"no schema": {func(t *choirv1.Task) { t.Job.Schema = nil },
@@ -367,7 +351,7 @@ func TestBadTasksAreRefused(t *testing.T) {
 		"model that is none": {func(t *choirv1.Task) { b.models["x"] = []byte("x"); t.Model = []byte("x") }, "model 78: "},
 		"model of other data": {func(t *choirv1.Task) { t.Model = b.publish(foreign) },
 			"is for schema toy, which differs from the job's"},
-		"model in int8": {func(t *choirv1.Task) { t.Model = b.publish(quantised(b.t)) },
+		"model in int8": {func(t *choirv1.Task) { t.Model = b.publish(fedtest.Quantised(b.t)) },
 			"no float parameters"},
 		"no candidates": {func(t *choirv1.Task) { t.Kind = choirv1.RoundKind_ROUND_KIND_EVALUATE },
 			"0 candidates to evaluate"},
@@ -405,9 +389,9 @@ func TestNodeWithoutExamples(t *testing.T) {
 // The header of a payload comes from the node's certificate and a task that matches it.
 func TestHeaderOfATask(t *testing.T) {
 	p := newTestFederation(t, "test")
-	id := p.identity("node-01", "c1")
-	cred := p.certify("coordinator", "c1")
-	good := func() *choirv1.Task { return p.statisticsTask(cred, "c1") }
+	id := p.Identity("node-01", "c1")
+	cred := p.Certify("coordinator", "c1")
+	good := func() *choirv1.Task { return p.StatisticsTask(cred, "c1") }
 	for name, c := range map[string]struct {
 		change func(*choirv1.Task)
 		say    string
@@ -434,7 +418,7 @@ func TestHeaderOfATask(t *testing.T) {
 	task := good()
 	task.Plan[0], task.Model = 1, append([]byte{2}, make([]byte, 31)...)
 	h, err := headerOf(task, id)
-	want := header("node-01")
+	want := fedtest.Header("node-01")
 	want.Plan[0], want.Model[0] = 1, 2
 	if err != nil || h != want {
 		t.Errorf("%+v, %v", h, err)
@@ -451,7 +435,7 @@ func TestStoppingEndsTraining(t *testing.T) {
 			cancel()
 		}
 	}
-	u, err := b.work(ctx, b.task(training(func(s *fedavg.Settings) { s.Local.Epochs = 1000 })))
+	u, err := b.work(ctx, b.task(fedtest.WithSettings(func(s *fedavg.Settings) { s.Local.Epochs = 1000 })))
 	if u != nil || !errors.Is(err, context.Canceled) || steps != 3 {
 		t.Errorf("update %v, error %v after %d steps", u, err, steps)
 	}

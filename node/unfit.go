@@ -13,6 +13,7 @@ import (
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/masking"
+	"choir.example/node/internal/refusal"
 	"choir.example/node/store"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
@@ -49,9 +50,9 @@ func (n *Node) rememberUnfit(t *choirv1.Task) {
 func (n *Node) checkUnfitJobs() (unmet []dataNeeds, told []*choirv1.Unfit) {
 	for _, w := range n.unfitJobs {
 		spent := n.trainer.checkBudget(w.job, n.trainer.today())
-		if why := (*unfitError)(nil); errors.As(cmp.Or(spent, n.trainer.checkExamples(w)), &why) {
+		if why := (*refusal.Error)(nil); errors.As(cmp.Or(spent, n.trainer.checkExamples(w)), &why) {
 			unmet = append(unmet, w)
-			told = append(told, &choirv1.Unfit{Job: w.job.Name, Reason: why.public, Spent: spent != nil})
+			told = append(told, &choirv1.Unfit{Job: w.job.Name, Reason: why.Public, Spent: spent != nil})
 		}
 	}
 	return unmet, told
@@ -79,7 +80,7 @@ func memoryFor(t *choirv1.Task, s *parsedJob) int64 {
 func (w *trainer) table(schema *data.Schema) (*store.Store, error) {
 	table, err := w.tables.For(schema)
 	if errors.Is(err, store.ErrNoTable) {
-		return nil, &unfitError{err.Error(), store.Shorten("it has no table "+schema.Name, maxReason)}
+		return nil, refusal.New(err.Error(), store.Shorten("it has no table "+schema.Name, refusal.MaxReason))
 	} else if err != nil {
 		return nil, unreadable(err)
 	}
@@ -95,8 +96,8 @@ func (w *trainer) checkTable(job *choirv1.JobSpec, schema *data.Schema) error {
 		case damage != nil || len(all) > 1:
 			return err
 		case len(all) == 0:
-			return &unfitError{fmt.Sprintf("job %s is for schema %s, but this node has no data", job.Name,
-				schema.Name), "it has no data"}
+			return refusal.New(fmt.Sprintf("job %s is for schema %s, but this node has no data", job.Name,
+				schema.Name), "it has no data")
 		default:
 			table = all[0]
 		}
@@ -116,7 +117,7 @@ func (w *trainer) otherSchema(job *choirv1.JobSpec, own, want *data.Schema) erro
 	if masksOf(job).On {
 		how = askTheOwner
 	}
-	return &unfitError{text, store.Shorten("its data are of another schema: "+how, maxReason)}
+	return refusal.New(text, store.Shorten("its data are of another schema: "+how, refusal.MaxReason))
 }
 
 // Rows may arrive many times a second, and a check may read them all. So after a check that changed
@@ -160,18 +161,8 @@ func (n *Node) untilDataChange(
 	}
 }
 
-// unfitError explains why the node does not do a task: text to its owner, public to the
-// coordinators. public reveals nothing about a protected row. About the number of rows it says only
-// that it is below what the job needs.
-type unfitError struct{ text, public string }
-
-func (e *unfitError) Error() string { return e.text }
-
 // defaultReason is the public reason for all other errors.
 const defaultReason = "it could not do its part; choir node status on its machine says why"
-
-// maxReason is the maximum length of a reason in bytes; coordinators cut longer ones.
-const maxReason = 200
 
 // maxDeclines is the maximum number of declined tasks that wait for the next poll.
 const maxDeclines = 16
@@ -182,7 +173,7 @@ func (n *Node) declineBecause(ctx context.Context, t *choirv1.Task, why error) {
 		return // the node stops, and says so itself
 	}
 	d := declineFor(t.Key, why)
-	if _, unfit := errors.AsType[*unfitError](why); unfit {
+	if _, unfit := errors.AsType[*refusal.Error](why); unfit {
 		n.rememberUnfit(t)
 	} else if errors.Is(why, model.ErrDiverged) && guardOf(t.Job) == (plain{}) &&
 		!masksOf(t.Job).On { // the update itself would have told more
@@ -194,10 +185,10 @@ func (n *Node) declineBecause(ctx context.Context, t *choirv1.Task, why error) {
 // declineFor returns a decline with a public reason for why.
 func declineFor(key *choirv1.RoundKey, why error) *choirv1.Decline {
 	d := &choirv1.Decline{Key: key, Reason: defaultReason}
-	if unfit, ok := errors.AsType[*unfitError](why); ok {
-		d.Reason = unfit.public
-	} else if refusal, ok := errors.AsType[*masking.Refusal](why); ok {
-		d.Reason = store.Shorten(refusal.Error(), maxReason)
+	if unfit, ok := errors.AsType[*refusal.Error](why); ok {
+		d.Reason = unfit.Public
+	} else if masks, ok := errors.AsType[*masking.Refusal](why); ok {
+		d.Reason = store.Shorten(masks.Error(), refusal.MaxReason)
 		if fault, ok := errors.AsType[*secagg.Fault](why); ok {
 			d.BadBox = uint32(fault.Member) + 1
 		}

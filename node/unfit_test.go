@@ -3,54 +3,17 @@ package node
 import (
 	"context"
 	"fmt"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"choir.example/internal/testutil/slow"
+	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
-
-// polls records a node's polls.
-type polls struct {
-	mu    sync.Mutex // guards said
-	said  []*choirv1.PollRequest
-	later chan *choirv1.Task // ends a poll that is held; may be nil
-}
-
-// service returns a coordinator that gives out the tasks, one in each poll, and then holds polls.
-func (p *polls) service(tasks ...*choirv1.Task) *service {
-	return &service{poll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply,
-		error) {
-		p.mu.Lock()
-		p.said = append(p.said, r)
-		next := len(p.said) - 1
-		p.mu.Unlock()
-		if next < len(tasks) {
-			return &choirv1.PollReply{Task: tasks[next]}, nil
-		}
-		ctx, cancel := context.WithTimeout(ctx, time.Duration(r.WaitMs)*time.Millisecond)
-		defer cancel()
-		select {
-		case task := <-p.later:
-			return &choirv1.PollReply{Task: task}, nil
-		case <-ctx.Done():
-			return &choirv1.PollReply{}, nil
-		}
-	}}
-}
-
-func (p *polls) all() []*choirv1.PollRequest {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return append([]*choirv1.PollRequest{}, p.said...)
-}
-
-func (p *polls) last() *choirv1.PollRequest { all := p.all(); return all[len(all)-1] }
 
 // started runs a node until the function it returns is called.
 func started(t *testing.T, n *Node) (stop func()) {
@@ -69,18 +32,18 @@ func started(t *testing.T, n *Node) (stop func()) {
 // A node reports that its data do not suit a job until they change. Then it polls again at once.
 func TestUnfitUntilTheDataChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, heard := newTestFederation(t, "test"), &polls{}
-		cred := p.certify("coordinator", "c1")
-		task := p.statisticsTask(cred, "c1")
+		p, heard := newTestFederation(t, "test"), &fedtest.PollRecorder{}
+		cred := p.Certify("coordinator", "c1")
+		task := p.StatisticsTask(cred, "c1")
 		task.Job.MinimumExamples = 6
-		p.serve("c1", cred, p.root, heard.service(task))
+		p.Serve("c1", cred, p.Root, heard.Service(task))
 		n := p.node(t.TempDir(), nil, "c1")
 		defer started(t, n)()
 		says := func(when, want string) {
 			t.Helper()
 			synctest.Wait()
 			got := ""
-			for _, u := range heard.last().Unfit {
+			for _, u := range heard.Last().Unfit {
 				got += u.Job + ": " + u.Reason
 			}
 			if got != want {
@@ -91,18 +54,18 @@ func TestUnfitUntilTheDataChange(t *testing.T) {
 		says("without data", "job: it has no data")
 		time.Sleep(3 * n.cfg.Poll)
 		says("a minute later", "job: it has no data")
-		if last := heard.last(); len(last.Declined) > 0 {
+		if last := heard.Last(); len(last.Declined) > 0 {
 			t.Errorf("the task is declined again: %v", last.Declined)
 		}
 
-		before := len(heard.all())
+		before := len(heard.All())
 		if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 			t.Fatal(err)
 		}
 		says("with a schema", "job: it has fewer than 6 training examples")
 		storetest.Import(t, n.Store(), store.Train, nodetest.CSV(6))
 		says("with rows", "")
-		if polled := len(heard.all()) - before; polled != 2 {
+		if polled := len(heard.All()) - before; polled != 2 {
 			t.Errorf("two changes made %d polls", polled)
 		}
 		if _, err := n.Store().Delete(n.Store().List()[0].ID); err != nil {
@@ -118,30 +81,30 @@ func TestUnfitUntilTheDataChange(t *testing.T) {
 func TestUnfitIsQuietAndBounded(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
-		p, heard := newTestFederation(t, "test"), &polls{}
-		cred := p.certify("coordinator", "c1")
+		p, heard := newTestFederation(t, "test"), &fedtest.PollRecorder{}
+		cred := p.Certify("coordinator", "c1")
 		var tasks []*choirv1.Task
 		for i := range maxUnfit + 6 {
-			task := p.statisticsTask(cred, "c1")
+			task := p.StatisticsTask(cred, "c1")
 			task.Job.Name = fmt.Sprint("job-", i)
 			task.Key.Job, task.Job.MinimumExamples = task.Job.Name, 1000
 			tasks = append(tasks, task)
 		}
-		p.serve("c1", cred, p.root, heard.service(tasks...))
+		p.Serve("c1", cred, p.Root, heard.Service(tasks...))
 		n := p.node(t.TempDir(), nil, "c1")
 		if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
 			t.Fatal(err)
 		}
 		defer started(t, n)()
 		time.Sleep(time.Second)
-		last := heard.last()
+		last := heard.Last()
 		if len(last.Unfit) != maxUnfit || last.Unfit[maxUnfit-1].Job != fmt.Sprint("job-", maxUnfit+5) {
 			t.Errorf("it speaks of %d jobs", len(last.Unfit))
 		}
-		before := len(heard.all())
+		before := len(heard.All())
 		storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
 		synctest.Wait()
-		if len(heard.all()) != before {
+		if len(heard.All()) != before {
 			t.Error("it polls again with the same reasons")
 		}
 	})
@@ -156,7 +119,7 @@ func TestValidationRowsAreGoodForEvaluations(t *testing.T) {
 	}
 	wants := func(what, want string) {
 		t.Helper()
-		n.declineBecause(t.Context(), p.statisticsTask(p.certify("coordinator", "c1"), "c1"),
+		n.declineBecause(t.Context(), p.StatisticsTask(p.Certify("coordinator", "c1"), "c1"),
 			errNoExamples)
 		got := ""
 		if _, told := n.checkUnfitJobs(); len(told) > 0 {
@@ -180,10 +143,10 @@ func TestSchemaDifferenceIsReported(t *testing.T) {
 	if err := n.Store().SetSchema(own); err != nil {
 		t.Fatal(err)
 	}
-	_, err := n.trainer.check(p.statisticsTask(p.certify("coordinator", "c1"), "c1"))
+	_, err := n.trainer.check(p.StatisticsTask(p.Certify("coordinator", "c1"), "c1"))
 	nodetest.WantError(t, err,
 		"job job is for schema toy, which this node's data do not match: column colour lacks blue, which the job wants")
-	n.declineBecause(t.Context(), p.statisticsTask(p.certify("coordinator", "c1"), "c1"), err)
+	n.declineBecause(t.Context(), p.StatisticsTask(p.Certify("coordinator", "c1"), "c1"), err)
 	_, told := n.checkUnfitJobs()
 	want := "its data are of another schema: column colour lacks blue, which the job wants"
 	if len(told) != 1 || told[0].Reason != want || n.declined[0].Reason != want {

@@ -1,0 +1,208 @@
+// Package fedtest has mock coordinators for the tests of a node and its parts. They run over an
+// in-memory network, with real certificates, and answer whatever a test makes them answer.
+package fedtest
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"testing"
+	"time"
+
+	"choir.example/internal/rpc"
+	"choir.example/node/internal/identity"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/test/bufconn"
+)
+
+// Federation has the keys of a federation and an in-memory network for good and bad
+// coordinators and one node.
+type Federation struct {
+	T    testing.TB
+	Root *seal.Root
+	Past *seal.Lineage // that led to root; nil if it is the first
+	wire map[string]*bufconn.Listener
+	Log  *logBuffer
+}
+
+// New returns a federation without coordinators.
+func New(t testing.TB, cluster string) *Federation {
+	t.Helper()
+	root, err := seal.NewRoot(cluster, time.Now(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &Federation{T: t, Root: root, wire: map[string]*bufconn.Listener{}, Log: &logBuffer{}}
+}
+
+// Key returns a new private key.
+func (p *Federation) Key() ed25519.PrivateKey {
+	p.T.Helper()
+	key, err := seal.NewKey(rand.Reader)
+	if err != nil {
+		p.T.Fatal(err)
+	}
+	return key
+}
+
+// Public returns the public half of a key.
+func Public(key ed25519.PrivateKey) ed25519.PublicKey { return key.Public().(ed25519.PublicKey) }
+
+// Certify makes a credential for any role.
+func (p *Federation) Certify(role seal.Role, name string) *seal.Credential {
+	p.T.Helper()
+	key := p.Key()
+	var chain [][]byte
+	var err error
+	if role == seal.RoleNode {
+		chain, err = p.Issuer("c1").CertifyNode(name, Public(key), time.Now(), 30*24*time.Hour)
+	} else {
+		chain, err = p.Root.Certify(role, name, Public(key), time.Now(), 30*24*time.Hour)
+	}
+	if err != nil {
+		p.T.Fatal(err)
+	}
+	return &seal.Credential{Chain: chain, Key: key}
+}
+
+// Issuer returns what a coordinator certifies nodes with.
+func (p *Federation) Issuer(name string) *seal.Issuer {
+	p.T.Helper()
+	key := p.Key()
+	cert, err := p.Root.CertifyIssuer(name, Public(key), time.Now(), 30*24*time.Hour)
+	if err != nil {
+		p.T.Fatal(err)
+	}
+	return &seal.Issuer{Certificate: cert, Key: key}
+}
+
+// Identity returns the identity of an enrolled node that knows these addresses.
+func (p *Federation) Identity(name string, addresses ...string) *identity.Identity {
+	cred := p.Certify(seal.RoleNode, name)
+	return &identity.Identity{Name: name, Key: cred.Key, Chain: cred.Chain, Root: p.Root.Certificate(),
+		Addresses: addresses}
+}
+
+// Serve makes a service available at an address with a credential, which may be foreign or not a
+// coordinator's.
+func (p *Federation) Serve(address string, cred *seal.Credential, root *seal.Root, s *Service) {
+	l := bufconn.Listen(1 << 20)
+	p.wire[address] = l
+	roots := seal.LineageFrom(root.Certificate())
+	if p.Past != nil && root == p.Root {
+		roots = *p.Past
+	}
+	config := seal.ServerTLS(cred, roots, time.Now, []string{"h2"},
+		func(seal.Identity) error { return nil })
+	server := grpc.NewServer(append(rpc.Server(), grpc.Creds(credentials.NewTLS(config)))...)
+	choirv1.RegisterNodesServer(server, s)
+	choirv1.RegisterEnrolmentServer(server, s)
+	if s.Register != nil {
+		s.Register(server)
+	}
+	if s.Orders != nil {
+		choirv1.RegisterOrdersServer(server, s.Orders)
+	}
+	if s.Masking != nil {
+		choirv1.RegisterMaskingServer(server, s.Masking)
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_ = server.Serve(l)
+	}()
+	p.T.Cleanup(func() {
+		server.Stop()
+		<-done
+	})
+}
+
+// Coordinator makes a service available as a coordinator of this federation, and returns its
+// credential.
+func (p *Federation) Coordinator(name string, s *Service) *seal.Credential {
+	cred := p.Certify(seal.RoleCoordinator, name)
+	p.Serve(name, cred, p.Root, s)
+	return cred
+}
+
+// Rotate replaces the federation's root.
+func (p *Federation) Rotate() {
+	p.T.Helper()
+	next, err := seal.NewRoot("test", time.Now(), rand.Reader)
+	if err != nil {
+		p.T.Fatal(err)
+	}
+	cross, err := p.Root.CertifySuccessor(next.Certificate(), time.Now())
+	if err != nil {
+		p.T.Fatal(err)
+	}
+	if p.Past == nil {
+		l := seal.LineageFrom(p.Root.Certificate())
+		p.Past = &l
+	}
+	l, err := p.Past.Succeed(cross, next.Certificate().Raw, time.Now())
+	if err != nil {
+		p.T.Fatal(err)
+	}
+	p.Root, p.Past = next, &l
+}
+
+// Token returns a node's token that is valid for an hour.
+func (p *Federation) Token(addresses ...string) *seal.Token {
+	p.T.Helper()
+	token, err := seal.NewToken(seal.RoleNode, p.Root.Fingerprint(), addresses, nil,
+		time.Now().Add(time.Hour), rand.Reader)
+	if err != nil {
+		p.T.Fatal(err)
+	}
+	return token
+}
+
+// Logger returns a logger that writes to the federation's log.
+func (p *Federation) Logger() *slog.Logger {
+	return slog.New(slog.NewTextHandler(p.Log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+}
+
+// Dial connects over the in-memory network.
+func (p *Federation) Dial(ctx context.Context, address string) (net.Conn, error) {
+	l, ok := p.wire[address]
+	if !ok {
+		return nil, fmt.Errorf("nobody listens at %s", address)
+	}
+	return l.DialContext(ctx)
+}
+
+// Enrolled returns the identity in a directory, with its trust and clock open. If there is none, it
+// makes one for node-01 that knows these addresses.
+func (p *Federation) Enrolled(dir string, addresses ...string) *identity.Identity {
+	p.T.Helper()
+	box := Box(p.T, dir).Sub("identity")
+	id, err := identity.Load(dir, box)
+	if id == nil && err == nil {
+		id = p.Identity("node-01", addresses...)
+		err = id.Save(dir, box)
+	}
+	if err == nil {
+		err = errors.Join(id.OpenTrust(dir, box, p.Logger()), id.OpenClock(dir, box, time.Now))
+	}
+	if err != nil {
+		p.T.Fatal(err)
+	}
+	return id
+}
+
+// Must returns v, and panics on an error.
+func Must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}

@@ -1,0 +1,32 @@
+package fedtest
+
+import (
+	"crypto/rand"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"choir.example/node/internal/nodetest"
+	"choir.example/privacy/seal"
+)
+
+// Flip flips a bit in the middle of a file.
+func Flip(t testing.TB, path string) {
+	t.Helper()
+	b, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b[len(b)/2] ^= 4
+	nodetest.WriteFile(t, path, b)
+}
+
+// Box returns the data key of a node's directory. It makes one if there is none.
+func Box(t testing.TB, dir string) *seal.Box {
+	t.Helper()
+	box, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return box
+}

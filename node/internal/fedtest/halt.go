@@ -1,0 +1,46 @@
+package fedtest
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+
+	"choir.example/internal/rpc"
+)
+
+// Halt simulates a coordinator stopped by SIGSTOP: connections exist and can be made, but no data
+// arrives.
+type Halt struct{ Stopped atomic.Bool }
+
+// haltedConn is a connection to such a coordinator.
+type haltedConn struct {
+	net.Conn
+	of     *Halt
+	closed chan struct{}
+	close  func() error
+}
+
+func (c *haltedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if c.of.Stopped.Load() {
+		<-c.closed
+		return 0, net.ErrClosed
+	}
+	return n, err
+}
+
+func (c *haltedConn) Close() error { return c.close() }
+
+// Over returns a dialer whose connections to one address the halt can stop.
+func (h *Halt) Over(dial rpc.Dialer, address string) rpc.Dialer {
+	return func(ctx context.Context, to string) (net.Conn, error) {
+		conn, err := dial(ctx, to)
+		if err != nil || to != address {
+			return conn, err
+		}
+		closed := make(chan struct{})
+		return &haltedConn{conn, h, closed,
+			sync.OnceValue(func() error { close(closed); return conn.Close() })}, nil
+	}
+}

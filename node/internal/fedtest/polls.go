@@ -1,0 +1,46 @@
+package fedtest
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// PollRecorder records a node's polls.
+type PollRecorder struct {
+	mu    sync.Mutex // guards said
+	said  []*choirv1.PollRequest
+	Later chan *choirv1.Task // ends a poll that is held; may be nil
+}
+
+// Service returns a coordinator that gives out the tasks, one in each poll, and then holds polls.
+func (p *PollRecorder) Service(tasks ...*choirv1.Task) *Service {
+	return &Service{OnPoll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply,
+		error) {
+		p.mu.Lock()
+		p.said = append(p.said, r)
+		next := len(p.said) - 1
+		p.mu.Unlock()
+		if next < len(tasks) {
+			return &choirv1.PollReply{Task: tasks[next]}, nil
+		}
+		ctx, cancel := context.WithTimeout(ctx, time.Duration(r.WaitMs)*time.Millisecond)
+		defer cancel()
+		select {
+		case task := <-p.Later:
+			return &choirv1.PollReply{Task: task}, nil
+		case <-ctx.Done():
+			return &choirv1.PollReply{}, nil
+		}
+	}}
+}
+
+func (p *PollRecorder) All() []*choirv1.PollRequest {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return append([]*choirv1.PollRequest{}, p.said...)
+}
+
+func (p *PollRecorder) Last() *choirv1.PollRequest { all := p.All(); return all[len(all)-1] }

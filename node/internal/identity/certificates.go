@@ -1,0 +1,101 @@
+package identity
+
+import (
+	"crypto/ed25519"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"time"
+
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+)
+
+// Trusted returns the root by which the node verifies others.
+func (id *Identity) Trusted() *x509.Certificate {
+	if id.Roots == nil {
+		return id.Root
+	}
+	return id.Roots.present()
+}
+
+// HasOldRoot reports whether the node's certificate was issued by an older root.
+func (id *Identity) HasOldRoot(chain [][]byte, now time.Time) bool {
+	who, err := seal.VerifyChain(chain, id.Trusted(), now)
+	return errors.Is(err, seal.ErrForeign) || err == nil &&
+		who.Root != seal.Fingerprint(id.Trusted().Raw)
+}
+
+// Coordinator verifies a certificate chain. It must belong to a coordinator in the roster.
+func (id *Identity) Coordinator(chain [][]byte, now time.Time) (seal.Identity, error) {
+	who, err := id.known.VerifyChain(chain, id.Trusted(), now)
+	if err != nil {
+		return who, ClockError(err, now)
+	}
+	if who.Role != seal.RoleCoordinator {
+		return who, fmt.Errorf("it is certified for %s %s: %w", who.Role, who.Name, seal.ErrRole)
+	}
+	return who, id.Roster.Check(who)
+}
+
+// CheckCertificate checks that a certificate has this node's name, key and federation.
+func (id *Identity) CheckCertificate(chain [][]byte, now time.Time) error {
+	who, err := seal.VerifyChain(chain, id.Trusted(), now)
+	if err != nil {
+		return ClockError(err, now)
+	}
+	if who.Role != seal.RoleNode || who.Name != id.Name ||
+		!who.Key.Equal(id.Key.Public().(ed25519.PublicKey)) {
+		return fmt.Errorf("the certificate is for %s %s", who.Role, who.Name)
+	}
+	return nil
+}
+
+// renewable is how long an expired certificate can be renewed. After that the node needs a new
+// token.
+const renewable = 30 * 24 * time.Hour
+
+// MustEnrolAgain reports whether the certificate has expired for too long to be renewed.
+func (id *Identity) MustEnrolAgain(now time.Time) bool {
+	leaf, err := x509.ParseCertificate(id.Chain[0])
+	return err == nil && now.Sub(leaf.NotAfter) > renewable
+}
+
+// Issued returns when the newest certificate of a chain was made.
+func Issued(chain [][]byte) (t time.Time) {
+	for _, der := range chain {
+		if c, err := x509.ParseCertificate(der); err == nil && c.NotBefore.After(t) {
+			t = c.NotBefore
+		}
+	}
+	return t
+}
+
+// NewestStart is issued for parsed certificates.
+func NewestStart(certificates []*x509.Certificate) (t time.Time) {
+	for _, c := range certificates {
+		if c.NotBefore.After(t) {
+			t = c.NotBefore
+		}
+	}
+	return t
+}
+
+// ReceiptOf returns a receipt if a majority of the node's roster has signed for its withdrawal.
+func (id *Identity) ReceiptOf(proof []byte, now time.Time) ([]byte, error) {
+	p, err := audit.DecodeProof(proof)
+	if err != nil {
+		return nil, err
+	}
+	roster, _ := id.Roster.Latest() // an empty one verifies nothing
+	r := audit.WithdrawalReceipt{Root: id.Trusted().Raw, Coordinators: roster.Coordinators, Proof: p,
+		TimeMS: now.UnixMilli()}
+	w, err := r.Verify(seal.Fingerprint(r.Root))
+	if err == nil {
+		err = w.Check(roster.Cluster, id.Public())
+	}
+	if err != nil {
+		return nil, fmt.Errorf("its proof is wrong: %w", ClockError(err, now))
+	}
+	return r.Encode(), nil
+}

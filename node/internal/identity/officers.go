@@ -1,0 +1,76 @@
+package identity
+
+import (
+	"bytes"
+	"encoding/hex"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"choir.example/internal/sealedfile"
+	"choir.example/privacy/seal"
+)
+
+const officersFile = "officers"
+
+// maxOfficers is the maximum number of keys that the node accepts.
+const maxOfficers = 64
+
+// Officers are the fingerprints of the officers' keys, from the token at first and then from the
+// coordinators. It is not safe for concurrent use.
+type Officers struct {
+	file  sealedfile.File
+	log   *slog.Logger
+	known bool // the node has received a list, even if empty
+	keys  [][]byte
+}
+
+// OpenOfficers reads the saved keys.
+func OpenOfficers(dir string, box *seal.Box, log *slog.Logger) (*Officers, error) {
+	o := &Officers{file: sealedfile.In(dir, officersFile, box), log: log}
+	plain, found, err := readReplaceable(o.file)
+	if err != nil {
+		return nil, err
+	}
+	o.known = found
+	for line := range strings.Lines(string(plain)) {
+		key, err := hex.DecodeString(strings.TrimSpace(line))
+		if err != nil {
+			return nil, fmt.Errorf("officers %s: %w", o.file.Path, err)
+		}
+		o.keys = append(o.keys, key)
+	}
+	return o, nil
+}
+
+// SaveOfficers saves the keys with which a node enrols.
+func SaveOfficers(dir string, box *seal.Box, keys [][]byte) error {
+	return sealedfile.In(dir, officersFile, box).Write([]byte(joinKeys(keys, "\n")))
+}
+
+// Update saves the keys that a coordinator names, and warns if they have changed.
+func (o *Officers) Update(keys [][]byte) {
+	if o.known && slices.EqualFunc(keys, o.keys, bytes.Equal) || len(keys) > maxOfficers {
+		return
+	}
+	if err := o.file.Write([]byte(joinKeys(keys, "\n"))); err != nil {
+		o.log.Error("officers' keys not saved", "error", err)
+		return
+	}
+	if o.known {
+		o.log.Warn("the officers' keys of this federation have changed; ask the operator whether "+
+			"this is intended", "were", strings.TrimSpace(joinKeys(o.keys, " ")),
+			"are", strings.TrimSpace(joinKeys(keys, " ")))
+	}
+	o.known, o.keys = true, keys
+}
+
+// joinKeys writes each key in hexadecimal digits, followed by end.
+func joinKeys(keys [][]byte, end string) string {
+	var b strings.Builder
+	for _, key := range keys {
+		b.WriteString(hex.EncodeToString(key) + end)
+	}
+	return b.String()
+}

@@ -1,0 +1,104 @@
+package identity
+
+import (
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"choir.example/internal/canon"
+	"choir.example/internal/sealedfile"
+	"choir.example/privacy/seal"
+)
+
+const rootsFile = "roots"
+
+// Roots keeps the roots that the node has learnt since it enrolled. Each root is certified by
+// the one before. Coordinators show all of them at each handshake, so the node can catch up with
+// several rotations at once. Only the newest root is trusted: the key of an older one cannot lead
+// the node back.
+type Roots struct {
+	file sealedfile.File
+	log  *slog.Logger
+
+	mu    sync.Mutex // guards roots
+	roots seal.Lineage
+}
+
+// openRoots reads the roots learnt since enrolment.
+func openRoots(
+	dir string, enrolled *x509.Certificate, box *seal.Box, log *slog.Logger,
+) (*Roots, error) {
+	b := &Roots{file: sealedfile.In(dir, rootsFile, box), log: log,
+		roots: seal.LineageFrom(enrolled)}
+	plain, ok, err := readReplaceable(b.file)
+	if err != nil || !ok {
+		return b, err
+	}
+	r := canon.NewReader(plain)
+	certificates := [][]byte{}
+	for n := r.Len(1); len(certificates) < n && r.Err() == nil; {
+		certificates = append(certificates, r.Bytes())
+	}
+	if err := r.Close(); err != nil {
+		return nil, fmt.Errorf("roots %s: %w", b.file.Path, err)
+	}
+	known, err := seal.Recall(certificates...)
+	if err != nil {
+		return nil, fmt.Errorf("roots %s: %w", b.file.Path, err)
+	}
+	if _, ok := known.Find(seal.Fingerprint(enrolled.Raw)); ok {
+		// otherwise they are from before the node enrolled again
+		b.roots = known
+	}
+	return b, nil
+}
+
+// present returns the newest root.
+func (b *Roots) present() *x509.Certificate {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.roots.Present()
+}
+
+func (b *Roots) Lineage() seal.Lineage {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.roots
+}
+
+// Knows reports whether a fingerprint belongs to a present or past root.
+func (b *Roots) Knows(fingerprint string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	_, ok := b.roots.Find(fingerprint)
+	return ok
+}
+
+// Learn saves new roots that a coordinator with a verified certificate has shown.
+func (b *Roots) Learn(shown []*x509.Certificate, now time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	next := b.roots.Learn(shown, now)
+	if next.Len() == b.roots.Len() {
+		return
+	}
+	if err := b.save(next); err != nil {
+		b.log.Error("new root not saved", "root", seal.Fingerprint(next.Present().Raw), "error", err)
+		return // the next handshake shows it again
+	}
+	b.log.Warn("the federation has a new root, certified by the old one",
+		"was", seal.Fingerprint(b.roots.Present().Raw), "is", seal.Fingerprint(next.Present().Raw))
+	b.roots = next
+}
+
+func (b *Roots) save(roots seal.Lineage) error {
+	var w canon.Writer
+	certificates := roots.Row()
+	w.Uint(uint64(len(certificates)))
+	for _, c := range certificates {
+		w.Bytes(c)
+	}
+	return b.file.Write(w.Buf)
+}

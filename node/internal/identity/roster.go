@@ -1,0 +1,152 @@
+package identity
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"choir.example/internal/sealedfile"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+)
+
+const rosterFile = "roster"
+
+// ErrNotListed says that a coordinator is not in the node's roster.
+var ErrNotListed = errors.New("its key is not in the list of coordinators")
+
+// Roster keeps the newest roster, a list of coordinators that a majority of them signed. The
+// node refuses all other coordinators, even if the root certified them. Before the first roster it
+// accepts every coordinator with a certificate. A nil rosterBook has no roster.
+type Roster struct {
+	file sealedfile.File
+
+	SawUnlisted atomic.Bool // a coordinator outside the roster was refused
+	SawNewKey   atomic.Bool // one was refused for the first time
+
+	mu       sync.Mutex // guards the fields below
+	current  *audit.Roster
+	unlisted []string // keys that were refused since the roster came, at most maxAddresses
+}
+
+func openRoster(dir string, box *seal.Box) (*Roster, error) {
+	b := &Roster{file: sealedfile.In(dir, rosterFile, box)}
+	plain, ok, err := readReplaceable(b.file)
+	if err != nil || !ok {
+		return b, err
+	}
+	r, err := audit.DecodeRoster(plain)
+	if err != nil {
+		return nil, fmt.Errorf("roster %s: %w", b.file.Path, err)
+	}
+	b.current = &r
+	return b, nil
+}
+
+// Version returns the version of the roster, 0 if there is none.
+func (b *Roster) Version() uint64 {
+	r, _ := b.Latest()
+	return r.Version
+}
+
+// Addresses returns where the roster's coordinators are.
+func (b *Roster) Addresses() []string {
+	r, _ := b.Latest()
+	return AddressesOf(r)
+}
+
+// AddressesOf returns where a roster's coordinators are.
+func AddressesOf(r audit.Roster) (addresses []string) {
+	for _, c := range r.Coordinators {
+		addresses = append(addresses, c.Address)
+	}
+	return addresses
+}
+
+// Latest returns the roster; ok is false if there is none.
+func (b *Roster) Latest() (r audit.Roster, ok bool) {
+	if b == nil {
+		return r, false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.current == nil {
+		return r, false
+	}
+	return *b.current, true
+}
+
+// Take replaces the roster by a newer one and reports whether it did. A majority of the new
+// coordinators must have signed it, and a majority of the old ones, too, so that removed
+// coordinators cannot speak for the others.
+func (b *Roster) Take(encoded []byte, id *Identity, now time.Time) (bool, error) {
+	next, err := audit.DecodeRoster(encoded)
+	if err != nil {
+		return false, err
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.current != nil && next.Version <= b.current.Version {
+		return false, nil
+	}
+	if err := next.Verify(id.Trusted(), now); err != nil {
+		return false, id.Clock.Blame(err)
+	}
+	if b.current != nil && !next.SignedByMajorityOf(*b.current) {
+		return false, BrokenChain(next.Version, b.current.Version)
+	}
+	if err := b.keep(next); err != nil {
+		return false, err
+	}
+	return true, nil
+}
+
+// Advance saves and uses a newer roster that the caller has verified.
+func (b *Roster) Advance(next audit.Roster) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.keep(next)
+}
+
+// keep is advance for a caller that holds b.mu.
+func (b *Roster) keep(next audit.Roster) error {
+	if err := b.file.Write(next.Encode()); err != nil {
+		return err
+	}
+	b.current, b.unlisted = &next, nil
+	return nil
+}
+
+// Check refuses a coordinator that is not in the roster.
+func (b *Roster) Check(who seal.Identity) error {
+	if b == nil {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.current != nil && !b.current.Lists(who.Name, who.Key) {
+		b.SawUnlisted.Store(true)
+		if key := string(who.Key); len(b.unlisted) < MaxAddresses && !slices.Contains(b.unlisted, key) {
+			b.unlisted = append(b.unlisted, key)
+			b.SawNewKey.Store(true)
+		}
+		return fmt.Errorf("coordinator %s: %w", who.Name, ErrNotListed)
+	}
+	return nil
+}
+
+// ErrBrokenChain says that no signatures lead from the node's roster to a newer one.
+var ErrBrokenChain = errors.New("if the coordinators were replaced, start this node with " +
+	"--join-file and a new token; it keeps its data")
+
+// BrokenChain returns errBrokenChain for two versions of the roster.
+func BrokenChain(next, held uint64) error {
+	return fmt.Errorf("roster %d is not signed by a majority of roster %d; %w", next, held,
+		ErrBrokenChain)
+}
+
+// MaxAddresses is the maximum number of known coordinators. A federation has at most seven.
+const MaxAddresses = 16

@@ -1,0 +1,29 @@
+package identity
+
+import (
+	"fmt"
+
+	"choir.example/internal/sealedfile"
+	"choir.example/privacy/seal"
+)
+
+const tokenFile = "last-token"
+
+// LoadToken returns the last token that the owner gave, or an empty one.
+func LoadToken(dir string, box *seal.Box) (*seal.Token, error) {
+	file := sealedfile.In(dir, tokenFile, box)
+	text, ok, err := readReplaceable(file)
+	if err != nil || !ok {
+		return &seal.Token{}, err
+	}
+	token, err := seal.ParseToken(string(text))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w; remove it", file.Path, err)
+	}
+	return token, nil
+}
+
+// SaveToken keeps a token for loadToken.
+func SaveToken(dir string, box *seal.Box, token *seal.Token) error {
+	return sealedfile.In(dir, tokenFile, box).Write([]byte(token.String()))
+}

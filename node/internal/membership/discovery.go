@@ -1,0 +1,258 @@
+package membership
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"choir.example/internal/rpc"
+	"choir.example/node/internal/identity"
+	"choir.example/node/internal/transport"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// discovery asks coordinators that the node need not trust yet for rosters and the time. The two go
+// together: the roster says whose time counts, and the time whether a roster's certificates are
+// valid.
+type discovery struct {
+	id    *identity.Identity
+	deps  Deps
+	token *seal.Token // the last one that the owner gave; empty if there is none
+}
+
+// openDiscovery needs the identity's clock.
+func openDiscovery(id *identity.Identity, deps Deps) (*discovery, error) {
+	token, err := identity.LoadToken(deps.Dir, deps.Box)
+	return &discovery{id: id, deps: deps, token: token}, err
+}
+
+var errUnconfirmedRoster = errors.New("most coordinators that the node's token names have not " +
+	"confirmed the roster")
+
+// reply is what one coordinator answered in a search.
+type reply struct {
+	address string
+	shown   []*x509.Certificate // in the handshake; nil if there was none
+	who     seal.Identity       // without a key unless the federation certified it at some time
+	roots   seal.Lineage        // those of the node, and their successors
+
+	catchUp *choirv1.CatchUpReply // nil unless its time is signed
+	heard   time.Time             // when the reply came, in running time
+}
+
+// now returns the coordinator's time.
+func (t reply) now() time.Time {
+	return time.UnixMilli(t.catchUp.TimeMs).Add(time.Since(t.heard))
+}
+
+// findings is the result of a search.
+type findings struct {
+	reached            bool // somebody shook hands
+	bytes              int  // that it cost, roughly
+	clockMoved         bool
+	rosterErr, timeErr error
+	// addresses of unlisted coordinators that name a restore, or are too old to say
+	mayBeRestored []string
+}
+
+// search asks at some addresses, and at those in the rosters that it finds. It saves a newer roster
+// and sets the clock if the answers prove them.
+func (d *discovery) search(
+	ctx context.Context, addresses []string, patience func(time.Duration) time.Duration,
+) (f findings) {
+	var heard []reply
+	ask := func(ctx context.Context, address string) reply { return d.ask(ctx, address, patience) }
+	for asked := []string(nil); len(addresses) > 0 && len(asked) < 2*identity.MaxAddresses; {
+		asked = append(asked, addresses...)
+		var named []string
+		for t := range transport.InquireAll(ctx, addresses, ask) {
+			if t.shown != nil {
+				f.reached, f.bytes = true, f.bytes+transport.HandshakeBytes+proto.Size(t.catchUp)
+			}
+			if d.mayBeRestored(t) {
+				f.mayBeRestored = append(f.mayBeRestored, t.address)
+			}
+			if t.catchUp == nil {
+				continue
+			}
+			heard = append(heard, t)
+			more, done := d.verify(heard, &f)
+			if done {
+				return f
+			}
+			named = append(named, more...)
+		}
+		addresses = transport.UnknownAddresses(named, asked)
+	}
+	return f
+}
+
+func (d *discovery) mayBeRestored(t reply) bool {
+	held, _ := d.id.Roster.Latest()
+	if t.who.Key == nil || held.Lists(t.who.Name, t.who.Key) {
+		return false
+	}
+	return t.catchUp == nil || len(t.catchUp.Restored) > 0
+}
+
+// verify takes what the replies prove. It returns addresses of further coordinators, and whether
+// the search is done.
+func (d *discovery) verify(heard []reply, f *findings) (more []string, done bool) {
+	held, _ := d.id.Roster.Latest()
+	for _, c := range held.Coordinators { // they sign each head that the node verifies
+		d.id.Clock.AtLeast(identity.Issued(c.Chain))
+	}
+	timed := d.takeTime(held, heard, f)
+	f.rosterErr = nil
+	for _, t := range heard {
+		next, err := chainEnd(held, t, d.token)
+		if err == nil && next.Version <= d.id.Roster.Version() {
+			continue
+		}
+		if err == nil {
+			more = append(more, identity.AddressesOf(next)...)
+			err = d.takeRoster(next, t, heard, f)
+		}
+		done = done || err == nil
+		if err != nil {
+			f.rosterErr = err
+		}
+	}
+	return more, (done || timed) && !d.id.Clock.IsDoubted()
+}
+
+// takeRoster saves the end of a chain if its certificates are valid now.
+func (d *discovery) takeRoster(next audit.Roster, from reply, heard []reply, f *findings) error {
+	at := from.now()
+	if now := d.id.Clock.Now(); d.id.Roster.Version() > 0 && now.After(at) {
+		at = now // a new roster may not turn the clock back to revive its own certificates
+	}
+	if err := next.Verify(from.roots.Present(), at); err != nil {
+		return identity.ClockError(err, d.id.Clock.Now())
+	}
+	if d.id.Roster.Version() == 0 && !next.PinnedIn(d.token) && !d.atMostAddresses(next, heard) {
+		return errUnconfirmedRoster
+	}
+	d.takeTime(next, heard, f)
+	now := d.id.Clock.Now()
+	if err := next.Verify(from.roots.Present(), now); err != nil {
+		return d.id.Clock.Blame(err)
+	}
+	if d.id.Roots == nil { // the node is not enrolled yet, and needs only the time
+		return nil
+	}
+	d.id.Roots.Learn(from.shown, now)
+	return d.id.Roster.Advance(next)
+}
+
+// atMostAddresses reports whether a roster's coordinators answered at most of the addresses with
+// which the node enrolled. Without that, one coordinator could give a node a roster of itself alone.
+func (d *discovery) atMostAddresses(r audit.Roster, heard []reply) bool {
+	names := map[string]bool{}
+	for _, t := range heard {
+		if r.Lists(t.who.Name, t.who.Key) && slices.Contains(d.id.Addresses, t.address) {
+			names[t.who.Name] = true
+		}
+	}
+	return len(names) > len(d.id.Addresses)/2
+}
+
+// takeTime sets a doubted clock by a majority of a roster, and reports whether it did.
+func (d *discovery) takeTime(r audit.Roster, heard []reply, f *findings) bool {
+	c := d.id.Clock
+	if !c.IsDoubted() || len(r.Coordinators) == 0 {
+		return false
+	}
+	was := c.Now()
+	agreed, err := majorityTime(r, heard)
+	if err == nil {
+		err = c.Borrow(agreed)
+	}
+	f.timeErr = err
+	if !identity.IsNear(was, c.Now()) {
+		f.clockMoved = true
+		d.deps.Log.Warn("the node takes the time from a majority of the coordinators",
+			"clock", c.Machine(), "taken", c.Now())
+	}
+	return !c.IsDoubted()
+}
+
+// ask calls one address. Whatever fails, the reply then has no catchUp.
+func (d *discovery) ask(
+	ctx context.Context, address string, patience func(time.Duration) time.Duration,
+) (t reply) {
+	var greeted atomic.Pointer[reply]
+	greeted.Store(&reply{})
+	config := seal.ClientTLS(nil, nil, d.id.Clock.Now, "h2", nil)
+	config.VerifyConnection = func(cs tls.ConnectionState) error {
+		t, err := d.greet(cs)
+		greeted.Store(&t)
+		return err
+	}
+	conn, err := rpc.Dial(address, transport.DialWithin(patience(transport.InquiryDial), d.deps.Dial), config)
+	if err != nil {
+		return t
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, patience(transport.InquiryTimeout))
+	defer cancel()
+	req := &choirv1.CatchUpRequest{Roster: d.id.Roster.Version(), Nonce: make([]byte, 32)}
+	rand.Read(req.Nonce)
+	answer, err := choirv1.NewRostersClient(conn).CatchUp(ctx, req)
+	t = *greeted.Load()
+	t.address, t.heard = address, time.Now()
+	if err == nil && seal.VerifyTime(t.who.Key, req.Nonce, answer.TimeMs, answer.TimeSignature) {
+		t.catchUp = answer
+	}
+	return t
+}
+
+// greet checks a handshake at the time at which its certificates were made, because the node's own
+// time is in question. Before enrolment the token names the root.
+func (d *discovery) greet(cs tls.ConnectionState) (reply, error) {
+	t := reply{shown: cs.PeerCertificates}
+	made := func() time.Time { return identity.NewestStart(t.shown) }
+	if d.id.Roots != nil {
+		t.roots = d.id.Roots.Lineage().Learn(t.shown, made())
+	} else if err := seal.PinnedTLS(d.token.Root, made, "h2",
+		func(l seal.Lineage) { t.roots = l }).VerifyConnection(cs); err != nil {
+		return t, err
+	}
+	err := seal.ClientTLS(nil, t.roots.Present(), made, "h2", func(who seal.Identity) error {
+		t.who = who
+		return nil
+	}).VerifyConnection(cs)
+	return t, err
+}
+
+// majorityTime returns the median of the times on which a majority of a roster agrees. A
+// coordinator counts once, and only if its certificate is valid at the time that it tells.
+func majorityTime(r audit.Roster, heard []reply) (time.Time, error) {
+	told := map[string]time.Time{}
+	for _, t := range heard {
+		now := t.now()
+		if r.Lists(t.who.Name, t.who.Key) && !now.Before(identity.NewestStart(t.shown)) &&
+			!now.After(t.who.Certificate.NotAfter) {
+			told[t.who.Name] = now
+		}
+	}
+	times, majority := slices.SortedFunc(maps.Values(told), time.Time.Compare), len(r.Coordinators)/2+1
+	for ; len(times) >= majority; times = times[1:] {
+		if identity.IsNear(times[0], times[majority-1]) {
+			return times[majority/2], nil
+		}
+	}
+	return time.Time{}, fmt.Errorf("no %d of the %d coordinators tell the same time; "+
+		"check that they run, and their clocks", majority, len(r.Coordinators))
+}

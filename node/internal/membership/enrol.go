@@ -1,0 +1,214 @@
+package membership
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"choir.example/internal/errkind"
+	"choir.example/internal/pause"
+	"choir.example/internal/rpc"
+	"choir.example/node/internal/identity"
+	"choir.example/node/internal/transport"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+)
+
+// enrolment is one use of a token.
+type enrolment struct {
+	id    *identity.Identity
+	token *seal.Token
+	deps  Deps
+}
+
+// Enrol makes a node a member of the token's federation, or lets an enrolled node keep the token.
+// node.Enrol says what may be repeated.
+func Enrol(ctx context.Context, name string, token *seal.Token, deps Deps) error {
+	id, err := identity.Load(deps.Dir, deps.Box)
+	if err != nil {
+		return err
+	}
+	if id != nil && len(id.Chain) > 0 {
+		return (&enrolment{id, token, deps}).takeToken(ctx, name)
+	}
+	if token.Role != seal.RoleNode {
+		return errkind.Of(fmt.Errorf("enrol %s: the token is for the role %s, not node: %w", name,
+			token.Role, seal.ErrRole), seal.ErrUnfitToken)
+	}
+	if id == nil {
+		id = &identity.Identity{}
+		if id.Key, err = seal.NewKey(deps.Rand); err != nil {
+			return err
+		}
+	}
+	id.Name, id.Addresses = name, token.Addresses
+	e := &enrolment{id, token, deps}
+	d, err := e.openClock()
+	if err != nil {
+		return err
+	}
+	d.token = token
+	err = e.join(ctx)
+	if errors.Is(err, seal.ErrExpired) {
+		id.Root = nil
+		id.Clock.Doubt()
+		if d.search(ctx, token.Addresses, unmeasured).clockMoved {
+			return e.join(ctx)
+		}
+	}
+	return err
+}
+
+// openClock makes the enrolment tell the time by the identity's clock. It returns the discovery
+// that can set that clock.
+func (e *enrolment) openClock() (*discovery, error) {
+	if err := e.id.OpenClock(e.deps.Dir, e.deps.Box, e.deps.Now); err != nil {
+		return nil, err
+	}
+	e.deps.Now = e.id.Clock.Now
+	return openDiscovery(e.id, e.deps)
+}
+
+// unmeasured is the patience of a node that does not run, and so has not measured its line.
+func unmeasured(base time.Duration) time.Duration { return base }
+
+// join enrols with a token and saves the result.
+func (e *enrolment) join(ctx context.Context) error {
+	if err := e.token.Check(e.deps.Now()); err != nil {
+		return fmt.Errorf("enrol %s: %w", e.id.Name, identity.ClockError(err, e.deps.Now()))
+	}
+	if err := e.id.Save(e.deps.Dir, e.deps.Box); err != nil {
+		return err
+	}
+	first := len(e.id.Chain) == 0
+	if err := e.enrol(ctx); err != nil {
+		return fmt.Errorf("enrol %s: %w", e.id.Name, err)
+	}
+	if first { // later the node warns of other officers than those that it knows
+		if err := identity.SaveOfficers(e.deps.Dir, e.deps.Box, e.token.Officers); err != nil {
+			return err
+		}
+	}
+	e.id.Addresses = e.token.Addresses
+	if err := errors.Join(identity.SaveToken(e.deps.Dir, e.deps.Box, e.token), e.id.Save(e.deps.Dir, e.deps.Box)); err != nil {
+		return err
+	}
+	e.deps.Log.Info("node is enrolled")
+	return nil
+}
+
+// enrol uses the token. If the coordinators are busy, it waits and tries again, because a whole
+// fleet may start at once. The wait depends on the node's key, so that nodes do not all return
+// together.
+func (e *enrolment) enrol(ctx context.Context) error {
+	for wait := time.Second; ; wait = min(2*wait, 30*time.Second) {
+		err := e.enrolOnce(ctx)
+		if !rpc.HasCode(err, codes.ResourceExhausted) || rpc.HasCode(err, codes.PermissionDenied) ||
+			rpc.HasCode(err, codes.AlreadyExists) {
+			return err
+		}
+		e.deps.Log.Info("the coordinators are busy enrolling other nodes; waiting", "error", err)
+		if pause.For(ctx, wait/2+wait*time.Duration(e.id.Key[len(e.id.Key)-1])/256) != nil {
+			return err
+		}
+	}
+}
+
+// enrolOnce asks the token's coordinators, one after the other.
+func (e *enrolment) enrolOnce(ctx context.Context) error {
+	req := &choirv1.EnrolRequest{
+		TokenId: e.token.ID, TokenSecret: e.token.Secret, Name: e.id.Name,
+		PublicKey: e.id.Key.Public().(ed25519.PublicKey),
+		Proof:     seal.ProveEnrolment(e.id.Key, e.token.ID, e.id.Name),
+	}
+	var errs []error
+	said := map[string]bool{}
+	for _, address := range e.token.Addresses {
+		err := e.enrolAt(ctx, address, req)
+		if err == nil {
+			return nil
+		}
+		if text := err.Error(); !said[text] { // coordinators give the same reason: report it once
+			said[text], errs = true, append(errs, fmt.Errorf("%s: %w", address, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (e *enrolment) enrolAt(ctx context.Context, address string, req *choirv1.EnrolRequest) error {
+	var present atomic.Pointer[x509.Certificate]
+	conn, err := rpc.DialOnce(address, e.deps.Dial,
+		sayClock(e.pinned(&present), e.deps.Now))
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, transport.CallTimeout)
+	defer cancel()
+	reply, err := choirv1.NewEnrolmentClient(conn).Enrol(ctx, req)
+	if err != nil {
+		return err
+	}
+	root := present.Load()
+	if !bytes.Equal(reply.Root, root.Raw) {
+		return errkind.Of(errors.New("the reply's root is neither the token's nor a successor"),
+			seal.ErrUnfitToken)
+	}
+	e.id.Root, e.id.Roots = root, nil
+	if err := e.id.CheckCertificate(reply.Chain, e.deps.Now()); err != nil {
+		return err
+	}
+	e.id.Chain = reply.Chain
+	return nil
+}
+
+// pinned returns the TLS configuration for enrolment. The handshake shows the present root of the
+// token's federation. If the node already knows a root, the present one must be the same or a
+// successor.
+func (e *enrolment) pinned(present *atomic.Pointer[x509.Certificate]) *tls.Config {
+	config := seal.PinnedTLS(e.token.Root, e.deps.Now, "h2",
+		func(l seal.Lineage) { present.Store(l.Present()) })
+	verify, roots := config.VerifyConnection, e.id.Roots
+	config.VerifyConnection = func(cs tls.ConnectionState) error {
+		if err := verify(cs); err != nil || e.id.Root == nil {
+			return err
+		}
+		known := seal.LineageFrom(e.id.Trusted()).Learn(cs.PeerCertificates, e.deps.Now())
+		if !known.Present().Equal(present.Load()) {
+			return foreignToken(e.id, e.token)
+		}
+		if roots != nil {
+			roots.Learn(cs.PeerCertificates, e.deps.Now())
+		}
+		return nil
+	}
+	return config
+}
+
+func foreignToken(id *identity.Identity, token *seal.Token) error {
+	return errkind.Of(fmt.Errorf("this directory belongs to a node of federation %s (root "+
+		"%.16s), and the token is of another (root %.16s); use another directory; if only the "+
+		"federation's root has changed, start the node without the token to learn the new "+
+		"one: %w",
+		id.Root.Subject.CommonName, seal.Fingerprint(id.Trusted().Raw), token.Root, seal.ErrForeign),
+		seal.ErrUnfitToken)
+}
+
+// sayClock makes a TLS configuration mention this machine's time in errors about expired
+// certificates.
+func sayClock(config *tls.Config, now func() time.Time) *tls.Config {
+	verify := config.VerifyConnection
+	config.VerifyConnection = func(cs tls.ConnectionState) error {
+		return identity.ClockError(verify(cs),
+			now())
+	}
+	return config
+}

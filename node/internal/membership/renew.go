@@ -1,0 +1,140 @@
+package membership
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"time"
+
+	"choir.example/internal/rpc"
+	"choir.example/node/internal/identity"
+	"choir.example/node/internal/transport"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// renewAgain is the first pause after a failed renewal.
+const renewAgain = time.Minute
+
+// renewal is the state of renewing the certificate.
+type renewal struct {
+	due    time.Time
+	pace   transport.Pace
+	root   *x509.Certificate
+	warned time.Time // last warning that the root expires soon
+}
+
+const (
+	rootNotice = 60 * 24 * time.Hour // how early to warn that the root expires
+	rootAgain  = 24 * time.Hour
+)
+
+// WarnOfRootExpiry warns once a day if the root expires soon: all certificates, including the
+// node's own, become invalid with it.
+func (m *Member) WarnOfRootExpiry() {
+	now, root := m.deps.Now(), m.id.Trusted()
+	if root.NotAfter.Sub(now) >= rootNotice || now.Sub(m.renewal.warned) < rootAgain {
+		return
+	}
+	m.renewal.warned = now
+	m.deps.Log.Warn("the federation's root expires soon; its operator must rotate it", "expires",
+		root.NotAfter)
+}
+
+// RenewIfDue renews the certificate if it is due or the federation has a new root. It also runs
+// after each failed call. It first catches up with rosters and the time.
+func (m *Member) RenewIfDue(ctx context.Context) {
+	m.catchUpIfDue(ctx)
+	if m.renewal.root == m.id.Trusted() && m.deps.Now().Before(m.renewal.due) {
+		return
+	}
+	m.renewal.due = m.renew(ctx)
+	m.renewal.root = m.id.Trusted()
+}
+
+// renewDue returns when to renew a certificate: after half of its lifetime, which leaves days for
+// more tries.
+func renewDue(leaf *x509.Certificate) time.Time {
+	return leaf.NotBefore.Add(leaf.NotAfter.Sub(leaf.NotBefore) / 2)
+}
+
+// renew gets a new certificate for the same key if the old one is due or expired, or at once if the
+// federation has a new root. It returns when to call it again. If renewal fails, the node works
+// until its certificate expires.
+func (m *Member) renew(ctx context.Context) (again time.Time) {
+	leaf, now := m.client.Leaf(), m.deps.Now()
+	if due := renewDue(leaf); now.Before(due) && !now.Before(leaf.NotBefore) &&
+		!m.id.HasOldRoot(m.client.Certificate(), now) {
+		return due
+	}
+	handshakes := m.client.Handshakes()
+	chain, err := m.renewed(ctx, now)
+	if err == nil {
+		err = m.saveCertificate(chain)
+	}
+	if err != nil {
+		if ctx.Err() == nil {
+			m.deps.Log.Warn("certificate not renewed", "expires", leaf.NotAfter, "error", err)
+		}
+		reached := m.client.Handshakes() > handshakes
+		return now.Add(m.renewal.pace.Postpone(renewAgain, reached))
+	}
+	m.renewal.pace = transport.Pace{}
+	leaf = m.client.Leaf()
+	m.deps.Log.Info("certificate renewed", "expires", leaf.NotAfter)
+	return renewDue(leaf)
+}
+
+// saveCertificate saves a new certificate and uses it for new connections.
+func (m *Member) saveCertificate(chain [][]byte) error {
+	id := *m.id
+	id.Chain = chain
+	if err := id.Save(m.deps.Dir, m.deps.Box); err != nil {
+		return err
+	}
+	m.id.Clock.AtLeast(identity.Issued(chain))
+	m.client.Certify(chain)
+	return nil
+}
+
+// renewed asks the coordinators, one after the other, for a new certificate.
+func (m *Member) renewed(ctx context.Context, now time.Time) ([][]byte, error) {
+	req := &choirv1.RenewRequest{
+		Name: m.id.Name, TimeMs: now.UnixMilli(), Chain: m.client.Certificate(),
+		Signature: seal.ProveRenewal(m.id.Key, m.id.Trusted().Subject.CommonName, m.id.Name,
+			now.UnixMilli()),
+	}
+	var errs []error
+	for _, address := range m.client.Addresses() {
+		chain, err := m.renewalAt(ctx, address, req)
+		if err == nil {
+			return chain, nil
+		}
+		errs = append(errs, fmt.Errorf("%s: %w", address, err))
+	}
+	return nil, errors.Join(errs...)
+}
+
+// renewalAt asks one coordinator. The call presents no certificate, because the old one may have
+// expired.
+func (m *Member) renewalAt(
+	ctx context.Context, address string, req *choirv1.RenewRequest,
+) ([][]byte, error) {
+	conn, err := rpc.Dial(address, transport.DialWithin(m.client.Patience(transport.InquiryDial), m.deps.Dial),
+		m.client.TLS(nil))
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, m.client.Patience(transport.CallTimeout))
+	defer cancel()
+	reply, err := choirv1.NewEnrolmentClient(conn).Renew(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	return reply.Chain, m.id.CheckCertificate(reply.Chain, m.deps.Now())
+}
+
+// RenewalDue returns when RenewIfDue has work again.
+func (m *Member) RenewalDue() time.Time { return m.renewal.due }

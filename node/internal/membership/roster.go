@@ -1,0 +1,138 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"choir.example/node/internal/identity"
+	"choir.example/node/internal/refusal"
+	"choir.example/node/internal/transport"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// KnownRoster returns the newest version of the roster that polls need not bring.
+func (m *Member) KnownRoster() uint64 { return max(m.id.Roster.Version(), m.declinedRoster) }
+
+// Trouble explains why the node cannot verify releases, nil if it can. It is safe for
+// concurrent use.
+func (m *Member) Trouble() *refusal.Error {
+	return m.refusal.Load()
+}
+
+// IsStranded reports whether the node refuses the roster, and has met coordinators outside its own.
+func (m *Member) IsStranded() bool { return m.Trouble() != nil && m.id.Roster.SawUnlisted.Load() }
+
+// UpdateRoster takes a newer roster from the reply to a poll, by way of the chain if necessary.
+func (m *Member) UpdateRoster(ctx context.Context, reply *choirv1.PollReply) {
+	m.id.Clock.Compare(reply.TimeMs)
+	if len(reply.Roster) == 0 {
+		if m.declinedRoster == 0 {
+			m.refusal.Store(nil)
+		}
+		return
+	}
+	was := m.id.Roster.Version()
+	taken, err := m.id.Roster.Take(reply.Roster, m.id, m.deps.Now())
+	if taken {
+		m.rosterChanged(was)
+	}
+	if err == nil {
+		return
+	}
+	if m.refusal.Load() == nil {
+		m.Discover(ctx, m.client.Addresses())
+	}
+	if m.id.Roster.Version() == was {
+		offered, _ := audit.DecodeRoster(reply.Roster) // err says if it is malformed
+		m.declinedRoster = offered.Version
+		m.refuseRoster(err)
+	}
+}
+
+// catchUpIfDue searches for newer rosters and the time if something suggests that the node has lost
+// track of them.
+func (m *Member) catchUpIfDue(ctx context.Context) {
+	if m.id.Roster.SawNewKey.Swap(false) {
+		m.searches = transport.Pace{}
+	}
+	var addresses []string
+	known := m.client.Addresses()
+	if m.id.Roster.SawUnlisted.Load() || m.refusal.Load() != nil || m.id.Clock.IsDoubted() {
+		addresses = known
+	}
+	if len(addresses) > 0 || m.client.HasFailed() {
+		addresses = append(addresses, transport.UnknownAddresses(m.discovery.token.Addresses, known)...)
+	}
+	if len(addresses) > 0 && m.searches.IsDue() {
+		m.Discover(ctx, addresses)
+	}
+}
+
+// Discover asks at some addresses for rosters and the time, and makes the node use what it finds.
+func (m *Member) Discover(ctx context.Context, addresses []string) {
+	was := m.id.Roster.Version()
+	m.declinedRoster = 0 // it may have more signatures by now
+	m.id.Roster.SawUnlisted.Store(false)
+	m.id.Roster.SawNewKey.Store(false)
+	found := m.discovery.search(ctx, addresses, m.client.Patience)
+	if m.id.Roster.Version() == was {
+		m.findRestored(ctx, found.mayBeRestored)
+	}
+	m.searches.Postpone(time.Second, found.reached)
+	m.searches.Pay(found.bytes)
+	switch {
+	case m.id.Roster.Version() != was:
+		m.rosterChanged(was)
+	case found.rosterErr != nil:
+		m.refuseRoster(found.rosterErr)
+	case found.timeErr != nil:
+		m.warnOnce("time not taken from the coordinators", found.timeErr)
+	}
+	if found.clockMoved {
+		m.startOver()
+	}
+}
+
+func (m *Member) rosterChanged(was uint64) {
+	if is := m.id.Roster.Version(); was > 0 && audit.RestoreBefore(is) > audit.RestoreBefore(was) {
+		m.deps.Log.Warn("the federation was restored: the old coordinators are not trusted any more",
+			"roster", is)
+	} else {
+		m.deps.Log.Info("the coordinators changed", "roster", is)
+	}
+	m.refusal.Store(nil)
+	m.declinedRoster, m.lastWarning = 0, ""
+	m.id.Roster.SawUnlisted.Store(false)
+	m.client.Prefer(m.id.Roster.Addresses())
+	m.startOver()
+}
+
+// startOver closes all connections, which were verified by another roster or time, and ends the
+// pauses after calls that may have failed for that reason.
+func (m *Member) startOver() {
+	m.client.StartOver()
+	m.searches, m.renewal.pace = transport.Pace{}, transport.Pace{}
+	m.renewal.root = nil
+}
+
+func (m *Member) refuseRoster(err error) {
+	public := "it cannot take the roster; see its log"
+	switch {
+	case errors.Is(err, identity.ErrBrokenChain):
+		public = "it refuses the roster and needs a new token"
+	case errors.Is(err, seal.ErrExpired):
+		public = "by its clock the roster's certificates are not valid"
+	}
+	m.refusal.Store(refusal.New("the node refuses the coordinators' roster: "+err.Error(), public))
+	m.warnOnce("roster not taken", err)
+}
+
+func (m *Member) warnOnce(message string, err error) {
+	if m.lastWarning != err.Error() {
+		m.lastWarning = err.Error()
+		m.deps.Log.Warn(message, "error", err)
+	}
+}

@@ -1,0 +1,83 @@
+package membership
+
+import (
+	"context"
+	"errors"
+
+	"choir.example/node/internal/identity"
+	"choir.example/node/internal/transport"
+	"choir.example/privacy/seal"
+)
+
+// A token names the coordinators' addresses and pins their roster. So a new one leads a node to
+// coordinators that it cannot find or follow. A stale one, which a service may pass at every start,
+// pins no newer roster than the node has, and changes nothing.
+
+// takeToken is Enrol for a node that is enrolled.
+func (e *enrolment) takeToken(ctx context.Context, name string) error {
+	if err := e.id.CheckName(e.deps.Dir, name); err != nil {
+		return err
+	}
+	if err := e.id.OpenTrust(e.deps.Dir, e.deps.Box, e.deps.Log); err != nil {
+		return err
+	}
+	d, err := e.openClock()
+	if err != nil {
+		return err
+	}
+	if d.token.ID != e.token.ID {
+		if !d.isOwnFederation(ctx, e.token) {
+			return foreignToken(e.id, e.token)
+		}
+		if err := identity.SaveToken(e.deps.Dir, e.deps.Box, e.token); err != nil {
+			return err
+		}
+	}
+	d.token = e.token
+	if !d.needsEnrolment(ctx) {
+		e.deps.Log.Info("this node is enrolled already; the token is not used, " +
+			"except to find newer coordinators")
+		return nil
+	}
+	if err := e.token.Check(e.deps.Now()); err != nil { // the node can still answer predictions
+		e.deps.Log.Warn("this node needs a new token", "error", identity.ClockError(err, e.deps.Now()))
+		return nil
+	}
+	return e.join(ctx)
+}
+
+// isOwnFederation reports whether the node knows a token's root, or a coordinator shows that it
+// comes before or after the node's.
+func (d *discovery) isOwnFederation(ctx context.Context, token *seal.Token) bool {
+	if d.id.Roots.Knows(token.Root) {
+		return true
+	}
+	ask := func(ctx context.Context, at string) reply { return d.ask(ctx, at, unmeasured) }
+	for t := range transport.InquireAll(ctx, token.Addresses, ask) {
+		for _, root := range t.shown {
+			if t.who.Key != nil && seal.Fingerprint(root.Raw) == token.Root &&
+				seal.LineageFrom(root).Learn(t.shown, identity.NewestStart(t.shown)).Present().Equal(t.roots.Present()) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// needsEnrolment reports whether the node's certificate is too old to renew, or a restore has lost
+// the node. It asks nobody if the token has expired.
+func (d *discovery) needsEnrolment(ctx context.Context) bool {
+	deps := d.deps
+	if d.token.Check(deps.Now()) != nil {
+		return d.id.MustEnrolAgain(deps.Now())
+	}
+	asking := *d.id
+	asking.Addresses, asking.Roster = d.token.Addresses, nil
+	c := transport.New(&asking, transport.Options{Log: deps.Log, Dial: deps.Dial, Now: deps.Now})
+	why := c.AskExclusion(ctx, transport.CallTimeout)
+	if d.id.Clock.IsDoubted() && c.Handshakes() > 0 &&
+		d.search(ctx, d.token.Addresses, unmeasured).clockMoved {
+		why = c.AskExclusion(ctx, transport.CallTimeout)
+	}
+	return errors.Is(why, transport.ErrForgotten) || d.id.MustEnrolAgain(deps.Now())
+}

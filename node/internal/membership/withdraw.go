@@ -1,0 +1,28 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"choir.example/privacy/audit"
+)
+
+// Withdraw tells one coordinator after the other, and returns the first receipt that holds. It
+// shows no certificate, because that is refused once the withdrawal is in the log.
+func (m *Member) Withdraw(ctx context.Context) (receipt []byte, failed error) {
+	w := &audit.Withdrawn{Cluster: m.id.Root.Subject.CommonName, Node: m.id.Name,
+		TimeMS: m.deps.Now().UnixMilli()}
+	w.Sign(m.id.Key)
+	for _, address := range m.client.Addresses() {
+		proof, err := m.client.WithdrawAt(ctx, address, w)
+		if err == nil {
+			receipt, err = m.id.ReceiptOf(proof, m.deps.Now())
+		}
+		if err == nil {
+			return receipt, nil
+		}
+		failed = errors.Join(failed, fmt.Errorf("%s: %w", address, err))
+	}
+	return nil, failed
+}

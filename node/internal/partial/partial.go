@@ -1,0 +1,129 @@
+// Package partial keeps transfers and fetched blobs on disk, so that they survive a restart. The
+// files are only a cache: nothing is synced and no failure is reported, because what is lost or torn
+// is transferred again.
+package partial
+
+import (
+	"encoding/binary"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"choir.example/privacy/seal"
+)
+
+// Dir is a directory of such files. A file is a row of sealed segments, each behind its big-endian
+// 32-bit length. The zero value keeps nothing.
+type Dir struct {
+	dir string
+	box *seal.Box
+}
+
+// In returns the directory at a path. It is created with its first file.
+func In(path string, box *seal.Box) Dir { return Dir{path, box} }
+
+// Sub returns a directory within p. It keeps nothing if p keeps nothing.
+func (p Dir) Sub(name string) Dir {
+	if p.dir != "" {
+		p.dir = filepath.Join(p.dir, name)
+	}
+	return p
+}
+
+const segmentBytes = 1 << 20
+
+func segmentLabel(name string, offset int) []byte {
+	return fmt.Appendf(nil, "transfer|%s|%d", name, offset)
+}
+
+// Write adds the bytes at an offset to a file that ends there. At offset 0 it replaces the file.
+func (p Dir) Write(name string, offset int, b []byte) {
+	if p.dir == "" || os.MkdirAll(p.dir, 0o700) != nil {
+		return
+	}
+	flags := os.O_WRONLY | os.O_APPEND
+	if offset == 0 {
+		flags |= os.O_CREATE | os.O_TRUNC
+	}
+	f, err := os.OpenFile(filepath.Join(p.dir, name), flags, 0o600)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	segment := make([]byte, 4, 4+min(len(b), segmentBytes)+seal.Overhead)
+	for part := range slices.Chunk(b, segmentBytes) {
+		segment = p.box.AppendSeal(segment[:4], segmentLabel(name, offset), part)
+		binary.BigEndian.PutUint32(segment, uint32(len(segment)-4))
+		if _, err := f.Write(segment); err != nil {
+			_, _ = f.Close(), os.Remove(f.Name()) // a full disk has better uses
+			return
+		}
+		offset += len(part)
+	}
+}
+
+// Take makes a file hold body. If another directory has that file already, both share it.
+func (p Dir) Take(name string, body []byte, from Dir) {
+	p.Remove(name)
+	if from.dir == "" || os.MkdirAll(p.dir, 0o700) != nil ||
+		os.Link(filepath.Join(from.dir, name), filepath.Join(p.dir, name)) != nil {
+		p.Write(name, 0, body)
+	}
+}
+
+// Remove removes a file, if it exists.
+func (p Dir) Remove(name string) {
+	if p.dir != "" {
+		_ = os.Remove(filepath.Join(p.dir, name))
+	}
+}
+
+// Read returns a file's contents up to its first damage, and cuts the file there.
+func (p Dir) Read(name string) []byte {
+	body, damage := p.Peek(name)
+	if damage >= 0 {
+		_ = os.Truncate(filepath.Join(p.dir, name), int64(damage))
+	}
+	return body
+}
+
+// Peek is read without a change to the file. damage is where that begins, or -1.
+func (p Dir) Peek(name string) (body []byte, damage int) {
+	damage = -1
+	if p.dir == "" {
+		return nil, damage
+	}
+	file, _ := os.ReadFile(filepath.Join(p.dir, name))
+	rest, body := file, file[:0] // the contents move to the front
+	for len(rest) >= 4 && uint64(binary.BigEndian.Uint32(rest)) <= uint64(len(rest)-4) {
+		end := 4 + int(binary.BigEndian.Uint32(rest))
+		part, err := p.box.OpenInPlace(segmentLabel(name, len(body)), rest[4:end])
+		if err != nil {
+			break
+		}
+		body, rest = append(body, part...), rest[end:]
+	}
+	if len(rest) > 0 {
+		damage = len(file) - len(rest)
+	}
+	if len(body) == 0 {
+		return nil, damage
+	}
+	return body, damage
+}
+
+// Files lists the directory.
+func (p Dir) Files() []os.DirEntry {
+	entries, _ := os.ReadDir(p.dir)
+	return entries
+}
+
+// KeepOnly removes all other files.
+func (p Dir) KeepOnly(names ...string) {
+	for _, e := range p.Files() {
+		if !slices.Contains(names, e.Name()) {
+			p.Remove(e.Name())
+		}
+	}
+}

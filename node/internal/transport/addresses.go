@@ -1,0 +1,140 @@
+package transport
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"choir.example/internal/canon/seeds"
+	"choir.example/node/internal/identity"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// A coordinator that failed is tried after all others for some time. That time doubles if it then
+// fails again, because each try may cost a handshake.
+const (
+	FailureMemory        = 30 * time.Second
+	longestFailureMemory = time.Hour
+)
+
+// failure is a failed call to a coordinator.
+type failure struct {
+	address string
+	at      time.Time // running time
+	memory  time.Duration
+}
+
+func (f failure) isRecent() bool { return time.Since(f.at) < f.memory }
+
+// rankAddresses sorts addresses in an order that depends on the node, so that nodes spread over the
+// coordinators (rendezvous hashing; Thaler and Ravishankar 1998, "Using Name-Based Mappings to
+// Increase Hit Rates"). If a coordinator comes or goes, only its own nodes move.
+func rankAddresses(node string, addresses []string) []string {
+	parent := seeds.Derive("choir/home/v1", 0, node, 0)
+	rank := func(address string) uint64 { return seeds.Derive("choir/home/v1", parent, address, 0) }
+	return slices.SortedFunc(slices.Values(addresses),
+		func(a, b string) int { return cmp.Compare(rank(b), rank(a)) })
+}
+
+// firstAddresses returns the addresses with which a node starts.
+func firstAddresses(id *identity.Identity) []string { return addressesFrom(id, id.Roster.Addresses()) }
+
+// addressesFrom returns some preferred addresses, then the others in the roster, then those with
+// which the node enrolled.
+func addressesFrom(id *identity.Identity, preferred []string) (all []string) {
+	for _, some := range [][]string{preferred, id.Roster.Addresses(), id.Addresses} {
+		all = append(all, rankAddresses(id.Name, UnknownAddresses(some, all))...)
+	}
+	return all
+}
+
+// UnknownAddresses returns those that are not known yet, each once, and at most maxAddresses.
+func UnknownAddresses(addresses, known []string) (out []string) {
+	for _, a := range addresses {
+		if a != "" && !slices.Contains(known, a) && !slices.Contains(out, a) && len(out) < identity.MaxAddresses {
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+// TakeAdvice prefers the addresses that a coordinator recommends. They leave out coordinators
+// that cannot open the task's updates.
+func (c *Client) TakeAdvice(advised []*choirv1.UploadAddress) {
+	var named []string
+	for _, a := range advised {
+		named = append(named, a.Address)
+	}
+	if len(named) > 0 {
+		c.Prefer(named)
+	}
+}
+
+// Prefer makes the client try some addresses before all others that the identity has.
+func (c *Client) Prefer(addresses []string) { c.UseOnly(addressesFrom(c.id, addresses)) }
+
+// UseOnly makes the client try exactly these addresses, in this order. There must be at least one.
+func (c *Client) UseOnly(all []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.addresses = slices.Clone(all)
+	gone := func(address string) bool { return !slices.Contains(c.addresses, address) }
+	c.hangUp(gone) // these are not used any more
+	c.failed = slices.DeleteFunc(c.failed, func(f failure) bool { return gone(f.address) })
+}
+
+// Addresses returns the addresses in the order in which to try them.
+func (c *Client) Addresses() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.order()
+}
+
+// order puts addresses that failed lately last, the latest failure at the end. The caller holds
+// c.mu.
+func (c *Client) order() []string {
+	var last []string
+	for _, f := range c.failed {
+		if f.isRecent() && slices.Contains(c.addresses, f.address) {
+			last = append(last, f.address)
+		}
+	}
+	first := slices.DeleteFunc(slices.Clone(c.addresses),
+		func(address string) bool { return slices.Contains(last, address) })
+	return append(first, last...)
+}
+
+// lastCallFailed reports whether the last call to an address failed.
+func (c *Client) lastCallFailed(address string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.ContainsFunc(c.failed, func(f failure) bool { return f.address == address })
+}
+
+// noteFailure records a failed call, and returns the number of addresses.
+func (c *Client) noteFailure(address string) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	memory := FailureMemory
+	if i := slices.IndexFunc(c.failed, func(f failure) bool { return f.address == address }); i >= 0 {
+		memory = c.failed[i].memory
+		if !c.failed[i].isRecent() {
+			memory = min(2*memory, longestFailureMemory)
+		}
+	}
+	c.clearFailure(address)
+	c.failed = append(c.failed, failure{address, time.Now(), memory})
+	return len(c.addresses)
+}
+
+// noteSuccess records a successful call.
+func (c *Client) noteSuccess(address string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.clearFailure(address)
+}
+
+// clearFailure forgets the failure of an address. The caller holds c.mu.
+func (c *Client) clearFailure(address string) {
+	c.failed = slices.DeleteFunc(c.failed, func(f failure) bool { return f.address == address })
+}

@@ -1,0 +1,57 @@
+package transport
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// Each node has its own order of coordinators, which does not depend on the order of the addresses
+// that it learnt. Nodes spread evenly. If a coordinator goes, only its nodes move.
+func TestNodesSpreadOverCoordinators(t *testing.T) {
+	all := []string{"10.0.0.1:7100", "10.0.0.2:7100", "10.0.0.3:7100"}
+	first := map[string]int{}
+	for i := range 3000 {
+		node := fmt.Sprint("node-", i)
+		order := rankAddresses(node, all)
+		first[order[0]]++
+		if again := rankAddresses(node, []string{all[2], all[0], all[1]}); !slices.Equal(order, again) {
+			t.Fatalf("%s goes by %q and by %q", node, order, again)
+		}
+		if left := rankAddresses(node, all[1:]); !slices.Equal(left,
+			slices.DeleteFunc(order, func(a string) bool { return a == all[0] })) {
+			t.Fatalf("%s: without the first %q, before %q", node, left, order)
+		}
+	}
+	for _, address := range all {
+		if n := first[address]; n < 900 || n > 1100 { // 1000 with a deviation of 26
+			t.Errorf("%s is the first of %d nodes", address, n)
+		}
+	}
+}
+
+// A coordinator that failed comes last for half a minute, or until a call succeeds.
+func TestFailedCoordinatorsComeLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestFederation(t, "test").client("c1", "c2", "c3")
+		wants := func(what string, want ...string) {
+			t.Helper()
+			if got := c.Addresses(); !slices.Equal(got, want) {
+				t.Errorf("%s: %q, want %q", what, got, want)
+			}
+		}
+		c.noteFailure("c1")
+		wants("one failed", "c2", "c3", "c1")
+		time.Sleep(FailureMemory / 2)
+		c.noteFailure("c2")
+		wants("two failed", "c3", "c1", "c2")
+		c.noteFailure("c3")
+		wants("all failed", "c1", "c2", "c3")
+		c.noteSuccess("c2")
+		wants("the second is back", "c2", "c1", "c3")
+		time.Sleep(FailureMemory / 2)
+		wants("the first is forgiven", "c1", "c2", "c3")
+	})
+}

@@ -1,0 +1,128 @@
+package transport
+
+import (
+	"context"
+
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// AskRelease asks one coordinator after the other for a release, once each, until take accepts the
+// answer.
+func (c *Client) AskRelease(
+	ctx context.Context, ref *choirv1.ReleaseRef, head *choirv1.ProveHeadRequest,
+	take func(rel *choirv1.Release, address string) error,
+) error {
+	return c.once(ctx, &route{}, func(ctx context.Context, l *link) error {
+		return l.call(ctx, CallTimeout, always, func(ctx context.Context, _ *watchdog) error {
+			rel, err := l.GetRelease(ctx,
+				&choirv1.ReleaseRequest{Model: ref.Model, Version: ref.Version, Head: head})
+			if err != nil {
+				return err
+			}
+			return take(rel, l.address)
+		})
+	})
+}
+
+// SyncOrders asks one coordinator after the other, once each, until take accepts the reply.
+func (c *Client) SyncOrders(
+	ctx context.Context, req *choirv1.SyncOrdersRequest, take func(*choirv1.SyncOrdersReply) error,
+) error {
+	if c.IsRevoked() {
+		return c.inquireOrders(ctx, req, take)
+	}
+	return c.once(ctx, &route{}, func(ctx context.Context, l *link) error {
+		return l.call(ctx, CallTimeout, always, func(ctx context.Context, _ *watchdog) error {
+			reply, err := choirv1.NewOrdersClient(l.conn).Sync(ctx, req)
+			if err != nil {
+				return err
+			}
+			return take(reply)
+		})
+	})
+}
+
+// inquireOrders is syncOrders for a revoked node, whose certificate fails each handshake.
+func (c *Client) inquireOrders(
+	ctx context.Context, req *choirv1.SyncOrdersRequest, take func(*choirv1.SyncOrdersReply) error,
+) (err error) {
+	chain := c.Certificate()
+	req.Member = &choirv1.MembershipRequest{Chain: chain,
+		Signature: seal.ProveMembership(c.id.Key, chain[0])}
+	ask := func(address string) error {
+		conn, err := c.dialAnonymously(address)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		ctx, cancel := context.WithTimeout(ctx, c.Patience(InquiryTimeout))
+		defer cancel()
+		reply, err := choirv1.NewOrdersClient(conn).Sync(ctx, req)
+		if err != nil {
+			return err
+		}
+		return take(reply)
+	}
+	for _, address := range c.Addresses() {
+		if err = ask(address); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+// ProveHead asks one coordinator after the other, once each, until take accepts the reply. That is
+// nil if a coordinator does not know the call.
+func (c *Client) ProveHead(
+	ctx context.Context, req *choirv1.ProveHeadRequest, take func(*choirv1.ProveHeadReply) error,
+) error {
+	return c.once(ctx, &route{}, func(ctx context.Context, l *link) error {
+		return l.call(ctx, CallTimeout, always, func(ctx context.Context, _ *watchdog) error {
+			reply, err := choirv1.NewHeadsClient(l.conn).Prove(ctx, req)
+			if err != nil && status.Code(err) != codes.Unimplemented {
+				return err
+			}
+			return take(reply)
+		})
+	})
+}
+
+// Succeed asks one coordinator after the other, once each, until one accepts or refuses a claim.
+// isAnswer tells a refusal from a failed call.
+func (c *Client) Succeed(
+	ctx context.Context, req *choirv1.SucceedRequest, isAnswer func(error) bool,
+) (reply *choirv1.SucceedReply, err error) {
+	var said error
+	err = c.once(ctx, &route{}, func(ctx context.Context, l *link) error {
+		return l.call(ctx, CallTimeout, always, func(ctx context.Context, _ *watchdog) error {
+			reply, said = choirv1.NewSuccessionsClient(l.conn).Succeed(ctx, req)
+			if isAnswer(said) {
+				return nil
+			}
+			return said
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	return reply, said
+}
+
+// AskLearnt asks which releases have learnt from this node. A person waits for the answer, so it tries
+// each coordinator only once.
+func (c *Client) AskLearnt(ctx context.Context) (all []*choirv1.LearntRelease, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Patience(CallTimeout))
+	defer cancel()
+	err = c.once(ctx, &route{}, func(ctx context.Context, l *link) error {
+		return l.call(ctx, CallTimeout, always, func(ctx context.Context, _ *watchdog) error {
+			reply, err := choirv1.NewLineageClient(l.conn).Learnt(ctx, &choirv1.LearntRequest{})
+			all = reply.GetReleases()
+			return err
+		})
+	})
+	return all, err
+}

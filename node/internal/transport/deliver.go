@@ -1,0 +1,55 @@
+package transport
+
+import (
+	"context"
+	"time"
+
+	"choir.example/internal/pause"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// SettleTimeout is how long AskOutcome tries on a fast line.
+const SettleTimeout = 30 * time.Second
+
+// Deliver repeats a sealed upload until accept takes a coordinator's outcome, or ctx ends.
+func (c *Client) Deliver(ctx context.Context, u *Upload, accept func(*choirv1.Outcome) error) error {
+	return c.try(ctx, &u.route, func(ctx context.Context, l *link) error {
+		out, err := u.send(ctx, l)
+		if err == nil {
+			return accept(out)
+		}
+		if status.Code(err) == codes.InvalidArgument {
+			// try again: after the round there is a signed refusal
+			c.log.Warn("update refused without a signature", "job", u.Key.GetJob(),
+				"round", u.Key.GetRound(), "attempt", u.Key.GetAttempt(), "error", err)
+			_ = pause.For(ctx, LastBackoff) // try checks ctx
+		}
+		return err
+	})
+}
+
+// AskOutcome asks what became of an update until accept takes a coordinator's outcome. The error is
+// final if the coordinators do not know the round.
+func (c *Client) AskOutcome(
+	ctx context.Context, key *choirv1.RoundKey, update [32]byte, accept func(*choirv1.Outcome) error,
+) error {
+	ctx, cancel := context.WithTimeout(ctx, c.Patience(SettleTimeout))
+	defer cancel()
+	return c.try(ctx, &route{}, func(ctx context.Context, l *link) error {
+		var out *choirv1.Outcome
+		err := l.call(ctx, CallTimeout, always, func(ctx context.Context, _ *watchdog) (err error) {
+			out, err = l.GetOutcome(ctx, &choirv1.OutcomeRequest{Key: key, Update: update[:]})
+			return err
+		})
+		if status.Code(err) == codes.NotFound {
+			return Final(err)
+		}
+		if err != nil {
+			return err
+		}
+		return accept(out)
+	})
+}

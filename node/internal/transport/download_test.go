@@ -1,0 +1,97 @@
+package transport
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/internal/canon/blob"
+	"choir.example/internal/testutil/slow"
+	"choir.example/node/internal/fedtest"
+	"choir.example/node/internal/nodetest"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// The node fetches a blob from any coordinator that has it. It refuses wrong, long, short and
+// stalled ones.
+func TestFetchTakesTheBlobOnly(t *testing.T) {
+	slow.Test(t)
+	body := bytes.Repeat([]byte("model"), 100_000)
+	id := blob.ID(body)
+	endless := func(data []byte) func(*choirv1.BlobRequest, choirv1.Nodes_GetBlobServer) error {
+		return func(_ *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
+			for {
+				if err := stream.Send(&choirv1.BlobChunk{Data: data, Total: uint64(len(body))}); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	for name, c := range map[string]struct {
+		blob func(*choirv1.BlobRequest, choirv1.Nodes_GetBlobServer) error
+		say  string
+	}{
+		"another blob": {fedtest.Chunks(uint64(len(body)), append([]byte("M"), body[1:]...)),
+			"another blob than requested"},
+		"cut": {fedtest.Chunks(uint64(len(body)), body[:400_000]),
+			"stream ended after 400000 of 500000 bytes"},
+		"nothing":         {fedtest.Chunks(0), "stream ended after 0 of 0 bytes"},
+		"no end":          {endless(body[:300_000]), "chunk of 300000 bytes after 300000 of 500000"},
+		"empty chunks":    {endless(nil), "chunk of 0 bytes after 0"},
+		"too large":       {fedtest.Chunks(1<<40, body), "blob of 1099511627776 bytes is too large"},
+		"too large chunk": {fedtest.Chunks(5<<20, make([]byte, 5<<20)), "larger than max"},
+		"stalled": {func(_ *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
+			_ = stream.Send(&choirv1.BlobChunk{Data: body[:10], Total: uint64(len(body))})
+			<-stream.Context().Done()
+			return nil
+		}, "the coordinator stopped sending"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newTestFederation(t, "test")
+				p.Coordinator("c1", &fedtest.Service{OnBlob: c.blob})
+				p.Coordinator("c2", &fedtest.Service{OnBlob: fedtest.Chunks(uint64(len(body)), body[:200_000], body[200_000:])})
+				start := time.Now()
+				got, err := p.client("c1", "c2").Fetch(t.Context(), &Download{ID: id[:]})
+				if err != nil || !bytes.Equal(got, body) {
+					t.Fatalf("%d bytes, %v", len(got), err)
+				}
+				if p.Log.Count(c.say) == 0 {
+					t.Errorf("the log does not say %q: %s", c.say, p.Log)
+				}
+				if time.Since(start) > stallTimeout+time.Second {
+					t.Errorf("it took %v", time.Since(start))
+				}
+				start = time.Now()
+				_, err = p.client("c1").Fetch(t.Context(), &Download{ID: id[:]})
+				nodetest.WantError(t, err, fmt.Sprintf("fetch blob %x", id))
+				if took := time.Since(start); took > FetchTimeout {
+					t.Errorf("it gave up after %v", took)
+				}
+			})
+		})
+	}
+	_, err := newTestFederation(t, "test").client("c1").Fetch(t.Context(), &Download{ID: []byte("short")})
+	nodetest.WantError(t, err, "id of 5 bytes")
+}
+
+// A wrong beginning from one coordinator does not spoil the download from the next.
+func TestDownloadDropsAWrongBeginning(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, body := newTestFederation(t, "test"), []byte("0123456789")
+		p.Coordinator("c1", &fedtest.Service{OnBlob: fedtest.Chunks(10, []byte("xxxx"))})
+		var offsets []uint64
+		p.Coordinator("c2", &fedtest.Service{OnBlob: func(r *choirv1.BlobRequest, s choirv1.Nodes_GetBlobServer) error {
+			offsets = append(offsets, r.Offset)
+			return s.Send(&choirv1.BlobChunk{Data: body[r.Offset:], Total: 10, Offset: r.Offset})
+		}})
+		id := blob.ID(body)
+		got, err := p.client("c1", "c2").Fetch(t.Context(), &Download{ID: id[:]})
+		if !bytes.Equal(got, body) || !slices.Equal(offsets, []uint64{4, 0}) {
+			t.Errorf("%q, %v, from offsets %v", got, err, offsets)
+		}
+	})
+}

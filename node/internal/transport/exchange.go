@@ -1,0 +1,53 @@
+package transport
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"choir.example/internal/pause"
+	"choir.example/node/internal/masking"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// leastExchangeWait is the shortest time for which a coordinator may hold an exchange. Each new
+// call carries the message again.
+const leastExchangeWait = 5 * time.Second
+
+// Exchange sends the message of a step of a masked round, to any coordinator, until the round is
+// over or asks for another step. It watches its coordinator as a poll does.
+func (c *Client) Exchange(
+	ctx context.Context, req *choirv1.ExchangeRequest, wait time.Duration,
+) (reply *choirv1.ExchangeReply, err error) {
+	wait = max(wait, leastExchangeWait)
+	req.WaitMs = uint64(wait.Milliseconds())
+	began, r := time.Now(), &route{}
+	ask := func(ctx context.Context, l *link) (err error) {
+		attended := max(EagerTime-time.Since(began), c.Patience(2*quiet))
+		err = l.call(ctx, wait+CallTimeout, attended, func(ctx context.Context, _ *watchdog) error {
+			reply, err = choirv1.NewMaskingClient(l.conn).Exchange(ctx, req)
+			return err
+		})
+		if status.Code(err) == codes.InvalidArgument {
+			return Final(err)
+		}
+		return err
+	}
+	for {
+		asked := time.Now()
+		if err := c.try(ctx, r, ask); err != nil {
+			return nil, fmt.Errorf("step %s: %w", masking.StepName(req.Step), err)
+		}
+		c.line.noteBusy(time.Duration(reply.BusyMs) * time.Millisecond)
+		if reply.Over || reply.Step != req.Step {
+			return reply, nil
+		}
+		// A coordinator that does not hold the call must not make the node spin.
+		if err := pause.For(ctx, 5*FirstBackoff-time.Since(asked)); err != nil {
+			return nil, err
+		}
+	}
+}

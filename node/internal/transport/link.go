@@ -1,0 +1,184 @@
+package transport
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"choir.example/internal/pause"
+	"choir.example/internal/rpc"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/status"
+)
+
+// link is the connection to one coordinator. The kernel keeps the connections of a stopped or
+// hanging process alive. So if no data arrives for a while during a call, the node sends a probe. If
+// nothing answers that either, the call moves to another coordinator. The connection stays until
+// the silence is much longer, because the line may be slow or the coordinator busy.
+type link struct {
+	choirv1.NodesClient
+	address string
+	conn    *grpc.ClientConn
+	client  *Client
+
+	dials    atomic.Int64 // counts its connections
+	cuts     atomic.Int64 // counts those that ended after they had lasted
+	received atomic.Int64 // bytes
+
+	mu     sync.Mutex // guards the fields below
+	heard  time.Time  // when data last arrived
+	probed time.Time  // when the probe under way was sent; zero without one
+	dead   bool       // it was closed for its silence
+}
+
+// errSilent ends a call to a coordinator that stopped answering.
+var errSilent = status.Error(codes.DeadlineExceeded, "the coordinator has fallen silent")
+
+// connect returns a link. It uses the network only at the first call.
+func (c *Client) connect(address string) (*link, error) {
+	l := &link{address: address, client: c}
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := c.dial(ctx, address)
+		if err != nil {
+			return nil, err
+		}
+		l.dials.Add(1)
+		return &watchedConn{conn, l, time.Now()}, nil
+	}
+	cred := &seal.Credential{Chain: c.chain, Key: c.id.Key}
+	// The node's own timeouts and back-off decide, not gRPC's.
+	params := grpc.ConnectParams{MinConnectTimeout: longestBusy, Backoff: backoff.Config{
+		BaseDelay: refusedBackoff, Multiplier: 1, MaxDelay: refusedBackoff}}
+	var err error
+	l.conn, err = rpc.Dial(address, dial, c.TLS(cred),
+		append(rpc.EdgeClient(), grpc.WithConnectParams(params))...)
+	if err != nil {
+		return nil, fmt.Errorf("connect to %s: %w", address, err)
+	}
+	l.NodesClient = choirv1.NewNodesClient(l.conn)
+	return l, nil
+}
+
+// isUsable reports whether a call would find a connection, or make one.
+func (l *link) isUsable() bool {
+	s := l.conn.GetState()
+	return s != connectivity.TransientFailure && s != connectivity.Shutdown
+}
+
+// watchedConn records when data arrives, so that a slow line does not look like silence.
+type watchedConn struct {
+	net.Conn
+	link   *link
+	opened time.Time
+}
+
+func (c *watchedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if n > 0 {
+		c.link.received.Add(int64(n))
+		c.link.mu.Lock()
+		c.link.heard = time.Now()
+		c.link.mu.Unlock()
+	}
+	return n, err
+}
+
+func (c *watchedConn) Close() error {
+	if time.Since(c.opened) > quiet {
+		c.link.cuts.Add(1)
+	}
+	return c.Conn.Close()
+}
+
+// silence returns the time since data arrived, and how long the probe under way has had none.
+func (l *link) silence() (all, probed time.Duration, probing bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	all = time.Since(l.heard)
+	return all, min(all, time.Since(l.probed)), !l.probed.IsZero()
+}
+
+func (l *link) isDead() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.dead
+}
+
+// probe sends a request that every version of a coordinator answers at once, even if with an error.
+// The probe outlives the call that asked for it: a late answer measures the line, and if no data
+// comes at all, the link is dead.
+func (l *link) probe() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.probed.IsZero() {
+		return
+	}
+	l.probed = time.Now()
+	open, answered := context.WithCancel(context.Background())
+	l.client.probes.Go(func() {
+		defer answered()
+		ready := l.conn.GetState() == connectivity.Ready
+		_, _ = choirv1.NewEnrolmentClient(l.conn).Membership(open, &choirv1.MembershipRequest{})
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if ready && !l.heard.Before(l.probed) {
+			l.client.line.noteRoundTrip(l.heard.Sub(l.probed))
+		}
+		l.probed = time.Time{}
+	})
+	l.client.probes.Go(func() {
+		for left := deadTimeout; pause.For(open, left) == nil; {
+			_, silent, _ := l.silence()
+			if left = l.client.line.deadTimeout() - silent; left <= 0 {
+				l.bury(silent)
+				return
+			}
+		}
+	})
+}
+
+// bury closes a link that has been silent for so long. If all others have been, too, it closes them:
+// the node's address may have changed, which breaks all connections.
+func (l *link) bury(silent time.Duration) {
+	c := l.client
+	c.line.deaths.Add(1)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := true
+	for _, other := range c.links {
+		d, _, _ := other.silence()
+		all = all && d >= silent
+	}
+	l.mu.Lock()
+	l.dead = true
+	l.mu.Unlock()
+	c.hangUp(func(address string) bool { return all || c.links[address] == l })
+}
+
+// TLS returns the configuration for connections to coordinators in the roster. Each handshake uses
+// the newest root at that time, and teaches the node later ones.
+func (c *Client) TLS(cred *seal.Credential) *tls.Config {
+	config := seal.ClientTLS(cred, c.id.Trusted(), c.now, "h2", nil)
+	config.VerifyConnection = func(cs tls.ConnectionState) error {
+		c.reachability.handshakes.Add(1)
+		verifier := seal.ClientTLS(nil, c.id.Trusted(), c.now, "h2", c.id.Roster.Check)
+		if err := verifier.VerifyConnection(cs); err != nil {
+			return c.id.Clock.Blame(err)
+		}
+		if c.id.Roots != nil {
+			c.id.Roots.Learn(cs.PeerCertificates, c.now())
+		}
+		return nil
+	}
+	return config
+}

@@ -1,0 +1,128 @@
+package transport
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// PollFailure is what a node does when its polls fail. The polling goroutine calls the functions.
+// Any may be nil.
+type PollFailure struct {
+	// Recover follows each failure. It may renew the certificate, or look for other coordinators.
+	Recover func(ctx context.Context)
+	// IsStranded reports that the node refuses the coordinators that answer. Polls then pause.
+	IsStranded func() bool
+	Revoked    func() // follows each failed poll of a revoked node
+}
+
+// EagerTime is how long after a task a node checks that the polled coordinator is alive, because
+// the next task may come at any moment. Later it sends nothing and notices a failure less soon.
+const EagerTime = 30 * time.Second
+
+// Poll asks for work and waits for it. After a failed call, to this coordinator or to all, it does
+// not wait for work, so that the answer shows at once whether the coordinator is alive.
+func (c *Client) Poll(
+	ctx context.Context, req *choirv1.PollRequest,
+) (reply *choirv1.PollReply, err error) {
+	wait, report := req.WaitMs, req.Report
+	c.polls.failed = func(err error, all bool) {
+		if c.OnPollFailure.Recover != nil {
+			c.OnPollFailure.Recover(ctx)
+		}
+		if all {
+			c.handleNoAnswer(ctx, err)
+		}
+	}
+	err = c.try(ctx, &c.polls, func(ctx context.Context, l *link) (err error) {
+		req.WaitMs, req.Report = wait, report
+		reply, err = c.pollAt(ctx, l, req)
+		return err
+	})
+	return reply, err
+}
+
+// sentReport is the report that a connection has carried last.
+type sentReport struct {
+	link   *link
+	dial   int64
+	report *choirv1.NodeReport
+}
+
+// pollAt polls one coordinator. It changes the request.
+func (c *Client) pollAt(
+	ctx context.Context, l *link, req *choirv1.PollRequest,
+) (reply *choirv1.PollReply, err error) {
+	attended, sent := EagerTime-time.Since(c.worked), c.reported
+	if c.reachability.isUnreachable() || c.lastCallFailed(l.address) {
+		req.WaitMs = 0
+	}
+	if req.WaitMs == 0 || req.Working != nil {
+		attended = always
+	}
+	if sent.link == l && sent.dial == l.dials.Load() && proto.Equal(sent.report, req.Report) {
+		req.Report = nil
+	}
+	roundTrip, _ := c.line.state()
+	c.polled, c.reported, req.RoundTripMs = l.address, sentReport{}, uint32(roundTrip.Milliseconds())
+	within := time.Duration(req.WaitMs)*time.Millisecond + CallTimeout
+	err = l.call(ctx, within, attended, func(ctx context.Context, _ *watchdog) error {
+		reply, err = l.Poll(ctx, req)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	c.reported = sent
+	if req.Report != nil {
+		c.reported = sentReport{l, l.dials.Load(), req.Report}
+	}
+	c.line.noteBusy(time.Duration(reply.BusyMs) * time.Millisecond)
+	c.reachability.noteAnswer()
+	return reply, nil
+}
+
+// GoodbyeTimeout is how long a stopping node waits for one coordinator. It tries two.
+const GoodbyeTimeout = 250 * time.Millisecond
+
+// Goodbye polls one last time. It tries the last polled coordinator, which would miss the node, and
+// then the next one.
+func (c *Client) Goodbye(ctx context.Context, req *choirv1.PollRequest) {
+	addresses := c.Addresses()
+	if i := slices.Index(addresses, c.polled); i > 0 {
+		addresses = slices.Insert(slices.Delete(addresses, i, i+1), 0, c.polled)
+	}
+	for _, address := range addresses[:min(2, len(addresses))] {
+		err := c.lastPoll(ctx, address, req)
+		if err == nil {
+			return
+		}
+		c.log.Debug("goodbye to a coordinator failed", "address", address, "error", err)
+	}
+}
+
+func (c *Client) lastPoll(ctx context.Context, address string, req *choirv1.PollRequest) error {
+	ctx, cancel := context.WithTimeout(ctx, GoodbyeTimeout)
+	defer cancel()
+	l, err := c.to(address)
+	if err == nil {
+		_, err = l.Poll(ctx, req)
+	}
+	return err
+}
+
+// NoteTaskEnd records that a task has ended now, so that the next may come at any moment. Only the
+// polling goroutine may call it.
+func (c *Client) NoteTaskEnd() { c.worked = time.Now() }
+
+// StartOver closes all connections, which were verified by another roster or time. It also ends the
+// pauses after calls that may have failed for that reason. Only the polling goroutine may call it.
+func (c *Client) StartOver() {
+	c.hangUpAll()
+	c.reachability.askAgain()
+	c.polls.since = time.Time{}
+}

@@ -1,0 +1,69 @@
+package transport
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/internal/rpc"
+	"choir.example/node/internal/fedtest"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// A node stays with a coordinator that says to wait, on the same connection.
+func TestBusyCoordinatorIsWaitedFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, s, tries := newTestFederation(t, "test"), &fedtest.Service{}, 0
+		cred := p.Coordinator("c1", s)
+		p.Coordinator("c2", &fedtest.Service{})
+		s.OnUpload = func(stream choirv1.Nodes_UploadServer) error {
+			if tries++; tries < 4 {
+				return rpc.Wait(10*time.Second, "busy")
+			}
+			h, _, _ := fedtest.Drain(stream)
+			for range 10 {
+				time.Sleep(3 * time.Second)
+				_ = stream.Send(&choirv1.UploadReply{Body: &choirv1.UploadReply_Wait{Wait: true}})
+			}
+			return stream.Send(fedtest.AnswerWith(fedtest.SignedReceipt(cred, "c1",
+				fedtest.ReceiptFor(fedtest.Header("node-01"), [32]byte(h.Update)))))
+		}
+		c := p.client("c1", "c2")
+		began := time.Now()
+		err := c.Deliver(t.Context(), sealedUpload(t, c), wantReceipt)
+		if links := c.links; err != nil || tries != 4 || time.Since(began) < 45*time.Second ||
+			len(links) != 1 || links["c1"].dials.Load() != 1 {
+			t.Errorf("%v after %d tries and %v, with links %v", err, tries, time.Since(began), links)
+		}
+	})
+}
+
+// Nodes that fail together do not come back together, and come back less and less often.
+func TestRetriesBackOffWithJitter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, last := newTestFederation(t, "test"), map[time.Duration]bool{}
+		for i := range 10 {
+			c, began := New(p.Identity(fmt.Sprint("n", i), "c1"), p.options()), time.Now()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+			var tries []time.Duration
+			_ = c.try(ctx, &route{}, func(context.Context, *link) error {
+				tries = append(tries, time.Since(began))
+				return status.Error(codes.Unavailable, "away")
+			})
+			cancel()
+			c.Close()
+			last[tries[10]] = true
+			if tries[1] > 2*FirstBackoff || len(tries) < 100 || len(tries) > 200 {
+				t.Errorf("%d tries in an hour, the second after %v", len(tries), tries[1])
+			}
+		}
+		if len(last) != 10 {
+			t.Errorf("tenth tries at %v", last)
+		}
+	})
+}

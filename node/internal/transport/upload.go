@@ -1,0 +1,198 @@
+package transport
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"time"
+
+	"choir.example/node/internal/partial"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Timeouts on a fast line, after which an upload moves to another coordinator.
+const (
+	AckTimeout  = 2 * time.Second  // for the acknowledgement of a chunk
+	WaitTimeout = 10 * time.Second // for the outcome after the last chunk, or after "wait"
+)
+
+// Files of an upload among a task's partials.
+const (
+	envelopeFile = "envelope"
+	holderFile   = "holder" // says what the envelope is, and which coordinator has its beginning
+)
+
+// Upload is a sealed update on its way. It resumes at the coordinator that has its beginning. Only
+// the same ciphertext resumes, identified by its digest. Set the exported fields, and call Seal.
+type Upload struct {
+	Key      *choirv1.RoundKey
+	Update   [32]byte // digest of the payload; Seal sets it
+	To       []string // recipients
+	Resumes  bool     // the coordinators can resume
+	Disk     partial.Dir
+	Progress func(done, total uint64)
+
+	envelope []byte
+	digest   [32]byte // of the envelope
+	route    route
+	began    time.Time
+	sent     bool              // some coordinator may have a part
+	most     map[string]uint64 // by address: bytes that it has acknowledged
+	saved    string            // the holder on disk; empty: the envelope is not there
+	wentBack bool              // since the last progress
+}
+
+// Seal makes the envelope, or takes the one that an earlier process began to send.
+func (u *Upload) Seal(payload []byte, key ed25519.PrivateKey) (err error) {
+	u.began, u.most = time.Now(), map[string]uint64{}
+	if saved := u.Disk.Read(holderFile); saved != nil {
+		u.Update, u.envelope = seal.UpdateDigest(payload), u.Disk.Read(envelopeFile)
+		u.digest = sha256.Sum256(u.envelope)
+		if holder, same := strings.CutPrefix(string(saved), u.fingerprint()); same {
+			u.route.first, u.saved, u.sent = holder, holder, true
+			return nil
+		}
+	}
+	u.envelope, u.Update, err = seal.SealUpdate(payload, key, u.To)
+	u.digest = sha256.Sum256(u.envelope)
+	return err
+}
+
+func (u *Upload) fingerprint() string { return fmt.Sprintf("%x %x %q ", u.Update, u.digest, u.To) }
+
+// acknowledged records how much a coordinator has.
+func (u *Upload) acknowledged(address string, bytes uint64) {
+	size := uint64(len(u.envelope))
+	u.Progress(bytes, size)
+	if !u.Resumes {
+		return
+	}
+	u.route.first, u.wentBack = address, false
+	if bytes > u.most[address] {
+		u.most[address], u.route.advanced = bytes, true
+	}
+	if u.saved == address || size-bytes < tlsRecord || time.Since(u.began) < keepAfter {
+		return
+	}
+	if u.saved == "" {
+		u.Disk.Write(envelopeFile, 0, u.envelope)
+	}
+	u.Disk.Write(holderFile, 0, []byte(u.fingerprint()+address))
+	u.saved = address
+}
+
+// send sends the rest of the envelope to one coordinator, and returns the outcome.
+func (u *Upload) send(ctx context.Context, l *link) (out *choirv1.Outcome, err error) {
+	err = l.call(ctx, AckTimeout, always, func(ctx context.Context, w *watchdog) error {
+		stream, err := l.Upload(ctx)
+		if err != nil {
+			return err
+		}
+		s := &uploadStream{Upload: u, stream: stream, watchdog: w, size: uint64(len(u.envelope))}
+		out, err = s.run()
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("upload: %w", err)
+	}
+	return out, nil
+}
+
+// uploadStream is one try of an upload.
+type uploadStream struct {
+	*Upload
+	stream   choirv1.Nodes_UploadClient
+	watchdog *watchdog
+	window   window
+
+	size, next, arrived uint64 // bytes: of the envelope, sent, acknowledged
+}
+
+// run sends chunks as their acknowledgements allow. Errors of sending appear when the stream is read.
+func (s *uploadStream) run() (*choirv1.Outcome, error) {
+	asking := s.sent && s.Resumes
+	_ = s.stream.Send(&choirv1.UploadRequest{Body: &choirv1.UploadRequest_Header{
+		Header: &choirv1.UploadHeader{Key: s.Key, Update: s.Update[:], Size: s.size,
+			Envelope: s.digest[:], Resume: asking}}})
+	s.sent = true
+	for s.expect(); ; {
+		if !asking {
+			s.fill()
+		}
+		m, err := s.stream.Recv()
+		switch body := m.GetBody().(type) {
+		case *choirv1.UploadReply_Outcome:
+			return body.Outcome, nil
+		case *choirv1.UploadReply_Offset:
+			asking, err = false, s.resumeAt(body.Offset, asking)
+		case *choirv1.UploadReply_Acknowledged:
+			err = s.advance(body.Acknowledged)
+		case *choirv1.UploadReply_Wait:
+			s.expect()
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (s *uploadStream) expect() {
+	if s.arrived < s.size {
+		s.watchdog.expect(AckTimeout, "the coordinator does not acknowledge the update")
+	} else {
+		s.watchdog.expect(WaitTimeout, "the coordinator does not decide about the update")
+	}
+}
+
+// resumeAt goes on where the coordinator says.
+func (s *uploadStream) resumeAt(offset uint64, asked bool) error {
+	if !asked || offset > s.size {
+		return fmt.Errorf("unexpected offset %d of %d bytes", offset, s.size)
+	}
+	if s.saved != "" && s.watchdog.link.address != s.route.first && !s.wentBack {
+		s.wentBack = true
+		return errGoBack
+	}
+	s.next, s.arrived = offset, offset
+	s.expect()
+	return nil
+}
+
+// advance takes an acknowledgement.
+func (s *uploadStream) advance(arrived uint64) error {
+	if arrived > s.next {
+		return fmt.Errorf("%d of %d bytes acknowledged", arrived, s.next)
+	}
+	l := s.watchdog.link
+	if arrived > s.arrived {
+		s.window.acknowledged(arrived-s.arrived, &l.client.line)
+		s.arrived = arrived
+		s.acknowledged(l.address, arrived)
+		s.expect()
+	}
+	return nil
+}
+
+// fill sends what the window allows.
+func (s *uploadStream) fill() {
+	for window, chunk := s.window.size(); s.next < s.size && s.next-s.arrived < window; {
+		end := min(s.next+chunk, s.size)
+		body := &choirv1.UploadRequest_Chunk{Chunk: s.envelope[s.next:end]}
+		if s.stream.Send(&choirv1.UploadRequest{Body: body}) != nil {
+			return
+		}
+		s.next = end
+		if end == s.size {
+			_ = s.stream.CloseSend()
+		}
+	}
+}
+
+// Size returns the bytes of the sealed envelope.
+func (u *Upload) Size() int { return len(u.envelope) }
+
+// UploadFiles returns the names of an upload's files in its directory.
+func UploadFiles() []string { return []string{envelopeFile, holderFile} }

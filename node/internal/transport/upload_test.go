@@ -1,0 +1,40 @@
+package transport
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"choir.example/node/internal/fedtest"
+	"choir.example/node/internal/partial"
+	"choir.example/privacy/seal"
+)
+
+// After a restart the same ciphertext goes on, unless the update or its recipients differ.
+func TestOnlyStoredCiphertextResumes(t *testing.T) {
+	p := newTestFederation(t, "test")
+	key, payload := p.Key(), make([]byte, 100_000)
+	disk := partial.In(t.TempDir(), fedtest.Box(t, t.TempDir()))
+	to := []string{fedtest.Must(seal.NewEpochKey(1)).Recipient()}
+	others := []string{fedtest.Must(seal.NewEpochKey(1)).Recipient()}
+	sealed := func(payload []byte, to []string) *Upload {
+		u := &Upload{To: to, Resumes: true, Disk: disk, Progress: func(_, _ uint64) {}}
+		if err := u.Seal(payload, key); err != nil {
+			t.Fatal(err)
+		}
+		return u
+	}
+	first := sealed(payload, to)
+	first.began = time.Time{}
+	first.acknowledged("c2", 1000)
+	if u := sealed(payload, to); !bytes.Equal(u.envelope, first.envelope) || u.route.first != "c2" {
+		t.Error("it does not resume")
+	}
+	if sealed(payload[1:], to).sent || sealed(payload, others).sent {
+		t.Error("another upload resumes")
+	}
+	first.Disk.Write(envelopeFile, 0, first.envelope[:1000])
+	if sealed(payload, to).sent {
+		t.Error("a cut envelope resumes")
+	}
+}
