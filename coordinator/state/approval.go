@@ -41,7 +41,7 @@ func Reads(spec *choirv1.JobSpec) (*choirv1.Reads, error) {
 }
 
 // scopeOf returns the scope of a submitted job, zero in older logs.
-func scopeOf(c *choirv1.SubmitJob) audit.Scope {
+func scopeOf(c *choirv1.SubmitJob, d jobspec.Declared) audit.Scope {
 	reads, spec := c.Reads, c.Spec
 	if reads == nil {
 		return audit.Scope{}
@@ -49,7 +49,7 @@ func scopeOf(c *choirv1.SubmitJob) audit.Scope {
 	s := audit.Scope{Model: spec.Model, Table: reads.Table, Columns: reads.Columns,
 		MoreColumns: reads.MoreColumns, Label: reads.Label, Goal: spec.Goal,
 		EveryMS: spec.EveryMs, EveryRounds: spec.EveryRounds}
-	if d := jobspec.Declare(spec); d.Family.Has(capability.Trainer) {
+	if d.Family.Has(capability.Trainer) {
 		s.Trainer = cmp.Or(d.Settings, "{}")
 	}
 	for _, m := range spec.Where {

@@ -2,7 +2,6 @@ package state
 
 import (
 	"crypto/sha256"
-	"fmt"
 	"slices"
 
 	"choir.example/internal/job/jobspec"
@@ -10,8 +9,6 @@ import (
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
-
-	"google.golang.org/protobuf/proto"
 )
 
 // Best is the best model that a job's training rounds have made. A round evaluates the model that
@@ -72,7 +69,7 @@ func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round) {
 	if r.Evaluation[0].Examples == 0 { // too few nodes evaluated it
 		return
 	}
-	e, judge := r.Evaluation[0], jobspec.Task(spec)
+	e, judge := r.Evaluation[0], j.task()
 	latest, best := e.point(judge, j.Trained), j.Best.Evaluation.point(judge, j.Best.Round)
 	best.Rarest = j.Best.Rarest
 	if !jobspec.Stop(spec).Better(judge, latest, best) {
@@ -89,14 +86,14 @@ func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round) {
 // endEarly makes a closing training round the job's last one if its models no longer
 // improve. It shortens the specification, so everything that follows treats the job as one
 // with fewer rounds.
-func (t *transition) endEarly(j *Job, spec *choirv1.JobSpec, r *Round) (err error) {
+func (t *transition) endEarly(j *Job, spec *choirv1.JobSpec, r *Round) error {
 	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || spec.Patience == 0 || r.Number >= spec.Rounds ||
 		!j.stalled(spec) && !t.outOfRounds(spec) {
 		return nil
 	}
 	spec.Rounds, j.Early = r.Number, r.Number
-	if j.Spec, err = (proto.MarshalOptions{Deterministic: true}).Marshal(spec); err != nil {
-		return fmt.Errorf("%w: %v", ErrFormat, err)
+	if err := j.storeRounds(spec); err != nil {
+		return err
 	}
 	t.record(&audit.JobControlled{Job: j.Name, Action: actionEarly, Spec: sha256.Sum256(j.Spec)})
 	return nil
@@ -104,7 +101,7 @@ func (t *transition) endEarly(j *Job, spec *choirv1.JobSpec, r *Round) (err erro
 
 // stalled reports whether the job's models no longer improve.
 func (j *Job) stalled(spec *choirv1.JobSpec) bool {
-	judge := jobspec.Task(spec)
+	judge := j.task()
 	return jobspec.Stop(spec).Ends(judge, j.curve(judge), j.Best.Worse)
 }
 
@@ -148,7 +145,7 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 		ids, evaluations, served = ids[:last], evaluations[:last], evaluations[last]
 	}
 	at := slices.Index(ids, j.Best.Model) // its variants follow those of the last round's model
-	judge := jobspec.Task(spec)
+	judge := j.task()
 	switch {
 	case !jobspec.ReleasesBest(spec) || at <= 0:
 		return Contender{j.Trained, ids, evaluations}, served, true

@@ -122,10 +122,10 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 			j.Served = t.stillToBeat(j, spec)
 		}
 	}
-	if err := checkRunnable(spec, t.readsContents()); err != nil {
+	if err := checkRunnable(spec, j.Declared(), t.readsContents()); err != nil {
 		return err
 	}
-	if err := j.setSpec(spec); err != nil {
+	if err := j.storeRounds(spec); err != nil {
 		return err
 	}
 	j.State, j.Reason = JobRunning, ""

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,10 +24,15 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+var errNoSpec = errors.New("job: no specification")
+
 // CheckSpec refuses a job that cannot run to its end. The error names the field and the allowed
 // range.
 func CheckSpec(s *choirv1.JobSpec) error {
-	if err := checkRunnable(s, s != nil && jobspec.IsOldForm(s)); err != nil {
+	if s == nil {
+		return errNoSpec
+	}
+	if err := checkRunnable(s, jobspec.Declare(s), jobspec.IsOldForm(s)); err != nil {
 		return err
 	}
 	if s.Protocol > protocol.Current {
@@ -54,7 +60,7 @@ func checkMakeable(s *choirv1.JobSpec) error {
 	case !jobspec.Publishes(s) && (s.PrunePercent > 0 || len(s.Student) > 0):
 		return fieldError(s, "publish", " is %s, and prune and student are for a release",
 			jobspec.PublishNone)
-	case !jobspec.Publishes(s) || len(jobspec.Variants(s)) == 1:
+	case !jobspec.Publishes(s) || len(j.Declared.Variants(s)) == 1:
 		return nil
 	case s.StudentRows < 1 && jobspec.MakesUpRows(s):
 		return fieldError(s, "student_rows",
@@ -119,17 +125,14 @@ type bound struct {
 // checkRunnable has the rules that Apply applies to a job. Since protocol V2 Apply passes inside as
 // false, to skip the contents of the schema and the layers: their rules change between versions,
 // and all replicas must judge a log entry alike.
-func checkRunnable(s *choirv1.JobSpec, inside bool) error {
-	if s == nil {
-		return fmt.Errorf("job: no specification")
-	}
+func checkRunnable(s *choirv1.JobSpec, d jobspec.Declared, inside bool) error {
 	if err := CheckName("job", s.Name); err != nil {
 		return err
 	}
 	if err := CheckName("model", s.Model); err != nil {
 		return err
 	}
-	bounds, err := checkTraining(s, inside)
+	bounds, err := checkTraining(s, d, inside)
 	if err != nil {
 		return err
 	}
@@ -168,11 +171,11 @@ func checkRunnable(s *choirv1.JobSpec, inside bool) error {
 	if _, err := optional("public", s.Public); err != nil {
 		return fmt.Errorf("job %s: %w", s.Name, err)
 	}
-	if err := cmp.Or(checkNeeds(s, jobspec.Evaluated(s)...), checkResults(s),
+	if err := cmp.Or(checkNeeds(s, d, d.Evaluated(s)...), checkResults(s),
 		checkSchemaSize(s)); err != nil {
 		return err
 	}
-	if err := jobspec.CheckWindow(s); err != nil {
+	if err := d.CheckWindow(s); err != nil {
 		return fmt.Errorf("job %s: %w", s.Name, err)
 	}
 	if s.Goal > 0 && s.Goal < s.MinimumCohort {
@@ -183,6 +186,14 @@ func checkRunnable(s *choirv1.JobSpec, inside bool) error {
 			s.OverSelectionPercent)
 	}
 	if err := checkWhere(s.Where); err != nil {
+		return fmt.Errorf("job %s: %w", s.Name, err)
+	}
+	return nil
+}
+
+// checkNeeds refuses settings that the job's family or protection cannot serve.
+func checkNeeds(s *choirv1.JobSpec, d jobspec.Declared, settings ...capability.Part) error {
+	if err := d.Check(settings...); err != nil {
 		return fmt.Errorf("job %s: %w", s.Name, err)
 	}
 	return nil
@@ -268,7 +279,7 @@ const (
 
 // checkTraining checks the fields about examples and training. Of the algorithm it only checks that
 // it is JSON of a limited size.
-func checkTraining(s *choirv1.JobSpec, inside bool) ([]bound, error) {
+func checkTraining(s *choirv1.JobSpec, d jobspec.Declared, inside bool) ([]bound, error) {
 	if len(s.Algorithm) == 0 && s.Examples == nil && s.Publish == "" {
 		return nil, jobspec.CheckOldForm(s, inside)
 	}
@@ -291,7 +302,7 @@ func checkTraining(s *choirv1.JobSpec, inside bool) ([]bound, error) {
 			jobspec.PublishNone)
 	}
 	if len(s.Schema) == 0 {
-		return nil, checkExamples(s)
+		return nil, checkExamples(s, d)
 	}
 	if s.Examples != nil {
 		return nil, fmt.Errorf("job %s: examples and a schema, want one", s.Name)
@@ -311,14 +322,14 @@ func checkTraining(s *choirv1.JobSpec, inside bool) ([]bound, error) {
 
 // checkExamples checks a job whose examples are tensors. Its model takes no rows, so the job makes
 // no release.
-func checkExamples(s *choirv1.JobSpec) error {
+func checkExamples(s *choirv1.JobSpec, d jobspec.Declared) error {
 	switch x := s.Examples; {
 	case x == nil || len(x.Input) < 1 || len(x.Input) > 8 || len(x.Ids) > 64:
 		return fmt.Errorf("job %s: want a schema, or examples with 1 to 8 sides and at most 64 kinds of ids", s.Name)
 	case s.MinimumExamples > 0:
 		return fmt.Errorf("job %s: minimum_examples counts rows of a schema, and it has none", s.Name)
 	case jobspec.Publishes(s):
-		return checkNeeds(s, jobspec.WithoutSchema)
+		return checkNeeds(s, d, jobspec.WithoutSchema)
 	}
 	return nil
 }
@@ -348,10 +359,15 @@ func checkWhere(where []*choirv1.LabelMatch) error {
 
 // submitJob adds a job in state running.
 func (t *transition) submitJob(c *choirv1.SubmitJob) error {
-	if err := cmp.Or(checkRunnable(c.Spec, t.readsContents()), checkTime(c.TimeMs)); err != nil {
+	if c.Spec == nil {
+		return errNoSpec
+	}
+	parsed := parseSpec(c.Spec)
+	d := parsed.declared
+	if err := cmp.Or(checkRunnable(c.Spec, d, t.readsContents()), checkTime(c.TimeMs)); err != nil {
 		return err
 	}
-	if err := jobspec.CheckJudged(c.Spec, len(c.Spec.Validation) > 0); err != nil {
+	if err := d.CheckJudged(c.Spec, len(c.Spec.Validation) > 0); err != nil {
 		return fmt.Errorf("job %s: %w", c.Spec.Name, err)
 	}
 	if _, ok := t.Jobs[c.Spec.Name]; ok {
@@ -368,7 +384,7 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	if err != nil {
 		return fmt.Errorf("%w: %v", ErrFormat, err)
 	}
-	model, statistics, err := start(c)
+	model, statistics, err := start(c, d)
 	if err != nil {
 		return fmt.Errorf("job %s: %w", c.Spec.Name, err)
 	}
@@ -379,6 +395,7 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	t.Jobs[c.Spec.Name] = &Job{
 		Name: c.Spec.Name, Spec: spec, State: JobRunning, Keep: t.modelsToKeep(c.Spec),
 		Past: uint32(audit.NumbersAfter(t.Restored.number())), Model: model, Statistics: statistics,
+		parsed: parsed,
 	}
 	if err := t.permitRounds(t.Jobs[c.Spec.Name], c.Spec); err != nil {
 		return err
@@ -408,7 +425,7 @@ func fewestRounds(s *choirv1.JobSpec) float64 {
 
 // start returns the model that a job starts from, which a release or an operator gave, and its
 // statistics. Both are zero if the job begins with a new model.
-func start(c *choirv1.SubmitJob) (model, statistics Digest, err error) {
+func start(c *choirv1.SubmitJob, d jobspec.Declared) (model, statistics Digest, err error) {
 	spec := c.Spec
 	if spec.Start == nil && len(spec.StartModel)+len(spec.StartStatistics) == 0 {
 		return model, statistics, nil
@@ -422,7 +439,7 @@ func start(c *choirv1.SubmitJob) (model, statistics Digest, err error) {
 	if spec.Start == nil && len(spec.StartStatistics) == 0 { // a round gathers them, if there are rows
 		bare := capability.Part{Key: "start_model", Name: "start_model without start_statistics",
 			Needs: capability.Trainer}
-		if err := jobspec.Declare(spec).Check(bare); err != nil {
+		if err := d.Check(bare); err != nil {
 			return model, statistics, fmt.Errorf("%w: %w", ErrFormat, err)
 		}
 		return model, statistics, nil

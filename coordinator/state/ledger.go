@@ -27,7 +27,7 @@ func Prices(spec *choirv1.JobSpec) (*choirv1.Prices, error) {
 func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
 	terms := j.Stated()
 	terms.By, terms.Budget = c.By, c.Prices.GetBudget()
-	terms.Scope = scopeOf(c)
+	terms.Scope = scopeOf(c, j.Declared())
 	terms.EntryPrice, terms.RoundPrice = c.Prices.GetEntry(), c.Prices.GetRound()
 	if err := terms.Check(); err != nil {
 		return fmt.Errorf("job %s: %w", j.Name, err)
@@ -44,8 +44,7 @@ func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
 
 // Stated returns the part of a job's terms that its specification states.
 func (j *Job) Stated() *audit.JobTerms {
-	spec := j.MustSpec()
-	d := jobspec.Declare(spec)
+	spec, d := j.MustSpec(), j.Declared()
 	terms := &audit.JobTerms{Job: j.Name, Spec: sha256.Sum256(j.Spec), Purpose: spec.Purpose,
 		Rounds: spec.Rounds, MinimumCohort: spec.MinimumCohort, Privacy: d.Terms}
 	if m := d.Masks; m.On {

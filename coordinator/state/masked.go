@@ -16,16 +16,15 @@ import (
 const MaxMasked = 1 << 14
 
 // mostInvited is the largest cohort of a job.
-func mostInvited(spec *choirv1.JobSpec) uint64 {
-	if jobspec.Declare(spec).Masks.On {
+func mostInvited(d jobspec.Declared) uint64 {
+	if d.Masks.On {
 		return MaxMasked
 	}
 	return fedavg.MaxUpdates
 }
 
 // newMasks returns the Masks of a round that opens, nil if the job has none.
-func newMasks(spec *choirv1.JobSpec, c *choirv1.OpenRound) *Masks {
-	d := jobspec.Declare(spec)
+func newMasks(d jobspec.Declared, c *choirv1.OpenRound) *Masks {
 	if !d.Masks.On {
 		return nil
 	}
@@ -231,7 +230,7 @@ func (m masked) charge(c *choirv1.Charge) (nodes []string, err error) {
 	}
 	record := &audit.GroupsConfirmed{Job: m.j.Name, Round: m.r.Number, Attempt: m.r.Attempt,
 		Confirmations: own.Confirmations, Survivors: make([]uint64, len(own.Groups))}
-	fixes := jobspec.Declare(m.spec).FixedGroups
+	fixes := m.j.Declared().FixedGroups
 	for i := range own.Groups {
 		g := &own.Groups[i]
 		if g.Confirmed = bit(c.Confirmed, i); !g.Confirmed {

@@ -51,7 +51,7 @@ func (j *Job) Next(spec *choirv1.JobSpec) (key *choirv1.RoundKey, kind choirv1.R
 		kind = choirv1.RoundKind_ROUND_KIND_STATISTICS
 	case number <= spec.Rounds:
 		kind = choirv1.RoundKind_ROUND_KIND_TRAIN
-	case number == spec.Rounds+1 && nodesEvaluate(spec) && jobspec.Publishes(spec):
+	case number == spec.Rounds+1 && j.Declared().NodesEvaluate && jobspec.Publishes(spec):
 		kind = choirv1.RoundKind_ROUND_KIND_EVALUATE
 	default:
 		return nil, 0, false
@@ -85,9 +85,9 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	r := &Round{
 		Number: key.Round, Attempt: key.Attempt, Kind: kind, Phase: PhaseOpen, Term: c.Term, Seed: c.Seed,
 		Opened: t.index, Accepted: map[string]Acceptance{}, Incidents: map[string]string{},
-		Protocol: t.Protocol, Masks: newMasks(spec, c),
+		Protocol: t.Protocol, Masks: newMasks(j.Declared(), c),
 	}
-	if r.Day, err = windowEnd(spec, c); err != nil {
+	if r.Day, err = j.windowEnd(c); err != nil {
 		return err
 	}
 	if r.Model, r.Candidates, err = t.roundModels(c); err != nil {
@@ -231,14 +231,16 @@ func (t *transition) cohort(
 	if len(j.Fixed) > 0 {
 		return j.drawWhole(spec, c.Seed, free)
 	}
-	return fedavg.Cohort(c.Seed, free, Invite(spec)), nil
+	return fedavg.Cohort(c.Seed, free, invite(spec, j.Declared())), nil
 }
 
 // Invite is the maximum number of nodes that a round invites: the goal and the job's
 // over-selection, so that the round need not wait for nodes that stay away. It is at most
 // fedavg.MaxUpdates, the limit of a sum, or MaxMasked.
-func Invite(spec *choirv1.JobSpec) int {
-	most := mostInvited(spec)
+func Invite(spec *choirv1.JobSpec) int { return invite(spec, jobspec.Declare(spec)) }
+
+func invite(spec *choirv1.JobSpec, d jobspec.Declared) int {
+	most := mostInvited(d)
 	if spec.Goal == 0 {
 		return int(most)
 	}

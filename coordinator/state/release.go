@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -53,7 +52,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	model, ok := j.mayRelease(spec, c.Round)
 	spent := t.BudgetSpent(j)
 	// only the leader hears of the nodes' own budgets
-	if c.Spent != "" && jobspec.Declare(spec).Privacy.Protects() {
+	if c.Spent != "" && j.Declared().Privacy.Protects() {
 		if err := checkText("reason", c.Spent, MaxReason); err != nil {
 			return err
 		}
@@ -81,14 +80,14 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		if err := checkTime(c.TimeMs); err != nil {
 			return err
 		}
-		why := cmp.Or(t.whyOvertaken(j, spec), j.whyNotReleased(jobspec.Task(spec), served, measured[0]))
+		why := cmp.Or(t.whyOvertaken(j, spec), j.whyNotReleased(j.task(), served, measured[0]))
 		if why != "" {
 			t.beginRest(j, spec, c.TimeMs, why)
 			return nil
 		}
 	}
 	rel := Release{Model: spec.Model, Version: t.nextRelease(spec.Model), Job: j.Name, Round: c.Round,
-		Index: t.index, Protocol: spec.Protocol, MadeUp: UsesSyntheticRows(spec)}
+		Index: t.index, Protocol: spec.Protocol, MadeUp: j.Declared().Synthetic}
 	if label := task.LabelKind(spec.Schema); label != data.Boolean {
 		rel.Label = label
 	}
@@ -96,7 +95,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		rel.Label = data.Category
 	}
 	for i, v := range c.Variants {
-		w, err := t.applyGate(spec, v, measured[0], measured[i])
+		w, err := t.applyGate(j, spec, v, measured[0], measured[i])
 		if err != nil {
 			return err
 		}
@@ -153,17 +152,17 @@ func (t *transition) variantEvaluations(
 		return nil, served,
 			fmt.Errorf("%w: publish job %s: not measured on its public set", ErrFormat, j.Name)
 	}
-	if !nodesEvaluate(spec) {
+	if !j.Declared().NodesEvaluate {
 		if (c.Served == nil) != j.Served.IsZero() {
 			return nil, served,
 				fmt.Errorf("%w: publish job %s: is the served model measured, too?", ErrFormat, j.Name)
 		}
 		if c.Served != nil {
-			if served, err = t.readEvaluation(jobspec.Task(spec), c.Served, 0, 0); err != nil {
+			if served, err = t.readEvaluation(j.task(), c.Served, 0, 0); err != nil {
 				return nil, served, fmt.Errorf("served model: %w", err)
 			}
 		}
-		own, err = t.publicEvaluations(jobspec.Task(spec), c)
+		own, err = t.publicEvaluations(j.task(), c)
 		return own, served, err
 	}
 	r := j.Closed(spec.Rounds + 1)
@@ -205,7 +204,9 @@ func (t *transition) publicEvaluations(
 }
 
 // applyGate decides whether a variant is published.
-func (t *transition) applyGate(spec *choirv1.JobSpec, v *choirv1.Variant, float, own Evaluation) (Variant, error) {
+func (t *transition) applyGate(
+	j *Job, spec *choirv1.JobSpec, v *choirv1.Variant, float, own Evaluation,
+) (Variant, error) {
 	blob, err := digest("blob", v.Blob)
 	if err != nil {
 		return Variant{}, err
@@ -215,14 +216,14 @@ func (t *transition) applyGate(spec *choirv1.JobSpec, v *choirv1.Variant, float,
 		return Variant{}, err
 	}
 	w := Variant{Name: v.Name, Blob: blob, Bytes: v.Bytes, Published: true, Evaluation: own}
-	judge, reference, variant := jobspec.Task(spec), float.counts(), own.counts()
+	judge, reference, variant := j.task(), float.counts(), own.counts()
 	if judge.Within(&reference, &variant, gate) {
 		return w, nil
 	}
 	w.Published = false
 	first, before := own.first(judge), float.first(judge)
 	switch {
-	case own.Nodes == 0 && nodesEvaluate(spec):
+	case own.Nodes == 0 && j.Declared().NodesEvaluate:
 		w.Reason = fmt.Sprintf("fewer nodes have validation examples than the minimum cohort of %d",
 			spec.MinimumCohort)
 	case first == task.Unknown:

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
@@ -54,10 +53,10 @@ func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 		return nil
 	}
 	spec.Rounds = t.lastRound(j, spec) + spec.EveryRounds
-	if err := checkRunnable(spec, t.readsContents()); err != nil {
+	if err := checkRunnable(spec, j.Declared(), t.readsContents()); err != nil {
 		return err
 	}
-	if err := j.setSpec(spec); err != nil {
+	if err := j.storeRounds(spec); err != nil {
 		return err
 	}
 	action := t.chooseStart(j, spec)
@@ -90,10 +89,10 @@ func (t *transition) chooseStart(j *Job, spec *choirv1.JobSpec) string {
 // spoilt model does not last. A rollback is a newer release, so it makes the job start over, too.
 func (s *State) goesOnward(j *Job, spec *choirv1.JobSpec) bool {
 	r, ok := s.Baseline(spec)
-	if !ok || r.Version != j.Release || jobspec.Declare(spec).Privacy.Window == 0 {
+	if !ok || r.Version != j.Release || j.Declared().Privacy.Window == 0 {
 		return false
 	}
-	runs, _ := jobspec.Runs(spec)
+	runs, _ := j.Declared().Runs(spec)
 	return j.Onward+1 < runs
 }
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/stopping"
 )
 
@@ -28,7 +27,7 @@ func (j *Job) Notes() (notes []string) {
 		return nil
 	}
 	notes = j.voidNotes()
-	judge := jobspec.Task(spec)
+	judge := j.task()
 	trend, evidence := stopping.TrendOf(judge, j.curve(judge))
 	longer := fmt.Sprintf("train on with choir job continue %s --rounds %d", j.Name,
 		max(j.Trained-j.Best.Since, 10))

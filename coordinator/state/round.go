@@ -71,7 +71,7 @@ func (t *transition) charge(c *choirv1.Charge) error {
 		return fmt.Errorf("charge by the plan of term %d, not %d: %w", c.Term, r.Term, ErrStale)
 	}
 	spec := j.MustSpec()
-	if want := Mechanism(spec); c.Mechanism != want {
+	if want := j.Declared().Protection.Noise; c.Mechanism != want {
 		return fmt.Errorf("%w: mechanism %q, want %s", ErrFormat, c.Mechanism, want)
 	}
 	nodes, err := t.counting(j, r, spec).charge(c)
@@ -111,7 +111,7 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 	if err := j.moveSteps(r, c.Steps); err != nil {
 		return err
 	}
-	if r.Evaluation, err = t.evaluations(spec, r, c.Evaluations); err != nil {
+	if r.Evaluation, err = t.evaluations(j, spec, r, c.Evaluations); err != nil {
 		return err
 	}
 	r.CutPPM, r.ErasedPPM = c.CutPpm, c.ErasedPpm
@@ -205,15 +205,15 @@ func (r *Round) evaluated() int {
 
 // evaluations reads the sums of a round's evaluations.
 func (t *transition) evaluations(
-	spec *choirv1.JobSpec, r *Round, sums []*choirv1.EvaluationSum,
+	j *Job, spec *choirv1.JobSpec, r *Round, sums []*choirv1.EvaluationSum,
 ) ([]Evaluation, error) {
 	if want := r.evaluated(); len(sums) != want {
 		return nil, fmt.Errorf("%w: %d evaluations, want %d", ErrFormat, len(sums), want)
 	}
-	judge, out := jobspec.Task(spec), make([]Evaluation, len(sums))
+	judge, out := j.task(), make([]Evaluation, len(sums))
 	for i, s := range sums {
-		err := checkNeeds(spec, capability.Setting("examples", s.Examples != 0 || len(s.Reported) > 0,
-			capability.Evaluations))
+		evaluated := s.Examples != 0 || len(s.Reported) > 0
+		err := j.Declared().Check(capability.Setting("examples", evaluated, capability.Evaluations))
 		if err != nil {
 			return nil, fmt.Errorf("%w: an evaluation by nodes, which the job's protection hides", ErrFormat)
 		}
@@ -257,7 +257,7 @@ func (t *transition) countAttempt(
 	j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.AbandonRound,
 ) {
 	// An honest node is invited in vain once; a lying one must not keep the job from failing.
-	if c.Waits || c.Spent && jobspec.Declare(spec).Privacy.Protects() &&
+	if c.Waits || c.Spent && j.Declared().Privacy.Protects() &&
 		int64(r.Attempt-j.Past) <= int64(len(t.Nodes)) {
 		j.Forgiven = max(j.Forgiven, j.Past) + 1
 	}

@@ -69,7 +69,7 @@ func Decode(b []byte) (*State, error) {
 }
 
 // check refuses a state that Apply could not have made, as far as Apply relies on it. It
-// computes the ledger's running sums again.
+// computes again what snapshots leave out: the ledger's running sums, and the parsed jobs.
 func (s *State) check() error {
 	if s.Tokens == nil || s.Nodes == nil || s.Jobs == nil || s.Releases == nil {
 		return errors.New("a table is missing")
@@ -107,9 +107,11 @@ func (s *State) checkJob(name string, j *Job) error {
 	if j == nil || j.Name != name {
 		return errors.New("it is missing, or has another name")
 	}
-	if _, err := j.JobSpec(); err != nil {
+	spec, err := j.JobSpec()
+	if err != nil {
 		return err
 	}
+	j.parsed = parseSpec(spec)
 	if j.Stopping && j.Active() == nil {
 		return errors.New("it is to stop when its open round ends, and has none")
 	}

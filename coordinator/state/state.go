@@ -219,6 +219,8 @@ type Job struct {
 	Broken []string `json:",omitempty"`
 
 	Onward int `json:",omitempty"` // runs in a row that started from a model that was not released
+
+	parsed *parsedSpec // of Spec; see read
 }
 
 // Round phases.
@@ -389,8 +391,9 @@ func (j *Job) MustSpec() *choirv1.JobSpec {
 	return spec
 }
 
-// setSpec replaces the specification of a job that is a copy of the transition's own.
-func (j *Job) setSpec(spec *choirv1.JobSpec) (err error) {
+// storeRounds stores the job's specification after its rounds have changed. The job must be the
+// transition's own copy. Nothing that was parsed depends on the rounds, so that stays.
+func (j *Job) storeRounds(spec *choirv1.JobSpec) (err error) {
 	if j.Spec, err = (proto.MarshalOptions{Deterministic: true}).Marshal(spec); err != nil {
 		return fmt.Errorf("%w: %v", ErrFormat, err)
 	}

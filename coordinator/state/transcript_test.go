@@ -512,7 +512,7 @@ func show(v reflect.Value) string {
 		}
 		var fields []string
 		for i := range v.NumField() {
-			if f := v.Field(i); !f.IsZero() &&
+			if f := v.Field(i); v.Type().Field(i).IsExported() && !f.IsZero() &&
 				!((f.Kind() == reflect.Map || f.Kind() == reflect.Slice) && f.Len() == 0) {
 				fields = append(fields, v.Type().Field(i).Name+":"+show(f))
 			}

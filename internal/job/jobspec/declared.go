@@ -14,9 +14,10 @@ import (
 
 // Declared is what a job's family and protection declare. It follows from a specification of any
 // version without compiling a model, so the rules of the agreed state may use it.
+// Methods that take a specification want the one that it was read from.
 type Declared struct {
 	Family     capability.Part
-	Protection mechanism.Kind
+	Protection protection
 	Privacy    fedavg.Privacy // only Protect and Window are set
 	Terms      string         // the privacy settings as the job's terms state them
 	// number of nodes with examples from which the sum of their evaluations is published
@@ -35,7 +36,20 @@ type Declared struct {
 	period uint64 // training rounds of each run of a recurring job
 }
 
+// protection is the plain data of a mechanism.Kind. The agreed state holds no functions, so that
+// states can be compared.
+type protection struct {
+	Part         capability.Part
+	Noise, Start string
+}
+
+func protectionOf(p fedavg.Privacy) protection {
+	k := mechanism.Of(p)
+	return protection{k.Part, k.Noise, k.Start}
+}
+
 // Declare reads a specification. What it cannot read counts as a network without protection.
+// It parses JSON, so use state.Job.Declared or Job.Declared where you have one of them.
 func Declare(spec *choirv1.JobSpec) Declared {
 	var sections struct {
 		Architecture, Privacy, Settings json.RawMessage
@@ -53,7 +67,7 @@ func Declare(spec *choirv1.JobSpec) Declared {
 	p := fedavg.Privacy{Protect: privacy.Protect, Window: privacy.Window}
 	unvalidated := len(spec.GetValidation()) == 0
 	d := Declared{Family: familyOf(spec, model.Head{Recommend: sections.Recommend}.Family(a)),
-		Protection: mechanism.Of(p), Privacy: p, Terms: mechanism.None,
+		Protection: protectionOf(p), Privacy: p, Terms: mechanism.None,
 		LeastEvaluated: int64(spec.GetMinimumCohort()), NodesEvaluate: unvalidated}
 	d.Masks, d.period = mechanism.MasksOf(privacy), spec.GetEveryRounds()
 	d.Settings = string(sections.Settings)
@@ -95,14 +109,14 @@ var WithoutSchema = capability.Part{Key: "schema", Name: "a release without a sc
 
 // Evaluated returns the settings that depend on evaluations. Apply refuses by them, so their needs
 // must never change.
-func Evaluated(spec *choirv1.JobSpec) []capability.Part {
+func (d Declared) Evaluated(spec *choirv1.JobSpec) []capability.Part {
 	best := capability.Setting("release", ReleasesBest(spec), capability.Evaluations)
 	best.Name = "release: best"
 	return []capability.Part{
 		capability.Setting("canary", spec.CanaryPercent > 0, capability.Evaluations),
 		capability.Setting("stop_early", spec.Patience > 0, capability.Evaluations),
 		best,
-		capability.Setting("every", spec.EveryMs > 0 && Declare(spec).Privacy.Window == 0, capability.Rereading).
+		capability.Setting("every", spec.EveryMs > 0 && d.Privacy.Window == 0, capability.Rereading).
 			Or("add a window, such as window: 30d"),
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/capability"
 	"choir.example/internal/family"
-	"choir.example/internal/mechanism"
 	"choir.example/internal/setting"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -46,7 +45,7 @@ func View(s *fedavg.Settings, schema *data.Schema) (*data.Schema, error) {
 	case inputs == data.InputsStandard || inputs == data.InputsRaw: // they need no histograms
 		return view, nil
 	}
-	return view, Declared{Family: f, Protection: mechanism.Of(s.Privacy)}.Check(needs)
+	return view, Declared{Family: f, Protection: protectionOf(s.Privacy)}.Check(needs)
 }
 
 // Unread returns a note that names the columns without bins if the inputs of a view are bins, and
@@ -69,17 +68,14 @@ func Unread(view *data.Schema) string {
 		strings.Join(slices.Compact(names), ", "))
 }
 
-// viewOf is View for a job's specification.
-func viewOf(spec *choirv1.JobSpec, schema *data.Schema) (*data.Schema, error) {
-	s, err := Settings(spec)
-	if err != nil {
-		return nil, err
-	}
+// viewOf is View for a job's specification and its settings.
+func viewOf(spec *choirv1.JobSpec, s fedavg.Settings, schema *data.Schema) (*data.Schema, error) {
 	if spec.Start != nil { // the release has the statistics, so no node sends histograms
 		s.Privacy = fedavg.Privacy{}
 	}
-	if schema, err = View(s, schema); err != nil {
+	view, err := View(&s, schema)
+	if err != nil {
 		return nil, fmt.Errorf("job %s: %w", spec.Name, err)
 	}
-	return schema, nil
+	return view, nil
 }

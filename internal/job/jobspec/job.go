@@ -23,6 +23,7 @@ type Job struct {
 	Schema     *data.Schema // schema of the rows, with the job's inputs; nil if examples are tensors
 	Task       task.Task    // what the model is asked
 	Protection protect.Protection
+	Declared   Declared
 
 	steps []int32 // see At
 }
@@ -31,17 +32,22 @@ type Job struct {
 // whose algorithm has parts that no specification can name.
 type Builder func(spec *choirv1.JobSpec) (*fedavg.Algorithm, error)
 
-// Parse assembles a job. If build is nil, Parse uses Algorithm.
+// Parse assembles a job. If build is nil, Parse uses Algorithm. It reads the schema and compiles
+// the model, so callers keep the result for as long as they work on the job.
 func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 	if j.Schema, err = Schema(spec); err != nil {
 		return j, err
 	}
-	if j.Schema, err = viewOf(spec, j.Schema); err != nil {
+	settings, err := Settings(spec)
+	if err != nil {
 		return j, err
 	}
-	j.Task = Task(spec)
+	if j.Schema, err = viewOf(spec, *settings, j.Schema); err != nil {
+		return j, err
+	}
+	j.Task, j.Declared = Task(spec), Declare(spec)
 	if build == nil {
-		j.Algorithm, err = algorithmFor(spec, j.Schema)
+		j.Algorithm, err = algorithmFor(spec, settings, j.Schema)
 	} else {
 		j.Algorithm, err = build(spec)
 	}
@@ -49,7 +55,7 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 		return j, err
 	}
 	j.Protection = protect.Of(j.Privacy)
-	if err := cmp.Or(j.checkParts(spec), CheckCohort(spec)); err != nil {
+	if err := cmp.Or(j.checkParts(spec), j.Declared.CheckCohort(spec)); err != nil {
 		return j, fmt.Errorf("job %s: %w", spec.Name, err)
 	}
 	return j, nil
@@ -57,13 +63,13 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 
 // checkParts compares the job's settings with the parts of its algorithm.
 func (j Job) checkParts(spec *choirv1.JobSpec) error {
-	return capability.Check(append(Evaluated(spec),
+	return capability.Check(append(j.Declared.Evaluated(spec),
 		familyOf(spec, j.Network.Family()), mechanism.Of(j.Privacy).Part, j.Masks().Part(),
 		capability.Setting("imported", spec.Imported, capability.Trainer),
 		capability.Setting("rounds", spec.Rounds > 0, capability.Learning).Or("serve the release as it is"),
 		capability.Setting("canary", spec.CanaryPercent > 0, capability.SingleReports),
 		capability.Setting("prune", spec.PrunePercent > 0, capability.Compression),
-		capability.Setting("student", len(spec.Student) > 0 && !onlyTeaches(Declare(spec).Family),
+		capability.Setting("student", len(spec.Student) > 0 && !onlyTeaches(j.Declared.Family),
 			capability.Compression),
 		capability.Setting("validation", len(spec.Validation) > 0, capability.Native),
 		capability.Setting("public", len(spec.Public) > 0 && !spec.Imported, capability.Native))...)
@@ -86,8 +92,8 @@ func (j Job) Reports() bool {
 }
 
 // CheckCohort refuses a minimum cohort or a goal with which masks cannot hide a node.
-func CheckCohort(spec *choirv1.JobSpec) error {
-	m := Declare(spec).Masks
+func (d Declared) CheckCohort(spec *choirv1.JobSpec) error {
+	m := d.Masks
 	switch group := max(m.LeastSum(), mechanism.LeastGroup); {
 	case int64(spec.MinimumCohort) < int64(m.LeastSum()):
 		return setting.Errorf("minimum_cohort", " is %d, but a masked sum has hide_among + colluders "+

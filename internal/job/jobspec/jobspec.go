@@ -78,13 +78,11 @@ func Algorithm(spec *choirv1.JobSpec) (*fedavg.Algorithm, error) {
 	return j.Algorithm, err
 }
 
-// algorithmFor is Algorithm with the job's parsed schema.
-func algorithmFor(spec *choirv1.JobSpec, schema *data.Schema) (*fedavg.Algorithm, error) {
+// algorithmFor is Algorithm with the job's parsed settings, which it changes, and schema.
+func algorithmFor(
+	spec *choirv1.JobSpec, s *fedavg.Settings, schema *data.Schema,
+) (*fedavg.Algorithm, error) {
 	input, outputs, ids, err := shape(spec, schema)
-	if err != nil {
-		return nil, err
-	}
-	s, err := Settings(spec)
 	if err != nil {
 		return nil, err
 	}

@@ -17,14 +17,14 @@ import (
 
 // Variants returns the variants of a job's release, in the order in which they are evaluated and
 // published.
-func Variants(spec *choirv1.JobSpec) []string {
+func (d Declared) Variants(spec *choirv1.JobSpec) []string {
 	names := []string{model.VariantFloat32}
-	if family := Declare(spec).Family; family.Has(capability.Compression) {
+	if d.Family.Has(capability.Compression) {
 		names = append(names, model.VariantInt8)
 		if spec.PrunePercent > 0 {
 			names = append(names, model.VariantPrunedInt8)
 		}
-	} else if !onlyTeaches(family) {
+	} else if !onlyTeaches(d.Family) {
 		return names
 	}
 	if MakesUpRows(spec) || len(spec.Public) > 0 {
@@ -32,6 +32,9 @@ func Variants(spec *choirv1.JobSpec) []string {
 	}
 	return names
 }
+
+// Variants is Declared.Variants for a specification that has not been read.
+func Variants(spec *choirv1.JobSpec) []string { return Declare(spec).Variants(spec) }
 
 // onlyTeaches reports whether a family has a student, though no weights to round: imported forests.
 func onlyTeaches(family capability.Part) bool { return family.Inputs == data.InputsRawNaN }

@@ -10,25 +10,25 @@ import (
 )
 
 // Runs returns the most runs of a job that read one row, and the training rounds of each.
-func Runs(spec *choirv1.JobSpec) (runs, rounds int) {
+func (d Declared) Runs(spec *choirv1.JobSpec) (runs, rounds int) {
 	if spec.EveryMs == 0 {
 		return 1, int(min(spec.Rounds, 1<<30))
 	}
 	every := time.Duration(min(max(spec.EveryMs, 60e3), 1<<40)) * time.Millisecond
-	return mechanism.Runs(min(Declare(spec).Privacy.Window, mechanism.MostWindow), every),
+	return mechanism.Runs(min(d.Privacy.Window, mechanism.MostWindow), every),
 		int(min(spec.EveryRounds, 1<<30))
 }
 
 // RoundsOfRow returns the most training rounds of a private job that read one row.
 func RoundsOfRow(spec *choirv1.JobSpec) int64 {
-	runs, rounds := Runs(spec)
+	runs, rounds := Declare(spec).Runs(spec)
 	return int64(runs) * int64(rounds)
 }
 
 // CheckWindow refuses a window that a job cannot have. Apply refuses by it, so its rules must never
 // change.
-func CheckWindow(spec *choirv1.JobSpec) error {
-	switch d := Declare(spec); {
+func (d Declared) CheckWindow(spec *choirv1.JobSpec) error {
+	switch {
 	case d.Privacy.Window == 0:
 	case d.Protection.Part.Has(capability.Rereading):
 		return setting.Errorf("window", " divides a privacy budget, and the job has none; set "+
@@ -42,10 +42,13 @@ func CheckWindow(spec *choirv1.JobSpec) error {
 	return nil
 }
 
+// CheckWindow is Declared.CheckWindow for a specification that has not been read.
+func CheckWindow(spec *choirv1.JobSpec) error { return Declare(spec).CheckWindow(spec) }
+
 // CheckJudged refuses a recurring private job that has nothing to compare its releases on.
 // validated says whether the job has public validation rows.
-func CheckJudged(spec *choirv1.JobSpec, validated bool) error {
-	if spec.EveryMs > 0 && !validated && !Declare(spec).Protection.Part.Has(capability.Evaluations) {
+func (d Declared) CheckJudged(spec *choirv1.JobSpec, validated bool) error {
+	if spec.EveryMs > 0 && !validated && !d.Protection.Part.Has(capability.Evaluations) {
 		return setting.Errorf("every", " compares each new model with the served one, and nodes of a "+
 			"private job measure nothing; name a file of public rows as validation")
 	}

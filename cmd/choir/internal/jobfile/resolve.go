@@ -46,7 +46,7 @@ func (s *source) resolve(complete completion) (*choirv1.JobSpec, error) {
 	if n := state.SpecNeeds(spec); n > protocol.V1 { // older nodes cannot read it
 		spec.Protocol = max(spec.Protocol, n)
 	}
-	if err := cmp.Or(jobspec.CheckCohort(spec), state.CheckSpec(spec)); err != nil {
+	if err := cmp.Or(jobspec.Declare(spec).CheckCohort(spec), state.CheckSpec(spec)); err != nil {
 		if about := (*setting.Error)(nil); errors.As(err, &about) {
 			err = about // leave out the job's name
 		}

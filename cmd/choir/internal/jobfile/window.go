@@ -64,7 +64,7 @@ func (s *Submission) checkWindow() error {
 		return setting.Errorf("window", " needs a key in schema %s, or a row that is exported again "+
 			"would get a new budget; give its id column key: true, here and on the nodes", table.Name)
 	}
-	return jobspec.CheckJudged(s.Spec, s.file.Validation != "")
+	return jobspec.Declare(s.Spec).CheckJudged(s.Spec, s.file.Validation != "")
 }
 
 // WindowNote explains the job's window to whoever submits it; empty if it has none.
@@ -73,6 +73,6 @@ func (s *Submission) WindowNote() string {
 	if err != nil || settings.Privacy.Window == 0 {
 		return ""
 	}
-	runs, rounds := jobspec.Runs(s.Spec)
+	runs, rounds := jobspec.Declare(s.Spec).Runs(s.Spec)
 	return protect.Recurrence(settings.Privacy, runs, rounds)
 }
