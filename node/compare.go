@@ -202,7 +202,7 @@ func (n *Node) trainAlone(ctx context.Context, name string) error {
 	var alone *float64
 	need := footprint.Node(job.Algorithm, 1) + footprint.Evaluation(job.Algorithm)/2 // and a release
 	if err = n.trainer.examples.Budget().CheckModel(need, 0); err == nil {
-		alone, err = compare.Alone(ctx, &job, spec.Seed, rows, n.aside(ctx))
+		alone, err = compare.Alone(ctx, &job, spec, rows, n.aside(ctx))
 	}
 	if stopped := cmp.Or(rows.Err(), ctx.Err()); stopped != nil {
 		return stopped

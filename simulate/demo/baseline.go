@@ -4,11 +4,14 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
 
+	"choir.example/internal/baseline"
 	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/data"
+	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/federation"
 
@@ -16,39 +19,50 @@ import (
 )
 
 // Baseline trains the job's model on rows in one place. It uses statistics of these rows alone, and
-// runs the job's rounds times its local epochs, so it visits each row as often as the federation
-// does.
+// takes a pass for each of the job's rounds, so it visits each row as often as the federation does.
 func Baseline(
 	ctx context.Context, spec *choirv1.JobSpec, schema *data.Schema, rows []data.Row, name string,
 ) (*model.Model, error) {
-	t, err := data.NewStatistics(schema, data.Collect(schema, rows))
-	if err != nil {
-		return nil, fmt.Errorf("train %s: %w", name, err)
-	}
-	return baseline(ctx, spec, t, rows, name)
+	return trainBaseline(ctx, spec, schema, nil, data.Parts{Train: rows}, name)
 }
 
-// baseline is Baseline with given statistics.
-func baseline(
-	ctx context.Context, spec *choirv1.JobSpec, t *data.Statistics, rows []data.Row, name string,
-) (*model.Model, error) {
+// trainBaseline trains the job's baseline on one part. If statistics is nil, it uses the part's own.
+// It takes no more passes than the federation has rounds, which a demo cuts short.
+func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *data.Schema,
+	statistics *data.Statistics, rows data.Parts, name string) (_ *model.Model, err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("train %s: %w", name, err)
+		}
+	}()
+	if statistics == nil {
+		if statistics, err = data.NewStatistics(schema, data.Collect(schema, rows.Train)); err != nil {
+			return nil, err
+		}
+	}
 	a, err := jobspec.Algorithm(spec)
 	if err != nil {
-		return nil, fmt.Errorf("train %s: %w", name, err)
+		return nil, err
 	}
-	trainer, err := model.NewTrainer(a.Network, a.Batch)
-	if err != nil {
-		return nil, fmt.Errorf("train %s: %w", name, err)
+	m := &model.Model{Name: name, Variant: "float32", Network: a.Network, Schema: statistics.Schema(),
+		Statistics: statistics, Params: a.Initial(statistics, spec.Seed)}
+	var from baseline.Examples
+	if from.Task, err = task.OfModel(m); err != nil {
+		return nil, err
 	}
-	params, cfg := a.Initial(t, spec.Seed), a.Local
-	cfg.Epochs *= int(spec.Rounds)
-	cfg.Seed = seeds.Derive("choir/baseline/v1", spec.Seed, name, 0)
-	x, y := t.Matrix(rows)
-	if _, err = trainer.Train(ctx, params, x, y, cfg); err != nil {
-		return nil, fmt.Errorf("train %s: %w", name, err)
+	from.X, from.Y = statistics.Matrix(rows.Train)
+	x, y := statistics.Matrix(rows.Validation)
+	has := data.NewHoldings(schema, slices.Concat(rows.Train, rows.Validation)).Before(rows.Validation)
+	from.Validate = func(p *model.Predictor) (model.Evaluation, error) {
+		return task.Evaluate(from.Task, p, a.Network.Outputs(), x, y, has...), nil
 	}
-	return &model.Model{Name: name, Variant: "float32", Network: a.Network, Schema: t.Schema(),
-		Statistics: t, Params: params}, nil
+	cfg := baseline.ForJob(a, spec.Rounds, jobspec.Stop(spec))
+	cfg.Passes = min(cfg.Passes, int(spec.Rounds))
+	cfg.Pass.Seed = seeds.Derive("choir/baseline/v1", spec.Seed, name, 0)
+	if _, err = baseline.Train(ctx, cfg, m.Params, from); err != nil {
+		return nil, err
+	}
+	return m, nil
 }
 
 // Compared has a model's metrics on the rows of all nodes: on the held-out parts for the final
@@ -73,9 +87,11 @@ func (d *Description) baselines(
 	ctx context.Context, spec *choirv1.JobSpec, schema *data.Schema, parts []data.Parts,
 ) (local, central Training, err error) {
 	all := pool(parts)
-	statistics, err := data.NewStatistics(schema, data.Collect(schema, all.Train))
-	if err != nil {
-		return local, central, fmt.Errorf("train the baselines: %w", err)
+	var statistics *data.Statistics // figures of models with the same statistics add up
+	if d.atHome {
+		if statistics, err = data.NewStatistics(schema, data.Collect(schema, all.Train)); err != nil {
+			return local, central, fmt.Errorf("train the baselines: %w", err)
+		}
 	}
 	models := make([]*model.Model, len(parts)+1) // the last one sees all rows
 	g, ctx := errgroup.WithContext(ctx)
@@ -86,11 +102,7 @@ func (d *Description) baselines(
 			part, name = parts[i], federation.NodeName(i)
 		}
 		g.Go(func() (err error) {
-			if d.atHome {
-				models[i], err = baseline(ctx, spec, statistics, part.Train, name)
-			} else {
-				models[i], err = Baseline(ctx, spec, schema, part.Train, name)
-			}
+			models[i], err = trainBaseline(ctx, spec, schema, statistics, part, name)
 			return err
 		})
 	}

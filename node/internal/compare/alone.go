@@ -6,27 +6,24 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/baseline"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/node/internal/examples"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
-const (
-	// aloneWork is how long a model trains alone, without the pauses, before its last pass begins. It
-	// is enough for a small network to stop improving, and short beside a job's rounds.
-	aloneWork = 30 * time.Second
-	// alonePatience is the number of passes without improvement that end the training.
-	alonePatience = 10
-)
+// aloneWork is how long a model trains alone, without the pauses, before its last pass begins. It is
+// enough for a small network to stop improving, and short beside a job's rounds.
+const aloneWork = 30 * time.Second
 
-// Alone trains a model of a job's architecture on rows of one node, as if the job had no other
-// node. Each pass is the local training of a round. Alone returns the figure of the best pass on
+// Alone trains a job's baseline on the rows of one node. It returns the figure of the best pass on
 // the validation rows, which flatters this model a little; nil if the rows do not tell. It calls
 // pause before each step.
 func Alone(
-	ctx context.Context, job *jobspec.Job, seed uint64, rows *examples.Reader, pause func(),
+	ctx context.Context, job *jobspec.Job, spec *choirv1.JobSpec, rows *examples.Reader, pause func(),
 ) (*float64, error) {
 	sums, _, err := rows.Statistics(math.MaxInt64)
 	if err != nil {
@@ -36,52 +33,29 @@ func Alone(
 	if err != nil {
 		return nil, err
 	}
-	trainer, err := model.NewTrainer(job.Network, job.Batch)
-	if err != nil {
-		return nil, err
-	}
 	judge, err := task.OfModel(&model.Model{Network: job.Network, Schema: job.Schema, Statistics: own})
 	if err != nil {
 		return nil, err
 	}
-	params := job.Initial(own, seed)
 	var work fedavg.Work
 	if err := rows.Train(own, &work, job.Counts(1)); err != nil {
 		return nil, err
 	}
-	start, paused, best := time.Now(), time.Duration(0), int64(task.Unknown)
-	cfg := job.Local
-	cfg.Epochs, cfg.LogitAdjustment = max(1, cfg.Epochs), false // the rows' own frequencies help here
-	cfg.Pause = func() {
+	start, paused := time.Now(), time.Duration(0)
+	cfg := baseline.ForJob(job.Algorithm, spec.Rounds, jobspec.Stop(spec))
+	cfg.More = func(int) bool { return time.Since(start)-paused < aloneWork }
+	cfg.Pass.Pause = func() {
 		begin := time.Now()
 		pause()
 		paused += time.Since(begin)
 	}
-	for stale := 0; stale < alonePatience && time.Since(start)-paused < aloneWork; stale++ {
-		cfg.Seed++
-		if work.Source != nil {
-			_, err = trainer.TrainFrom(ctx, params, work.Source, cfg)
-		} else {
-			_, err = trainer.Train(ctx, params, work.X, work.Y, cfg)
-		}
-		if err != nil {
-			return value(best), err
-		}
-		e, err := rows.Evaluate(own, judge, model.NewPredictor(job.Network, params),
-			job.Network.Outputs())
-		if err != nil {
-			return value(best), err
-		}
-		if now := first(judge, &e); better(judge.Figures()[0], now, best) {
-			best, stale = now, -1
-		}
+	done, err := baseline.Train(ctx, cfg, job.Initial(own, spec.Seed), baseline.Examples{
+		X: work.X, Y: work.Y, Source: work.Source, Task: judge,
+		Validate: func(p *model.Predictor) (model.Evaluation, error) {
+			return rows.Evaluate(own, judge, p, job.Network.Outputs())
+		}})
+	if done.Best.Examples == 0 {
+		return nil, err
 	}
-	return value(best), nil
-}
-
-func better(f task.Figure, a, b int64) bool {
-	if a == task.Unknown || b == task.Unknown {
-		return b == task.Unknown && a != b
-	}
-	return a != b && a > b != f.Lower
+	return value(done.Best.Values[0]), err
 }

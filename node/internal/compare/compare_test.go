@@ -91,8 +91,9 @@ func TestAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	job, err := jobspec.Parse(&choirv1.JobSpec{Name: "job", Schema: schema.Encode(),
-		Algorithm: algorithm, WeightCap: 100}, nil)
+	spec := &choirv1.JobSpec{Name: "job", Schema: schema.Encode(), Algorithm: algorithm,
+		WeightCap: 100, Seed: 1}
+	job, err := jobspec.Parse(spec, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,22 +118,22 @@ func TestAlone(t *testing.T) {
 		return r
 	}
 	steps := 0
-	got, err := Alone(t.Context(), &job, 1, rows(200, 100), func() { steps++ })
+	got, err := Alone(t.Context(), &job, spec, rows(200, 100), func() { steps++ })
 	if err != nil || got == nil || *got < .99 {
 		t.Errorf("AUC %v, %v", got, err)
 	}
-	if passes := steps / 50; steps%50 != 0 || passes <= alonePatience || passes > 100 {
+	if passes := steps / 50; steps%50 != 0 || passes <= 10 || passes > 100 {
 		t.Errorf("%d steps", steps)
 	}
-	got, err = Alone(t.Context(), &job, 1, rows(200, 1), func() {})
+	got, err = Alone(t.Context(), &job, spec, rows(200, 1), func() {})
 	if got != nil || err != nil {
 		t.Errorf("one row gives AUC %v, %v", got, err)
 	}
-	if _, err = Alone(t.Context(), &job, 1, rows(0, 100), func() {}); err == nil {
+	if _, err = Alone(t.Context(), &job, spec, rows(0, 100), func() {}); err == nil {
 		t.Error("nothing to train on, and no error")
 	}
 	ctx, stop := context.WithCancel(t.Context())
-	_, err = Alone(ctx, &job, 1, rows(200, 100), stop)
+	_, err = Alone(ctx, &job, spec, rows(200, 100), stop)
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("stopped: %v", err)
 	}

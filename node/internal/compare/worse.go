@@ -4,7 +4,7 @@
 //	now, err := compare.Measure(served, rows)
 //	next, err := compare.Measure(released, rows)
 //	if next.ClearlyWorse(now) { … }
-//	figure, err := compare.Alone(ctx, job, seed, rows, pause)
+//	figure, err := compare.Alone(ctx, job, spec, rows, pause)
 package compare
 
 import (

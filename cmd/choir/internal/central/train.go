@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/baseline"
 	"choir.example/internal/canon/seeds"
 	"choir.example/model"
 )
@@ -43,22 +44,20 @@ func (t Training) epochSteps(set *Set) int {
 func (t Training) Train(
 	ctx context.Context, progress io.Writer, network *model.Network, params []float32, set *Set,
 ) (*Result, error) {
-	trainer, err := model.NewTrainer(network, t.Batch)
-	if err != nil {
-		return nil, err
-	}
 	predictor, start := set.predictor(network, params), time.Now()
 	f := &follower{set: set, talk: progress, predictor: predictor, epoch: t.epochSteps(set),
 		epochs: t.Epochs, start: start}
-	learnt, err := trainer.Train(ctx, params, set.Train.X, set.Train.Y, model.TrainConfig{
+	// All epochs are one pass, because the schedule and the optimiser's state span them.
+	cfg := baseline.Config{Network: network, Batch: t.Batch, Passes: 1, Pass: model.TrainConfig{
 		Epochs: t.Epochs, Rate: t.Rate, Seed: seeds.Derive("choir/train/v1", t.Seed, "central", 0),
 		Pause: f.step, Redraw: set.redraw, Clip: t.Clip, Optimiser: t.Optimiser, Schedule: t.Schedule,
-	})
+	}}
+	trained, err := baseline.Train(ctx, cfg, params, baseline.Examples{X: set.Train.X, Y: set.Train.Y})
 	f.finish()
 	if err != nil {
 		return nil, explained(err)
 	}
-	done := &Result{Steps: learnt.Steps, Loss: learnt.Loss, Seconds: time.Since(start).Seconds()}
+	done := &Result{Steps: trained.Steps, Loss: trained.Loss, Seconds: time.Since(start).Seconds()}
 	return done, set.measureParts(predictor, done)
 }
 

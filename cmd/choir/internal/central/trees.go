@@ -3,52 +3,43 @@ package central
 import (
 	"context"
 	"io"
-	"math"
-	"slices"
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/family"
+	"choir.example/internal/baseline"
 	"choir.example/model"
+	"choir.example/model/task"
 )
 
-// roundsAtOnce is the number of trees between two looks at the validation part.
-const roundsAtOnce = 10
-
 // Boost grows trees in params: this number of them, or with 0 as long as a job would, and then
-// keeps those with the least loss on the validation part. Result.Steps is their number.
+// keeps as many as were best on the validation part. Result.Steps is their number.
 func Boost(ctx context.Context, progress io.Writer, network *model.Network, params []float32,
 	set *Set, trees int) (*Result, error) {
-	trainer, err := model.NewTrainer(network, 1)
-	if err != nil {
-		return nil, err
-	}
-	usual, most := family.Part(network.Family()), trees
-	if trees == 0 {
-		most = int(usual.UsualRounds)
+	cfg, from := baseline.Default(network), baseline.Examples{X: set.Train.X, Y: set.Train.Y}
+	if trees > 0 {
+		cfg.Passes = trees
+	} else {
+		var err error
+		from.Task, err = task.OfModel(
+			&model.Model{Network: network, Schema: set.Schema, Statistics: set.Statistics})
+		if err != nil {
+			return nil, err
+		}
+		from.Validate = func(p *model.Predictor) (model.Evaluation, error) {
+			return task.Evaluate(from.Task, p, network.Outputs(), set.Validation.X, set.Validation.Y), nil
+		}
 	}
 	start, meter := time.Now(), cli.NewMeter(progress, "boosting")
 	defer meter.Finish()
-	done, least, growing := &Result{}, math.Inf(1), slices.Clone(params)
-	for grown := 0; grown < most && grown-done.Steps <= int(usual.Patience); {
-		meter.Count(int64(grown), int64(most), "trees")
-		learnt, err := trainer.Train(ctx, growing, set.Train.X, set.Train.Y,
-			model.TrainConfig{Epochs: min(roundsAtOnce, most-grown)})
-		if err != nil {
-			return nil, explained(err)
-		}
-		grown += learnt.Steps
-		if trees == 0 {
-			loss := lossOf(network, growing, set.Validation.X, set.Validation.Y)
-			if loss >= least {
-				continue
-			}
-			least = loss
-		}
-		copy(params, growing)
-		done.Steps = grown
+	cfg.More = func(grown int) bool {
+		meter.Count(int64(grown), int64(cfg.Passes), "trees")
+		return true
 	}
-	done.Seconds = time.Since(start).Seconds()
+	trained, err := baseline.Train(ctx, cfg, params, from)
+	if err != nil {
+		return nil, explained(err)
+	}
+	done := &Result{Steps: trained.Kept, Seconds: time.Since(start).Seconds()}
 	done.Loss = lossOf(network, params, set.Train.X, set.Train.Y)
 	return done, set.measureParts(model.NewPredictor(network, params), done)
 }
