@@ -2,10 +2,6 @@ package seal
 
 import (
 	"bytes"
-	"crypto/cipher"
-	"crypto/hkdf"
-	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -22,21 +18,14 @@ const (
 	ageTag   = chacha20poly1305.Overhead
 )
 
-// Opened reads what was sealed to an epoch key, in pieces. Package age opens the header. The chunks
-// are opened here, because age's reader allocates each of them anew.
-//
-// Read returns only authentic bytes, but they are complete only if Close returns nil.
+// Opened reads what was sealed to an epoch key, in pieces. Read returns only authentic bytes, but
+// they are complete only if Close returns nil.
 type Opened struct {
 	Size   int64 // of the plain text
 	opener *EpochKey
-
-	sealed io.Reader
-	left   int64 // sealed bytes that are not read yet
-	aead   cipher.AEAD
-	chunks uint64 // opened so far
-	buffer []byte // for one chunk
-	unread []byte // of its plain text
-	err    error  // the first, also io.EOF
+	plain  io.Reader
+	left   int64 // plain bytes that are not read yet
+	err    error // the first, also io.EOF
 }
 
 // OpenPieces is OpenFrom in pieces, for size sealed bytes and the first of the keys that fits. It
@@ -52,15 +41,19 @@ func OpenPieces(sealed io.Reader, size int64, keys ...*EpochKey) (*Opened, error
 		return nil, fmt.Errorf("open: no age header in the first %d bytes: %w", maxHeader, ErrSealed)
 	}
 	header := start[:len(start)-len(after)]
-	o := &Opened{sealed: io.MultiReader(bytes.NewReader(after), sealed),
-		left: size - int64(len(header)) - ageNonce}
+	o := &Opened{}
 	fileKey, err := o.openHeader(header, keys)
 	if err != nil {
 		return nil, err
 	}
-	if err := o.begin(fileKey); err != nil {
+	if o.Size, err = plainSize(size - int64(len(header)) - ageNonce); err != nil {
 		return nil, damaged(err)
 	}
+	whole := io.MultiReader(bytes.NewReader(start), io.LimitReader(sealed, size-int64(len(start))))
+	if o.plain, err = age.Decrypt(whole, age.NewInjectedFileKeyIdentity(fileKey)); err != nil {
+		return nil, damaged(err)
+	}
+	o.left = o.Size
 	return o, nil
 }
 
@@ -81,63 +74,31 @@ func (o *Opened) openHeader(header []byte, keys []*EpochKey) ([]byte, error) {
 	return nil, fmt.Errorf("open: %w", ErrRecipient)
 }
 
-// begin reads the nonce, and derives the key of the chunks.
-func (o *Opened) begin(fileKey []byte) error {
+// plainSize returns the size of the plain text in so many bytes of chunks.
+func plainSize(chunks int64) (int64, error) {
 	const whole = ageChunk + ageTag
-	if last := (o.left-1)%whole + 1; last < ageTag || last == ageTag && o.left > ageTag {
-		return errors.New("its last chunk is cut off")
+	if last := (chunks-1)%whole + 1; last < ageTag || last == ageTag && chunks > ageTag {
+		return 0, errors.New("its last chunk is cut off")
 	}
-	o.Size = o.left - ageTag*((o.left+whole-1)/whole)
-	o.buffer = make([]byte, min(o.left, whole))
-	nonce := o.buffer[:ageNonce]
-	if _, err := io.ReadFull(o.sealed, nonce); err != nil {
-		return err
-	}
-	key, err := hkdf.Key(sha256.New, fileKey, nonce, "payload", chacha20poly1305.KeySize)
-	if err == nil {
-		o.aead, err = chacha20poly1305.New(key)
-	}
-	return err
+	return chunks - ageTag*((chunks+whole-1)/whole), nil
 }
 
 // Read implements io.Reader. Its errors wrap ErrSealed.
-func (o *Opened) Read(b []byte) (int, error) {
-	if len(o.unread) == 0 && o.err == nil && len(b) >= ageChunk {
-		return len(o.next(b)), o.err
-	}
-	if len(o.unread) == 0 && o.err == nil {
-		o.unread = o.next(o.buffer)
-	}
-	if len(o.unread) == 0 {
+func (o *Opened) Read(b []byte) (n int, err error) {
+	if o.err != nil {
 		return 0, o.err
 	}
-	n := copy(b, o.unread)
-	o.unread = o.unread[n:]
-	return n, nil
-}
-
-// next opens the next chunk into dst, which has room for it.
-func (o *Opened) next(dst []byte) []byte {
-	if o.left == 0 {
+	n, err = o.plain.Read(b)
+	o.left -= int64(n)
+	switch {
+	case err == io.EOF && o.left > 0:
+		o.err = damaged(fmt.Errorf("it ends %d bytes early", o.left))
+	case err == io.EOF:
 		o.err = io.EOF
-		return nil
+	case err != nil:
+		o.err = damaged(fmt.Errorf("read a chunk: %v", err)) // %w could pass for an end of file
 	}
-	chunk := o.buffer[:min(o.left, int64(len(o.buffer)))]
-	if _, err := io.ReadFull(o.sealed, chunk); err != nil {
-		o.err = damaged(fmt.Errorf("read chunk %d: %v", o.chunks, err))
-		return nil
-	}
-	var nonce [chacha20poly1305.NonceSize]byte // the chunk's number, and whether it is the last
-	binary.BigEndian.PutUint64(nonce[3:], o.chunks)
-	if o.left -= int64(len(chunk)); o.left == 0 {
-		nonce[len(nonce)-1] = 1
-	}
-	plain, err := o.aead.Open(dst[:0], nonce[:], chunk, nil)
-	if err != nil {
-		o.err = damaged(fmt.Errorf("chunk %d is not authentic", o.chunks))
-	}
-	o.chunks++
-	return plain
+	return n, o.err
 }
 
 // Close reads the rest, and returns an error if anything was damaged.
