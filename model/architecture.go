@@ -67,11 +67,11 @@ func (a Architecture) UsualOptimiser() (kind string, rate float64) {
 	return "", 0
 }
 
-// WithDefaultsFor returns the architecture for rows of a schema whose job names none, but local or
-// strategy: text for a text column, next-item for a history, cnn for small images, strided for an
-// image column, otherwise a small perceptron. docs/reference/defaults.md has the default of a job that names
-// none of the three.
-func WithDefaultsFor(s *data.Schema) Architecture {
+// DefaultArchitecture returns the architecture for a job that names local or strategy, but no
+// architecture: text for a text column, next-item for a history, cnn for small images, strided for
+// an image column, otherwise a small perceptron. A job that names none of the three gets the model
+// of docs/reference/defaults.md.
+func DefaultArchitecture(s *data.Schema) Architecture {
 	if slices.ContainsFunc(s.Columns, func(c data.Column) bool { return c.Kind == data.Image }) {
 		return Architecture{Name: catalogue.Strided}
 	}

@@ -13,7 +13,7 @@ func shop(t *testing.T, h Head, items ...string) *Model {
 	t.Helper()
 	s := (&data.Purchases{Items: items}).Schema(2)
 	s.LabelColumn().Categories = items
-	spec, err := h.Spec(WithDefaultsFor(s), s.Input(), s.Classes(), s.Tables()...)
+	spec, err := h.Spec(DefaultArchitecture(s), s.Input(), s.Classes(), s.Tables()...)
 	if err != nil {
 		t.Fatal(err)
 	}

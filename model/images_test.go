@@ -12,7 +12,7 @@ func TestTheUsualNetworkForLargeImagesIsSmall(t *testing.T) {
 		s := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: shape,
 			Columns: []data.Column{{Name: "cat", Kind: data.Boolean}}}
 		s.Complete()
-		a := WithDefaultsFor(s)
+		a := DefaultArchitecture(s)
 		spec, err := a.Spec(s.Input(), 1)
 		if err != nil {
 			t.Fatal(err)

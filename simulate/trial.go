@@ -133,7 +133,7 @@ func (t *trial) makeFeatures() error {
 func (t *trial) settings() *fedavg.Settings {
 	x := *t.x
 	if x.Recommend != "" && x.Architecture.Name == "" && x.Architecture.Layers == nil {
-		x.Architecture.Name = model.WithDefaultsFor(t.data.Schema).Name
+		x.Architecture.Name = model.DefaultArchitecture(t.data.Schema).Name
 	}
 	var running []model.Range
 	if t.trainers != nil {

@@ -98,7 +98,7 @@ func TestModule(t *testing.T) {
 	dir := install(t)
 	ids := (&data.Purchases{Items: make([]string, 3)}).Schema(2)
 	ids.LabelColumn().Categories = []string{"a", "1152921504606847000", "1152921504606847001"}
-	spec := must(model.Head{}.Spec(model.WithDefaultsFor(ids), ids.Input(), 4, 4))
+	spec := must(model.Head{}.Spec(model.DefaultArchitecture(ids), ids.Input(), 4, 4))
 	pets := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{2, 2, 3},
 		Columns: []data.Column{{Name: "cat", Kind: data.Boolean}}}
 	pets.Complete()

@@ -1,4 +1,4 @@
-// Package family is the seam between models and rounds. A model family turns a node's examples into
+// Package family is the interface between models and rounds. A model family turns a node's examples into
 // integer vectors, turns their sum into the next model, and predicts. It knows nothing of bytes,
 // keys or a round's phases.
 //
@@ -134,7 +134,7 @@ type Predictor interface {
 	Predict(x, out []float32)
 }
 
-// Handle takes a family through the public package model, without making the seam public.
+// Handle takes a family through the public package model, without making the interface public.
 type Handle struct {
 	part   capability.Part
 	family Family // nil for an architecture that is not compiled

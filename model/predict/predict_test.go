@@ -43,7 +43,7 @@ func visits() *model.Model {
 func recommender(names ...string) *predict.Release {
 	s := (&data.Purchases{Items: make([]string, 5)}).Schema(2)
 	s.LabelColumn().Categories = names
-	spec := must(model.Head{}.Spec(model.WithDefaultsFor(s), s.Input(), 6, 6))
+	spec := must(model.Head{}.Spec(model.DefaultArchitecture(s), s.Input(), 6, 6))
 	m := &model.Model{Name: "next", Variant: model.VariantFloat32, Schema: s,
 		Statistics: must(data.NewStatistics(s, []int64{5})), Network: must(spec.Compile())}
 	m.Params = m.Network.Initial(1)

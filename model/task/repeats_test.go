@@ -46,7 +46,7 @@ func TestRepeatsOnRetail(t *testing.T) {
 	held, hits := parts[true], map[bool]float64{}
 	for _, repeats := range []bool{false, true} {
 		spec, err := model.Head{Recommend: model.RecommendCounts, Repeats: repeats}.Spec(
-			model.WithDefaultsFor(schema), schema.Input(), schema.Classes(), schema.Tables()...)
+			model.DefaultArchitecture(schema), schema.Input(), schema.Classes(), schema.Tables()...)
 		check(err)
 		m := &model.Model{Schema: schema}
 		m.Network, err = spec.Compile()

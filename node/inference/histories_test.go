@@ -33,7 +33,7 @@ func shopOf(t testing.TB, length int, items ...string) *Server {
 	s := bareServer(t)
 	s.deps.Store = storetest.Open(t, t.TempDir())
 	check(s.deps.Store.SetSchema(schema))
-	spec, err := model.Head{Recommend: "counts"}.Spec(model.WithDefaultsFor(schema), []int{length},
+	spec, err := model.Head{Recommend: "counts"}.Spec(model.DefaultArchitecture(schema), []int{length},
 		len(items)+1, len(items)+1)
 	check(err)
 	m := &model.Model{Name: "toy", Variant: "float32", Schema: schema}

@@ -117,7 +117,7 @@ func visitModel(t *testing.T, label string, head model.Head) *model.Model {
 	m.Statistics, err = data.NewStatistics(schema, data.Collect(schema,
 		[]data.Row{{2, 0, 0, 1, 0, 0, 0, 0}, {20, 1, 1, 2, 1, 0, 1, 1}}))
 	check(err)
-	spec, err := head.Spec(model.WithDefaultsFor(schema), schema.Input(), schema.Classes(),
+	spec, err := head.Spec(model.DefaultArchitecture(schema), schema.Input(), schema.Classes(),
 		schema.Tables()...)
 	check(err)
 	m.Network, err = spec.Compile()

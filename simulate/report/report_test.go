@@ -210,15 +210,12 @@ func TestPage(t *testing.T) {
 		return page.String()
 	}
 	text := write(ended, whole)
-	share := .125
 	if strings.Contains(text, "ackdoor") {
 		t.Error("there is no backdoor")
-	} else {
-		whole.Result.Final.Backdoor = &share
-		if !strings.Contains(write(whole),
-			"<td>12.5\u00a0%</td>") {
-			t.Error("the backdoor's share is missing")
-		}
+	}
+	whole.Result.Final.Backdoor = new(.125)
+	if !strings.Contains(write(whole), "<td>12.5\u00a0%</td>") {
+		t.Error("the backdoor's share is missing")
 	}
 	for _, bad := range []string{"<script", "<b>", "src=", "href=", "url(", "NaN", "no data"} {
 		if strings.Contains(text, bad) {
@@ -226,7 +223,7 @@ func TestPage(t *testing.T) {
 		}
 	}
 	for _, want := range []string{"&lt;b&gt;", "round 3: it &amp; that", "90.0\u00a0%",
-		"10\u00a0bytes", "no differential privacy", "width=device-width", "prefers-color-scheme:dark"} {
+		"10\u00a0B", "no differential privacy", "width=device-width", "prefers-color-scheme:dark"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the page lacks %q", want)
 		}

@@ -58,10 +58,10 @@ func For(schema *data.Schema, named fedavg.Settings) Job {
 	return j
 }
 
-// usualFor is model.WithDefaultsFor under a protection. Group norm has no gradients of single examples for
+// usualFor is model.DefaultArchitecture under a protection. Group norm has no gradients of single examples for
 // its own parameters, so for DP-SGD the network of an image column keeps them as they begin.
 func usualFor(schema *data.Schema, p fedavg.Privacy) model.Architecture {
-	a := model.WithDefaultsFor(schema)
+	a := model.DefaultArchitecture(schema)
 	if mechanism.Of(p).Part.Needs&capability.ExampleGradients != 0 &&
 		slices.ContainsFunc(schema.Columns, isImage) {
 		a.Frozen = []string{"groupnorm*"}

@@ -54,7 +54,7 @@ func studentView(s *data.Schema) (*data.Schema, error) {
 
 // SmallStudent returns a student that follows from the schema alone.
 func SmallStudent(s *data.Schema) model.Architecture {
-	switch usual := model.WithDefaultsFor(s); {
+	switch usual := model.DefaultArchitecture(s); {
 	case s.Image != nil:
 		return smallCNN(s)
 	case IsPlain(s):

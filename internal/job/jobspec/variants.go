@@ -82,7 +82,7 @@ func (j Job) student(spec *choirv1.JobSpec) (*model.Spec, error) {
 	if half := j.half(); half != nil {
 		return half, nil
 	}
-	s, err := model.WithDefaultsFor(j.Schema).Spec(j.Schema.Input(), j.Schema.Classes(),
+	s, err := model.DefaultArchitecture(j.Schema).Spec(j.Schema.Input(), j.Schema.Classes(),
 		j.Schema.Tables()...) // for counts alone
 	return &s, asStudent(err)
 }

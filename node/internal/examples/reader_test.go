@@ -303,7 +303,7 @@ func purchases(t testing.TB, rows, ofFirst int) *store.Store {
 
 func TestHistoriesAreGatheredByOwner(t *testing.T) {
 	table := purchases(t, 1500, 60)
-	settings := fedavg.Settings{Architecture: model.WithDefaultsFor(table.Schema())}
+	settings := fedavg.Settings{Architecture: model.DefaultArchitecture(table.Schema())}
 	settings.Recommend = "both"
 	settings.Architecture = settings.Architecture.For(table.Schema())
 	l := lessonOf(t, table, settings)

@@ -138,7 +138,7 @@ func TestNotesAboutMasks(t *testing.T) {
 	s, _, _ := submitted(t,
 		masked+"\ncompression: {bits: 8}\narchitecture: {name: mlp, hidden: [300, 300]}\n",
 		federation{protocol: protocol.Current})
-	if note := s.MasksNote(); !strings.Contains(note, "about 143 kB a round, in place of 91 kB") {
+	if note := s.MasksNote(); !strings.Contains(note, "about 143 kB a round, in place of 91.2 kB") {
 		t.Errorf("at 8 bits: %q", note)
 	}
 	notes := map[string]string{"fedavg": "about 121 kB", "fedsgd": "updates exact"}
