@@ -84,3 +84,32 @@ func TestPatienceGrows(t *testing.T) {
 		t.Errorf("%v for a node that never sent an update", got)
 	}
 }
+
+// How long a step waits for a silent node that needed a tenth of a second last time.
+func TestWhenAStepGivesUp(t *testing.T) {
+	const duration = 10 * time.Minute
+	for name, c := range map[string]struct {
+		step               choirv1.Step
+		enough, experiment bool
+		want               time.Duration
+	}{
+		"the round can do without it": {enough: true, want: 2 * time.Second},
+		"the round needs it":          {want: duration},
+		"in an experiment":            {enough: true, experiment: true, want: duration},
+		"its group can do without it": {choirv1.Step_STEP_SHARES, true, false, 5 * time.Second},
+		"its group needs its shares":  {step: choirv1.Step_STEP_SHARES, want: time.Minute},
+		"its group needs its update":  {step: choirv1.Step_STEP_INPUT, want: duration},
+	} {
+		s := &state.State{Jobs: map[string]*state.Job{"job": {State: state.JobRunning}}}
+		tracker, nodes := New(Config{Experiment: c.experiment}), []string{"a"}
+		step := Step{Attempt: attempt.ID{Job: "job"}, Step: c.step, Timed: true, Duration: duration}
+		tracker.Await(step).Note(s, time.Second/10, nodes, true)
+		p := tracker.Await(step)
+		p.Note(s, c.want, nil, c.enough)
+		early := p.GivesUp(nodes)
+		p.Note(s, c.want+time.Millisecond, nil, c.enough)
+		if early || !p.GivesUp(nodes) {
+			t.Errorf("%s: it does not give up after %v; earlier: %t", name, c.want, early)
+		}
+	}
+}

@@ -2,7 +2,11 @@ package presence
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
@@ -69,4 +73,92 @@ func (all peers) AskResponsive(
 		p.Answer(req, replies[name])
 	}
 	return replies
+}
+
+// withTwo runs a test with a coordinator, the other one that it asks, and a running job.
+func withTwo(t *testing.T, test func(t *testing.T, here, there *Tracker, s *state.State)) {
+	synctest.Test(t, func(t *testing.T) {
+		there := New(Config{Now: time.Now})
+		test(t, New(Config{Now: time.Now, Peers: peers{"c2": there}}), there,
+			&state.State{Jobs: map[string]*state.Job{"job": {Name: "job", State: state.JobRunning}}})
+	})
+}
+
+func TestCoordinatorThatHeardANodeLastKnowsBest(t *testing.T) {
+	withTwo(t, func(t *testing.T, here, there *Tracker, s *state.State) {
+		call(here, "moved", &choirv1.PollRequest{})
+		here.NoteConnection("moved", false)
+		call(here, "left", &choirv1.PollRequest{})
+		time.Sleep(10 * time.Second)
+		call(there, "moved", &choirv1.PollRequest{Protocol: protocol.V2})
+		call(there, "left", &choirv1.PollRequest{Leaving: true})
+		got, want := here.PresentNodes(t.Context(), s), map[string]uint32{"moved": protocol.V2}
+		if !maps.Equal(got, want) {
+			t.Errorf("present are %v, want %v", got, want)
+		}
+	})
+}
+
+func TestSurveySaysWhoCannotTakePartInAJob(t *testing.T) {
+	withTwo(t, func(t *testing.T, here, there *Tracker, s *state.State) {
+		call(there, "a", &choirv1.PollRequest{Unfit: []*choirv1.Unfit{{Job: "job", Reason: "no rows"}}})
+		call(there, "b", &choirv1.PollRequest{})
+		s.Jobs["job"].Broken = []string{"b"}
+		all := here.Survey(t.Context(), s, "job", 0)
+		if all["a"].Unfit != "no rows" || !strings.Contains(all["b"].Unfit, "wrong masks") {
+			t.Errorf("for the job: %+v", all)
+		}
+		all = here.Survey(t.Context(), s, "other", 0)
+		if len(all) != 2 || all["a"].Unfit+all["b"].Unfit != "" {
+			t.Errorf("for another job: %+v", all)
+		}
+	})
+}
+
+// Declines count for their own attempt, wherever they were heard. The commonest reason comes first.
+func TestDeclinesAreMerged(t *testing.T) {
+	withTwo(t, func(t *testing.T, here, there *Tracker, s *state.State) {
+		id := attempt.ID{Job: "job", Round: 1, Number: 2}
+		decline := func(p *Tracker, node string, id attempt.ID, reason string, used bool) {
+			p.Declines.Note(s, node, []*choirv1.Decline{{Key: id.Key(), Reason: reason, Used: used}})
+		}
+		decline(here, "a", id, "battery", false)
+		decline(here, "b", id, "no rows", false)
+		decline(there, "b", id, "no rows", false)
+		decline(there, "c", id, "no rows\x1b", true)
+		decline(there, "d", attempt.ID{Job: "job", Round: 1, Number: 1}, "earlier", true)
+		const want = "; b, c declined: no rows; a declined: battery"
+		if got := here.WhyDeclined(t.Context(), s, id); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+		if got := here.Unmasked(t.Context(), s, id); !slices.Equal(got, []string{"c"}) {
+			t.Errorf("unmasked by %v", got)
+		}
+		p := here.Await(Step{Attempt: id})
+		p.Refresh(t.Context(), s, 0, time.Now())
+		if lost := p.Lost(s); !lost("a") || !lost("c") || lost("d") {
+			t.Errorf("lost are a: %t, c: %t, d: %t", lost("a"), lost("c"), lost("d"))
+		}
+	})
+}
+
+func TestSlowNodesComeLeastAdvancedFirst(t *testing.T) {
+	withTwo(t, func(t *testing.T, here, there *Tracker, s *state.State) {
+		id, earlier := attempt.ID{Job: "job", Round: 2}, attempt.ID{Job: "job", Round: 1}
+		there.NoteReceived("a", &choirv1.Progress{Key: id.Key(), Stage: choirv1.Stage_STAGE_UPLOADING})
+		call(there, "a", &choirv1.PollRequest{})
+		for node, at := range map[string]attempt.ID{"b": id, "c": earlier} {
+			call(here, node, &choirv1.PollRequest{
+				Working: &choirv1.Progress{Key: at.Key(), Stage: choirv1.Stage_STAGE_COMPUTING}})
+		}
+		there.Declines.Note(s, "d", []*choirv1.Decline{{Key: id.Key()}})
+		slow, _ := here.Slow(t.Context(), s, id, time.Minute, []string{"a", "b", "c", "d"})
+		got := ""
+		for _, n := range slow {
+			got += n.Node
+		}
+		if got != "cba" || slow[0].Progress != nil {
+			t.Errorf("slow are %v", slow)
+		}
+	})
 }

@@ -1,9 +1,14 @@
 package presence
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"choir.example/coordinator/internal/disk"
+	"choir.example/coordinator/internal/fixture"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -32,4 +37,71 @@ func TestRepeatedBytesAreNoProgress(t *testing.T) {
 	if _, stalled := p.nodes["a"].task.at(began.Add(time.Minute)); stalled != 59*time.Second {
 		t.Errorf("stalled for %v", stalled)
 	}
+}
+
+// call is a short poll of a node over a connection that stays open.
+func call(p *Tracker, node string, req *choirv1.PollRequest) {
+	p.NoteConnection(node, true)
+	defer p.BeginCall(node)()
+	p.NotePoll(node, req)
+}
+
+func TestHowLongANodeIsPresent(t *testing.T) {
+	for name, c := range map[string]struct {
+		poll   *choirv1.PollRequest
+		hangUp bool
+		want   time.Duration
+	}{
+		"it stays connected":  {&choirv1.PollRequest{}, false, 45 * time.Second},
+		"its connection ends": {&choirv1.PollRequest{}, true, 2 * time.Second},
+		"on a slow line":      {&choirv1.PollRequest{RoundTripMs: 1000}, true, 7 * time.Second},
+		"it says goodbye":     {&choirv1.PollRequest{Leaving: true}, false, 0},
+		"it rests":            {&choirv1.PollRequest{Resting: true}, false, 0},
+		"it rests after a task": {
+			&choirv1.PollRequest{Resting: true, Working: &choirv1.Progress{}}, false, 45 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p, began := New(Config{Now: time.Now}), time.Now()
+			call(p, "a", c.poll)
+			if c.hangUp {
+				p.NoteConnection("a", false)
+			}
+			for p.Recent(time.Now(), 0, "").Present("a") && time.Since(began) < time.Hour {
+				time.Sleep(time.Second / 2)
+			}
+			if got := time.Since(began).Truncate(time.Second); got != c.want {
+				t.Errorf("%s: present for %v, want %v", name, got, c.want)
+			}
+		})
+	}
+}
+
+// After a restart nodes are known with their reports, but they are absent until they call.
+func TestRestartRemembersNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := Config{Log: fixture.Quiet(), Now: time.Now, Dir: t.TempDir(), Gate: &disk.Gate{},
+			Box: fixture.NewBox(t)}
+		p := New(cfg)
+		call(p, "a", &choirv1.PollRequest{Protocol: protocol.V3})
+		p.NoteReport("a", &choirv1.NodeReport{Version: "1.2\n"}, time.Now())
+		if err := p.Save(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		restart := func() Statuses {
+			p := New(cfg)
+			p.Load()
+			return p.Recent(time.Now(), time.Hour, "")
+		}
+		a := restart()["a"]
+		if a.Present() || !a.Recalled || a.Ago != 10*time.Second || a.Report.GetVersion() != "1.2" {
+			t.Errorf("after a restart: %+v", a)
+		}
+		if err := os.WriteFile(filepath.Join(cfg.Dir, seenFile), []byte("damaged"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if all := restart(); len(all) > 0 {
+			t.Errorf("a damaged file gives %+v", all)
+		}
+	})
 }

@@ -221,6 +221,8 @@ func (l *testLeader) submit(spec *choirv1.JobSpec) {
 	l.t.Helper()
 	cmd := &choirv1.SubmitJob{Spec: spec, TimeMs: time.Now().UnixMilli()}
 	var err error
+	cmd.Prices, err = state.Prices(spec)
+	l.must(err)
 	cmd.Reads, err = state.Reads(spec)
 	l.must(err)
 	l.commit(&choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}})
