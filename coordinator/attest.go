@@ -44,8 +44,8 @@ type attested struct {
 
 func newAttested() *attested { return &attested{next: make(chan struct{})} }
 
-// attester gathers the voters' signatures over heads of the audit log. With them it proves to nodes,
-// which trust no single coordinator, that a record was committed.
+// attester gathers the voters' signatures over heads of the audit log. With them it proves to
+// nodes, which trust no single coordinator, that a record was committed.
 type attester struct {
 	name     string                    // of this coordinator
 	key      func() ed25519.PrivateKey // its certified key
@@ -119,8 +119,9 @@ func (a *attester) signedHead(
 	return h, nil
 }
 
-// prove returns the proof of the record that find places under a head. It waits until a majority
-// has signed, and returns nil if that takes too long.
+// prove returns the proof that a record was committed. find returns the record's position, if a
+// head covers it. prove waits until a majority has signed such a head, and returns nil after a
+// timeout.
 func (a *attester) prove(ctx context.Context, find func(*attested) (uint64, bool)) []byte {
 	ctx, cancel := context.WithTimeout(ctx, proofTimeout)
 	defer cancel()

@@ -33,7 +33,9 @@ var ErrBadBackup = errors.New("this is not a backup of a federation, or it is da
 const maxState = 16 << 30
 
 // Backup streams the agreed state and its blobs.
-func (c upkeepService) Backup(req *choirv1.BackupRequest, stream choirv1.Upkeep_BackupServer) error {
+func (c upkeepService) Backup(
+	req *choirv1.BackupRequest, stream choirv1.Upkeep_BackupServer,
+) error {
 	s, err := c.stateToBackUp(stream.Context(), req.Unconfirmed)
 	if err != nil {
 		return err

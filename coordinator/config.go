@@ -156,7 +156,8 @@ func (c Config) checkAddresses() error {
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		return setting.Errorf("Address",
-			" is %s, want a host that nodes and peers can dial, such as coordinator-1.example:7101 (where to listen is another key)", c.Address)
+			" is %s, want a host that nodes and peers can dial, such as coordinator-1.example:7101 "+
+				"(where to listen is another key)", c.Address)
 	}
 	if c.Listen == "" {
 		return nil
@@ -215,7 +216,8 @@ func (d Deps) dataKey(dir string) (*seal.Box, error) {
 	if err := seal.KeyLost(keys, dir, identityFile, joiningFile, cluster.LogFile, "snapshots/*",
 		"blobs/*",
 		"keys/epoch*.key"); err != nil {
-		return nil, fmt.Errorf("%w: this coordinator's identity, its log and its models are lost, unless a copy of %s is put back; otherwise %s", err, keys, cluster.RejoinHint)
+		return nil, fmt.Errorf("%w: this coordinator's identity, its log and its models are lost, "+
+			"unless a copy of %s is put back; otherwise %s", err, keys, cluster.RejoinHint)
 	}
 	if d.Keys != nil {
 		return d.Keys(keys)
@@ -231,7 +233,7 @@ type Observer struct {
 	RoundOpened func(coordinator string, e RoundEvent) // applied here
 	// an update is verified and durable here, but not committed
 	Spooled func(coordinator string, e RoundEvent, node string)
-	// applied here, whoever folded it
+	// applied here, whichever coordinator proposed it
 	BatchApplied func(coordinator string, e RoundEvent, b BatchEvent)
 	// this coordinator leads, and the round's updates gave no model
 	StepFailed func(coordinator string, e RoundEvent, err error)
@@ -252,6 +254,6 @@ type RoundEvent struct {
 // BatchEvent describes a committed batch.
 type BatchEvent struct {
 	Index, Term uint64   // of the raft entry
-	Coordinator string   // who folded it
+	Coordinator string   // that added it up and proposed it
 	Nodes       []string // whose updates it counts, in order of names; not to be changed
 }

@@ -18,7 +18,8 @@
 //
 // Any coordinator takes uploads and answers polls; only the leader opens and closes rounds. Any
 // machine may die at any moment: the next leader carries on what was committed, and nodes send the
-// rest again. The package does not protect against coordinators that lie (docs/explanation/threat-model.md).
+// rest again. The package does not protect against coordinators that lie
+// (docs/explanation/threat-model.md).
 package coordinator
 
 import (

@@ -27,20 +27,24 @@ func (c operatorsService) quorate(ctx context.Context, s *state.State, leaving s
 	within, cancel := context.WithTimeout(ctx, quoratePatience)
 	defer cancel()
 	for {
-		alive := c.answering(within, s, leaving)
+		alive := c.responsiveVoters(within, s, leaving)
 		if alive >= stay/2+1 {
 			return nil
 		}
 		pause.For(within, quorateAgain)
 		if within.Err() != nil {
-			return fmt.Errorf("only %d of the %d coordinators that stay answer, a majority is %d; start those that are down, or remove them first",
+			return fmt.Errorf("only %d of the %d coordinators that stay answer, a majority is %d; "+
+				"start those that are down, or remove them first",
 				alive, stay, stay/2+1)
 		}
 	}
 }
 
-// answering counts the voters that answer, including this one and without the one that leaves.
-func (c operatorsService) answering(ctx context.Context, s *state.State, leaving string) (n int) {
+// responsiveVoters counts the voters that answer, including this one and without the one that
+// leaves.
+func (c operatorsService) responsiveVoters(
+	ctx context.Context, s *state.State, leaving string,
+) (n int) {
 	answers := c.peers.Ask(ctx, s.Coordinators, &choirv1.PresenceRequest{})
 	for _, v := range s.Coordinators {
 		_, ok := answers[v.Name]
@@ -81,7 +85,8 @@ func (c operatorsService) evacuate(ctx context.Context, s *state.State, leaving 
 			holders++
 		}
 		if holders < all/2+1 {
-			return fmt.Errorf("live blob %v would be on %d of the %d coordinators that stay, fewer than a majority: %w",
+			return fmt.Errorf("live blob %v would be on %d of the %d coordinators that stay, fewer than "+
+				"a majority: %w",
 				id, holders, all, errors.Join(reasons...))
 		}
 	}

@@ -22,7 +22,7 @@ const (
 )
 
 // nodeStatuses describes the named nodes by what all coordinators have heard from them, with their
-// uptake of the given models. Commands, console and metrics all show this.
+// releases of the given models. Commands, console and metrics all show this.
 func (c *Coordinator) nodeStatuses(
 	ctx context.Context, s *state.State, names, models []string,
 ) (out []*choirv1.NodeStatus) {
@@ -44,7 +44,7 @@ func (c *Coordinator) nodeStatuses(
 		}
 		for _, model := range models {
 			if !n.Revoked {
-				one.Uptake = append(one.Uptake, uptakeOf(s, model, one))
+				one.Uptake = append(one.Uptake, rolloutStatus(s, model, one))
 			}
 		}
 		out = append(out, one)
@@ -69,8 +69,8 @@ func servable(s *state.State, model string) bool {
 	return ok && (j == nil || len(j.MustSpec().Schema) > 0)
 }
 
-// uptakeOf compares what a node reports about a model with the release that is meant for it.
-func uptakeOf(s *state.State, model string, n *choirv1.NodeStatus) *choirv1.Uptake {
+// rolloutStatus compares what a node reports about a model with the release that is meant for it.
+func rolloutStatus(s *state.State, model string, n *choirv1.NodeStatus) *choirv1.Uptake {
 	due := dueRelease(s, model, n.Name)
 	said, known := reportOn(n.Report, model)
 	u := &choirv1.Uptake{Model: model, Version: said.GetVersion(), Due: due.Version,
@@ -125,7 +125,8 @@ func dueRelease(s *state.State, model, node string) state.Release {
 	return state.Release{}
 }
 
-// reportOn returns what a report says about a model. nil and true mean that the node has no release.
+// reportOn returns what a report says about a model. nil and true mean that the node has no
+// release.
 func reportOn(r *choirv1.NodeReport, model string) (said *choirv1.ModelReport, known bool) {
 	for _, m := range r.GetModels() {
 		if m.Model == model {

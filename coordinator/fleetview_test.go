@@ -52,7 +52,7 @@ func TestUptakeOfANode(t *testing.T) {
 		{nil, 2, "unknown unknown no report"},
 		{nil, 1, "unknown blocked does not take release 2: its program is too old"},
 	} {
-		u := uptakeOf(toyReleases(), "toy",
+		u := rolloutStatus(toyReleases(), "toy",
 			&choirv1.NodeStatus{Name: "a", Present: true, Protocol: c.speaks, Report: c.report})
 		if got := rollout.Release(u) + " " + u.State + " " + rollout.Why(u); !strings.HasPrefix(got,
 			c.want) {
@@ -104,7 +104,7 @@ func motleyFleet(s *state.State, now time.Time) (nodes []*choirv1.NodeStatus) {
 			LastContactMs:        now.Add(-time.Duration(i) * time.Minute).UnixMilli(),
 			CertificateExpiresMs: now.Add(time.Duration(i) * time.Hour).UnixMilli()}
 		n.Report.Version = fmt.Sprint("v\xff", i)
-		n.Uptake = []*choirv1.Uptake{uptakeOf(s, "toy", n)}
+		n.Uptake = []*choirv1.Uptake{rolloutStatus(s, "toy", n)}
 		nodes = append(nodes, n)
 	}
 	return nodes

@@ -139,7 +139,8 @@ func openFresh(cfg Config, deps Deps) (box *seal.Box, unlock func(), err error) 
 		}
 	}()
 	if Furnished(cfg.Dir) {
-		return nil, nil, fmt.Errorf("%s is a coordinator's directory already; start it without --bootstrap and --join, or take an empty directory", cfg.Dir)
+		return nil, nil, fmt.Errorf("%s is a coordinator's directory already; "+
+			"start it without --bootstrap and --join, or take an empty directory", cfg.Dir)
 	}
 	if box, err = deps.dataKey(cfg.Dir); err != nil {
 		return nil, nil, err
@@ -195,7 +196,8 @@ func (id *identity) check(now time.Time) (*x509.Certificate, error) {
 	keys := joinKeys{id.Key, id.IssuerKey}
 	if who.Role != seal.RoleCoordinator || who.Name != id.Name || who.Cluster != id.Cluster ||
 		!who.Key.Equal(keys.public()) {
-		return nil, fmt.Errorf("certificate is of %s %s of federation %s, want coordinator %s of %s, with its own key",
+		return nil, fmt.Errorf("certificate is of %s %s of federation %s, want coordinator %s of %s, "+
+			"with its own key",
 			who.Role, who.Name, who.Cluster, id.Name, id.Cluster)
 	}
 	issuer := &seal.Issuer{Certificate: id.IssuerCert, Key: ed25519.NewKeyFromSeed(id.IssuerKey)}
@@ -225,11 +227,15 @@ func openIdentity(cfg *Config, deps *Deps, box *seal.Box) (founder bool, since u
 	}
 	switch {
 	case cfg.Name != id.Name:
-		return false, 0, fmt.Errorf("%s belongs to coordinator %s, the configuration says %s; set the name or the directory right", cfg.Dir, id.Name, cfg.Name)
+		return false, 0, fmt.Errorf("%s belongs to coordinator %s, the configuration says %s; "+
+			"set the name or the directory right", cfg.Dir, id.Name, cfg.Name)
 	case cfg.Cluster != "" && cfg.Cluster != id.Cluster:
-		return false, 0, fmt.Errorf("%s belongs to federation %s, the configuration says %s; set the cluster or the directory right", cfg.Dir, id.Cluster, cfg.Cluster)
+		return false, 0, fmt.Errorf("%s belongs to federation %s, the configuration says %s; "+
+			"set the cluster or the directory right", cfg.Dir, id.Cluster, cfg.Cluster)
 	case cfg.Address != id.Address:
-		return false, 0, fmt.Errorf("coordinator %s is known to its federation at %s, the configuration says %s; set address back, and listen to where it listens now, or remove it and join again", id.Name, id.Address, cfg.Address)
+		return false, 0, fmt.Errorf("coordinator %s is known to its federation at %s, the "+
+			"configuration says %s; set address back, and listen to where it listens now, or remove it "+
+			"and join again", id.Name, id.Address, cfg.Address)
 	}
 	root, err := id.check(deps.Now())
 	if err != nil {
@@ -237,7 +243,8 @@ func openIdentity(cfg *Config, deps *Deps, box *seal.Box) (founder bool, since u
 	}
 	path := filepath.Join(cfg.Dir, cluster.LogFile)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
-		return false, 0, fmt.Errorf("raft log %s is missing, and with it the votes that this replica gave: it must not vote again: %s", path, cluster.RejoinHint)
+		return false, 0, fmt.Errorf("raft log %s is missing, and with it the votes that this replica "+
+			"gave: it must not vote again: %s", path, cluster.RejoinHint)
 	}
 	cfg.Cluster, cfg.Voters, cfg.Officers = id.Cluster, id.Voters, id.Officers
 	deps.Root = root

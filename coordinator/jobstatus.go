@@ -98,10 +98,10 @@ func onlyCounted(was, now *state.Job) bool {
 		r.Phase == state.PhaseOpen && r.Invited >= manyInvited
 }
 
-// span is a part of a job's attempts at rounds: from the first to before the second.
+// span is the half-open range [from, to) of a job's attempts.
 type span struct{ from, to int }
 
-// window is the part that a request asks for.
+// window returns the attempts that a request asks for.
 func window(req *choirv1.GetJobRequest, j *state.Job) span {
 	to := len(j.Rounds)
 	if req.Before > 0 {

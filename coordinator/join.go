@@ -35,7 +35,8 @@ func Join(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
 		return nil // Open checks it
 	}
 	if token.Role != seal.RoleCoordinator {
-		return errkind.Of(fmt.Errorf("join: the token is for a %s; an operator makes one for a coordinator with: choir token create --role coordinator", token.Role), seal.ErrUnfitToken)
+		return errkind.Of(fmt.Errorf("join: the token is for a %s; an operator makes one for a "+
+			"coordinator with: choir token create --role coordinator", token.Role), seal.ErrUnfitToken)
 	}
 	box, unlock, err := openFresh(cfg, deps)
 	if err != nil {

@@ -13,13 +13,14 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// roomForPerson is more bytes than the proposer adds to a command for its person and time.
+// roomForPerson bounds the bytes that the proposer adds to a command for its person and time.
 const roomForPerson = 256
 
 // fitIntoLog moves the schema of a job that is too large for a log entry into a blob. Other jobs
 // stay as they are, so older nodes can take part in them.
 func (c *Coordinator) fitIntoLog(ctx context.Context, cmd *choirv1.SubmitJob) error {
-	entry, schema := &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}}, cmd.Spec.Schema
+	schema := cmd.Spec.Schema
+	entry := &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}}
 	entry.Act = &choirv1.Act{Key: make([]byte, roomForPerson)}
 	_, err := state.Encode(entry)
 	if err == nil {

@@ -18,10 +18,11 @@ import (
 )
 
 // ErrRemoved is what Run returns when the federation has removed this coordinator.
-var ErrRemoved = errors.New("this coordinator was removed from the federation; to come back it joins again with an empty directory")
+var ErrRemoved = errors.New("this coordinator was removed from the federation; " +
+	"to come back it joins again with an empty directory")
 
 const (
-	farewellTime = time.Second // time in which a removed coordinator may still learn that it is
+	farewellTime = time.Second // time in which a removed coordinator may still learn of its removal
 	leavingAgain = 50 * time.Millisecond
 )
 
@@ -62,7 +63,8 @@ func (c *Coordinator) admit(id seal.Identity) error {
 		}
 		if print := seal.KeyFingerprint(id.Key); id.Role == seal.RoleOfficer &&
 			!s.CountsOfficer(print[:]) {
-			return fmt.Errorf("officer %s: key %x is neither pinned by the genesis nor admitted, or was replaced: %w", id.Name, print, seal.ErrRevoked)
+			return fmt.Errorf("officer %s: key %x is neither pinned by the genesis nor admitted, or was "+
+				"replaced: %w", id.Name, print, seal.ErrRevoked)
 		}
 		if s.Revoked[seal.Fingerprint(id.Certificate.Raw)] {
 			return fmt.Errorf("%s %s: %w", id.Role, id.Name, seal.ErrRevoked)

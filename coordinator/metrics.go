@@ -45,7 +45,8 @@ func newMetrics() *metrics {
 		}),
 		took: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "choir_coordinator_last_round_seconds",
-			Help: "How long the last round took that closed since this coordinator started, by kind; 0 before the first.",
+			Help: "How long the last round took that closed since this coordinator started, by kind; " +
+				"0 before the first.",
 		}, []string{"kind"}),
 		void: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "choir_coordinator_void_rounds_total",
@@ -82,7 +83,8 @@ func (m *metrics) observe(c *Coordinator) {
 		Help: "Models and batches that this coordinator's disk had damaged. They are fetched again.",
 	}, c.damage.total), prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "choir_coordinator_damaged_entries_total",
-		Help: "Entries and snapshots of raft's log that this coordinator's disk had damaged. A new snapshot takes their place.",
+		Help: "Entries and snapshots of raft's log that this coordinator's disk had damaged. A new " +
+			"snapshot takes their place.",
 	}, c.logDamage.total))
 	scrape.About(m.registry, c.deps.Version)
 	scrape.Disk(m.registry, "choir_coordinator", c.cfg.Dir)

@@ -89,6 +89,6 @@ func (c *Coordinator) streamPublic(
 // errEnough ends a stream whose receiver has the rest.
 var errEnough = errors.New("the receiver has the rest")
 
-// publicChunk is the size of a chunk for nodes, in bytes. A cut connection loses the chunk under way;
-// at 64 kbit/s this is two seconds.
+// publicChunk is the size of a chunk for nodes, in bytes. A cut connection loses the chunk under
+// way; at 64 kbit/s this is two seconds.
 const publicChunk = 16 << 10

@@ -217,7 +217,8 @@ func restored(
 	}
 	r.Signature = root.SignRestoration(r.Message())
 	err := apply(audit.EntryOf(number),
-		&choirv1.Command{Body: &choirv1.Command_RestoreCluster{RestoreCluster: &choirv1.RestoreCluster{Record: audit.Encode(r)}}})
+		&choirv1.Command{Body: &choirv1.Command_RestoreCluster{
+			RestoreCluster: &choirv1.RestoreCluster{Record: audit.Encode(r)}}})
 	return s, r, err
 }
 

@@ -10,9 +10,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// What nodes are told that kept running while the federation was restored from a backup.
-
-// restorationsService answers them.
+// restorationsService answers nodes that kept running while the federation was restored from a
+// backup.
 type restorationsService struct {
 	choirv1.UnimplementedRestorationsServer
 	*Coordinator
@@ -26,7 +25,8 @@ func (c restorationsService) Restoration(
 	restored := c.replica.State().Restored
 	if n := len(restored.Numbers); n > 0 && req.Later >= restored.Numbers[n-1] &&
 		req.Later < audit.MaxRestores && c.laterRestore.CompareAndSwap(false, true) {
-		c.deps.Log.Warn("a node says that the federation was restored before, and does not follow this restore", "restore", restored.Numbers[n-1],
+		c.deps.Log.Warn("a node says that the federation was restored before, and does not follow "+
+			"this restore", "restore", restored.Numbers[n-1],
 			"before", req.Later, "cure",
 			fmt.Sprintf("restore again, into an empty directory, with --number %d", req.Later+1))
 	}

@@ -138,7 +138,8 @@ func (u *upkeep) sweepBlobs(now time.Time) (hoarder string, err error) {
 	return "", err
 }
 
-// shredSecrets overwrites and removes the customers' ids of erasures that all members have answered.
+// shredSecrets overwrites and removes the customers' ids of erasures that all members have
+// answered.
 func (u *upkeep) shredSecrets(s *state.State, now time.Time) (failed error) {
 	needed := s.OrderSecrets()
 	for _, o := range s.Orders {
@@ -190,9 +191,9 @@ func neededBlobs(s *state.State) (needed map[state.Digest]bool, hoarder string) 
 	return needed, ""
 }
 
-// idleBlobs returns what a job needs if it is resumed, approved or continued: its public sets, and the
-// variants that it has measured. They are not live, because older versions have deleted them. Nor
-// are differences: a node that cannot get them fetches the shadow whole.
+// idleBlobs returns what a job needs if it is resumed, approved or continued: its public sets, and
+// the variants that it has measured. They are not live, because older versions have deleted them.
+// Nor are differences: a node that cannot get them fetches the shadow whole.
 func idleBlobs(j *state.Job) (ids []state.Digest) {
 	spec := j.MustSpec()
 	ids = j.Shadow.Blobs()

@@ -90,7 +90,7 @@ func (c operatorsService) resignation(
 	if signature := c.awaitResignation(ctx, s, leaving); signature != nil {
 		return signature, nil
 	}
-	if stay := c.answering(ctx, s, leaving); stay < s.Majority() {
+	if stay := c.responsiveVoters(ctx, s, leaving); stay < s.Majority() {
 		return nil, fmt.Errorf("it has not signed the next roster, and nodes would not follow the "+
 			"%d of %d that can; start the coordinators that are down, and try again",
 			stay, len(s.Coordinators))

@@ -95,22 +95,23 @@ func (d *damage) remark() string {
 	if d.count == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s that its disk has damaged since it started: %d, the last found at %s: %s; look after the disk", d.of, d.count, d.at.UTC().Format(time.DateTime), d.last)
+	return fmt.Sprintf("%s that its disk has damaged since it started: %d, the last found at %s: "+
+		"%s; look after the disk", d.of, d.count, d.at.UTC().Format(time.DateTime), d.last)
 }
 
 // scrubAgain is the pause after damage that could not be repaired.
 const scrubAgain = 10 * time.Minute
 
-// scrubLog reads raft's log and snapshots once a day, and a start reads them first. With one
-// damaged entry this coordinator could not start again, which is better known before another one is
-// down.
+// scrubLog reads raft's log and snapshots once a day; a start has read them already. One damaged
+// entry would keep this coordinator from starting, so it should be found while the others run.
 func (c *Coordinator) scrubLog(ctx context.Context) {
 	last := c.deps.Now()
 	for ctx.Err() == nil {
 		if now := c.deps.Now(); now.Sub(last) >= scrubEvery || now.Before(last) {
 			last = now
 			if err := c.replica.Scrub(ctx, c.logDamaged); err != nil && ctx.Err() == nil {
-				c.deps.Log.Error("raft's log is damaged on this disk and could not be repaired; do not stop this coordinator before another try", "error", err)
+				c.deps.Log.Error("raft's log is damaged on this disk and could not be repaired; "+
+					"do not stop this coordinator before another try", "error", err)
 				last = now.Add(scrubAgain - scrubEvery)
 			}
 		}
@@ -118,7 +119,7 @@ func (c *Coordinator) scrubLog(ctx context.Context) {
 	}
 }
 
-// logDamaged tells of an entry or a snapshot.
+// logDamaged logs and counts a damaged entry or snapshot.
 func (c *Coordinator) logDamaged(what string) {
 	c.deps.Log.Warn("raft's log is damaged on this disk; a new snapshot replaces the damaged part",
 		"what", what)

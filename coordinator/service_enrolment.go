@@ -87,7 +87,8 @@ func (c enrolmentService) Join(
 	}
 	if speaks, want := protocol.Of(req.Protocol), c.replica.State().Speaks(); speaks < want {
 		return nil, status.Errorf(codes.InvalidArgument,
-			"join: the program of %s speaks protocol %d, and the coordinators have agreed on %d: install the version that they run",
+			"join: the program of %s speaks protocol %d, and the coordinators have agreed on %d: install "+
+				"the version that they run",
 			req.Name, speaks, want)
 	}
 	secret := sha256.Sum256(req.TokenSecret)
@@ -161,7 +162,8 @@ func (c enrolmentService) renewable(req *choirv1.RenewRequest, now time.Time) er
 		return fmt.Errorf("certificate of node %s: %w", req.Name, err)
 	}
 	if now.After(leaf.NotAfter.Add(renewLate)) {
-		return fmt.Errorf("the certificate of node %s ended at %s, more than 30 days ago; the node needs a new token",
+		return fmt.Errorf("the certificate of node %s ended at %s, more than 30 days ago; "+
+			"the node needs a new token",
 			req.Name, leaf.NotAfter.UTC().Format(time.DateTime))
 	}
 	// also by a retired root: the key that signed the request is the enrolled one

@@ -32,7 +32,7 @@ func (c maskingService) Exchange(
 		return nil, err
 	}
 	e := &exchange{Coordinator: c.Coordinator, node: caller(ctx).Name, req: req}
-	if !req.Ahead { // held between rounds, it would get a resting node invited
+	if !req.Ahead { // a call held between rounds must not get a resting node invited
 		defer c.presence.BeginExchange(e.node)()
 	}
 	if err := (nodesService{Coordinator: c.Coordinator}).replayed(ctx); err != nil {
@@ -80,8 +80,8 @@ type exchange struct {
 	delivered <-chan struct{} // closed when the leader that has the message is gone; nil before
 }
 
-// advance returns the reply if there is one. Otherwise it sees to it that the present leader has
-// the message; again then says when to try once more, if that failed.
+// advance returns the reply if there is one. Otherwise it delivers the message to the present
+// leader. If that fails, again says when to retry.
 func (e *exchange) advance(
 	ctx context.Context, s *state.State, reign context.Context,
 ) (reply *choirv1.ExchangeReply, again <-chan time.Time, err error) {

@@ -145,7 +145,8 @@ func (c operatorsService) RevokeToken(
 		return nil, status.Errorf(codes.FailedPrecondition,
 			"token %s was used by %s %s; revoking it would change nothing", req.Id, token.Role, token.Node)
 	}
-	cmd := &choirv1.Command{Body: &choirv1.Command_RevokeToken{RevokeToken: &choirv1.RevokeToken{Id: req.Id}}}
+	cmd := &choirv1.Command{Body: &choirv1.Command_RevokeToken{
+		RevokeToken: &choirv1.RevokeToken{Id: req.Id}}}
 	if err := c.proposer.Commit(ctx, cmd, nil); err != nil {
 		return nil, rpcError("revoke token", err)
 	}
@@ -179,7 +180,8 @@ func (c operatorsService) RevokeNode(
 	if _, ok := c.replica.State().Nodes[req.Name]; !ok {
 		return nil, status.Errorf(codes.NotFound, "node %q does not exist", req.Name)
 	}
-	cmd := &choirv1.Command{Body: &choirv1.Command_RevokeNode{RevokeNode: &choirv1.RevokeNode{Name: req.Name}}}
+	cmd := &choirv1.Command{Body: &choirv1.Command_RevokeNode{
+		RevokeNode: &choirv1.RevokeNode{Name: req.Name}}}
 	if err := c.proposer.Commit(ctx, cmd, nil); err != nil {
 		return nil, rpcError("revoke node", err)
 	}
@@ -231,9 +233,10 @@ func (c operatorsService) ApproveCoordinator(
 	if _, member := s.Coordinator(req.Name); !asks && !member {
 		return nil, status.Errorf(codes.NotFound, "approve: coordinator %q did not ask to join", req.Name)
 	}
-	cmd := &choirv1.Command{Body: &choirv1.Command_ApproveCoordinator{ApproveCoordinator: &choirv1.ApproveCoordinator{
-		Name: req.Name, Chain: req.Chain, Issuer: req.Issuer, TimeMs: c.deps.Now().UnixMilli(),
-	}}}
+	cmd := &choirv1.Command{Body: &choirv1.Command_ApproveCoordinator{
+		ApproveCoordinator: &choirv1.ApproveCoordinator{
+			Name: req.Name, Chain: req.Chain, Issuer: req.Issuer, TimeMs: c.deps.Now().UnixMilli(),
+		}}}
 	if err := c.proposer.Commit(ctx, cmd, nil); err != nil {
 		return nil, rpcError("approve coordinator "+req.Name, err)
 	}

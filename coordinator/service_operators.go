@@ -33,8 +33,7 @@ type upkeepService struct {
 	*Coordinator
 }
 
-// GetRelease describes a release. For the newest one, if only some nodes get it, it adds how they do
-// with it.
+// GetRelease describes a release. For a canary it adds what the nodes report.
 func (c operatorsService) GetRelease(
 	ctx context.Context, req *choirv1.ReleaseRequest,
 ) (*choirv1.Release, error) {

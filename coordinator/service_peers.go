@@ -49,7 +49,7 @@ func (c peersService) Propose(
 }
 
 // mayPropose refuses a command in which a coordinator speaks for another: an epoch key that it has
-// not signed, or a batch that it did not fold. Apply refuses commands that cannot be decoded.
+// not signed, or a batch that it did not add up. Apply refuses commands that cannot be decoded.
 func mayPropose(who seal.Identity, cluster string, command []byte) error {
 	cmd, err := state.DecodeCommand(command)
 	if err != nil {

@@ -117,9 +117,10 @@ func (c operatorsService) RenewCoordinator(
 		return nil, status.Errorf(codes.NotFound, "renew: coordinator %q is not a voter", e.GetName())
 	}
 	err := c.proposer.Commit(ctx,
-		&choirv1.Command{Body: &choirv1.Command_RenewCoordinator{RenewCoordinator: &choirv1.RenewCoordinator{
-			Coordinator: e, TimeMs: c.deps.Now().UnixMilli(),
-		}}}, func(s *state.State) bool {
+		&choirv1.Command{Body: &choirv1.Command_RenewCoordinator{
+			RenewCoordinator: &choirv1.RenewCoordinator{
+				Coordinator: e, TimeMs: c.deps.Now().UnixMilli(),
+			}}}, func(s *state.State) bool {
 			v, _ := s.Coordinator(e.GetName())
 			return slices.EqualFunc(v.Chain, e.GetChain(), bytes.Equal)
 		})

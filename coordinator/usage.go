@@ -21,7 +21,7 @@ type usage struct {
 	known held
 }
 
-// held are sizes in bytes, and a number of files.
+// held is what a directory holds: sizes in bytes, and a number of files.
 type held struct{ bytes, blobs, blobBytes uint64 }
 
 // look returns what the directory held lately. It leaves out files that vanish while it counts.

@@ -79,7 +79,7 @@ func (c *Coordinator) reportRound(job string, old, now *state.Round) {
 	}
 	if now.Over() && (old == nil || !old.Over()) {
 		c.upkeep.past.add(c.deps.Now(), rounds.Blobs(now)...)
-		if c.isNews(now) {
+		if c.endedSinceStart(now) {
 			c.roundEnded(job, now)
 		}
 	}
@@ -106,7 +106,8 @@ func (c *Coordinator) roundEnded(job string, r *state.Round) {
 	defer c.rounds.Openings.Forget(job)
 	if r.Phase == state.PhaseClosed && r.Opened > c.upToDate.start().Index {
 		// otherwise the round opened before this coordinator looked
-		c.metrics.took.WithLabelValues(rpc.KindName(r.Kind)).Set(c.deps.Now().Sub(c.rounds.Openings.Of(r.Key(job)).At).Seconds())
+		took := c.deps.Now().Sub(c.rounds.Openings.Of(r.Key(job)).At)
+		c.metrics.took.WithLabelValues(rpc.KindName(r.Kind)).Set(took.Seconds())
 	}
 	if leader, _ := c.replica.Leader(); leader == c.cfg.Name {
 		c.deps.Log.Info("round is "+r.Phase, "job", job, "round", r.Number, "attempt", r.Attempt, "kind",
@@ -115,9 +116,9 @@ func (c *Coordinator) roundEnded(job string, r *state.Round) {
 	}
 }
 
-// isNews reports whether a round ended after this coordinator was first up to date. Earlier ends
-// are read again from the log at each start.
-func (c *Coordinator) isNews(r *state.Round) bool {
+// endedSinceStart reports whether a round ended after this coordinator was first up to date.
+// Earlier ends are read again from the log at each start.
+func (c *Coordinator) endedSinceStart(r *state.Round) bool {
 	start := c.upToDate.start()
 	return start != nil && r.Ended > start.Index
 }

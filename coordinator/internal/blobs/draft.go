@@ -19,8 +19,8 @@ import (
 // draftBytes is the largest blob that a draft collects in memory.
 const draftBytes = 8 << 20
 
-// PutQuorumFrom is PutQuorum for the bytes that write writes, of which there are about so many; 0
-// if that is not known. It never holds a large blob in memory. The writer's errors may be ignored.
+// PutQuorumFrom is PutQuorum for the bytes that write produces. The caller estimates their number,
+// or gives 0. It never holds a large blob in memory. The writer's errors may be ignored.
 func (s *Store) PutQuorumFrom(
 	ctx context.Context, about int, write func(io.Writer) error,
 ) (id [32]byte, holders []string, err error) {

@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	leastKnowing  = 2   // fewest nodes over which accuracy is told
-	leastRequests = 100 // fewest requests that tell anything about a release
-	leastExamples = 50  // fewest known outcomes that do
-	leastEvents   = 5   // fewest failed requests or wrong predictions that do
+	leastKnowing  = 2   // fewest nodes over which accuracy is reported
+	leastRequests = 100 // fewest requests for a comparison
+	leastExamples = 50  // fewest known outcomes for a comparison
+	leastEvents   = 5   // fewest failed requests or wrong predictions for a comparison
 	latencyShare  = 95  // latency is the time within which this percentage of the answers came
 	// A canary may take this many times as long, because machines differ, and in any case up to
 	// fastEnough.
@@ -37,7 +37,8 @@ func Compare(canary, before *choirv1.ServingSum) Verdict {
 		return unknown("the nodes that have it answered %d requests, and %d are needed to tell",
 			canary.Requests, leastRequests)
 	case before.Requests < leastRequests:
-		return unknown("the nodes that keep the release before answered %d requests, and %d are needed to compare",
+		return unknown("the nodes that keep the release before answered %d requests, and %d are "+
+			"needed to compare",
 			before.Requests, leastRequests)
 	case higher(canary.Failed, canary.Requests, before.Failed, before.Requests):
 		return worse("%s of its requests failed, and %s with the release before",
@@ -54,10 +55,12 @@ func Compare(canary, before *choirv1.ServingSum) Verdict {
 	case canary.Examples == 0 && before.Examples == 0:
 		return Verdict{}
 	case canary.Examples < leastExamples:
-		return unknown("%d outcomes of its predictions are known on %d or more nodes, and %d are needed to tell",
+		return unknown("%d outcomes of its predictions are known on %d or more nodes, and %d are "+
+			"needed to tell",
 			canary.Examples, leastKnowing, leastExamples)
 	case before.Examples < leastExamples:
-		return unknown("%d outcomes of the release before are known on %d or more nodes, and %d are needed to compare",
+		return unknown("%d outcomes of the release before are known on %d or more nodes, and %d are "+
+			"needed to compare",
 			before.Examples, leastKnowing, leastExamples)
 	}
 	return Verdict{}

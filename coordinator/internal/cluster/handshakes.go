@@ -7,8 +7,8 @@ import (
 )
 
 // turnConn lets a handshake compute only during its turn, so that thousands of handshakes leave
-// processors for raft and for calls. A turn begins when data has arrived, and ends at the next read or
-// write, so a slow or silent caller holds none.
+// processors for raft and for calls. A turn begins when data has arrived, and ends at the next read
+// or write, so a slow or silent caller holds none.
 type turnConn struct {
 	net.Conn
 	turns chan struct{} // nil after the handshake

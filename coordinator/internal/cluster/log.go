@@ -95,7 +95,8 @@ func emptyRaftLog(path string, box *seal.Box) error {
 	}
 	used, err := raft.HasExistingState(s, s, raft.NewDiscardSnapshotStore())
 	if err == nil && used {
-		err = fmt.Errorf("%s holds the log of a coordinator whose identity is missing; use an empty directory", path)
+		err = fmt.Errorf("%s holds the log of a coordinator whose identity is missing; "+
+			"use an empty directory", path)
 	}
 	return errors.Join(err, s.Close())
 }
@@ -155,7 +156,8 @@ func catchDamage(f func() error) (err error) {
 const DamageHint = "this replica must not vote with it: " + RejoinHint
 
 // RejoinHint tells the operator how to replace this coordinator.
-const RejoinHint = "remove it from the cluster and join again with an empty directory (choir cluster remove NAME, then choir coordinator --join TOKEN)"
+const RejoinHint = "remove it from the cluster and join again with an empty directory (choir " +
+	"cluster remove NAME, then choir coordinator --join TOKEN)"
 
 // complete checks that no entry is missing after the last one of a snapshot. Gaps before it are
 // normal: raft keeps its old entries when it installs another replica's snapshot.
@@ -350,7 +352,8 @@ func (s *LogStore) DeleteRange(lo, hi uint64) error {
 		err := s.update(func(tx *bbolt.Tx) error {
 			c := tx.Bucket(LogBucket).Cursor()
 			n := 0
-			for k, _ := c.Seek(IndexKey(lo)); k != nil && binary.BigEndian.Uint64(k) <= hi; k, _ = c.Seek(IndexKey(lo)) {
+			first := IndexKey(lo)
+			for k, _ := c.Seek(first); k != nil && binary.BigEndian.Uint64(k) <= hi; k, _ = c.Seek(first) {
 				if n++; n > deleteSlice {
 					more = true
 					return nil

@@ -37,15 +37,16 @@ var peerBackoff = grpc.ConnectParams{
 // 1.3, and the protocol negotiated in the handshake selects gRPC, raft, gossip or the console. Wire
 // tracks incoming and outgoing connections, so that Kill cuts them all at once.
 type Wire struct {
-	Listener     net.Listener
-	DialTCP      func(ctx context.Context, address string) (net.Conn, error)
-	ServerTLS    *tls.Config
-	ClientTLS    func(proto string, want func(seal.Identity) error) *tls.Config
-	Identify     func(tls.ConnectionState) (seal.Identity, error)
-	Allowed      func(proto string, role seal.Role) bool
-	Log          *slog.Logger
-	CountRefused func() // counts
-	// told of each connection of a node; may be nil
+	Listener  net.Listener
+	DialTCP   func(ctx context.Context, address string) (net.Conn, error)
+	ServerTLS *tls.Config
+	ClientTLS func(proto string, want func(seal.Identity) error) *tls.Config
+	Identify  func(tls.ConnectionState) (seal.Identity, error)
+	Allowed   func(proto string, role seal.Role) bool
+	Log       *slog.Logger
+	// CountRefused is called for each refused connection.
+	CountRefused func()
+	// NodeConnected is called when a node's connection begins or ends; may be nil.
 	NodeConnected func(name string, connected bool)
 	Address       net.Addr
 	queues        map[string]*connQueue

@@ -1,7 +1,7 @@
 // Package disk guards a coordinator's directory. Only one process may use it, nothing is written
 // after the coordinator was killed, and disk errors are logged at a limited rate.
 //
-// Packages coordinator, cluster, blobs and rounds use it. It does not decide what is stored.
+// It does not decide what is stored.
 package disk
 
 import (

@@ -12,7 +12,8 @@ import (
 func Lock(dir string) (unlock func(), err error) {
 	unlock, err = lockdir.Lock(filepath.Join(dir, "lock"))
 	if errors.Is(err, lockdir.ErrTaken) {
-		err = errors.New("another coordinator is using it; stop that one, or give this one a directory of its own")
+		err = errors.New("another coordinator is using it; stop that one, or give this one a " +
+			"directory of its own")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("directory %s: %w", dir, err)

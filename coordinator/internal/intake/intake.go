@@ -1,9 +1,9 @@
 // Package intake receives the sealed updates of nodes and verifies them.
 //
-// An upload (upload.go) is written to the spool (spool.go) from its first byte, so it needs no memory
-// and resumes after a cut. When its turn has come, the envelope is decrypted and checked against
-// the round that it answers (verify.go). The result is an Update, whose payload can be read again
-// until it is released.
+// An upload (upload.go) is written to the spool (spool.go) from its first byte, so it needs no
+// memory and resumes after a cut. When its turn has come, the envelope is decrypted and checked
+// against the round that it answers (verify.go). The result is an Update, whose payload can be read
+// again until it is released.
 //
 //	u, err := in.Receive(stream, header, node, round, queue)
 //	defer u.Release()
@@ -81,8 +81,8 @@ func Open(cfg Config) (*Intake, error) {
 }
 
 // Receive reads the rest of a node's upload after its header, and verifies it. The update waits in
-// the spool for one of the queue's slots, and keeps that until it is released. A *RefusedError means
-// that the node is at fault.
+// the spool for one of the queue's slots, and keeps that until it is released. A *RefusedError
+// means that the node is at fault.
 func (in *Intake) Receive(
 	stream choirv1.Nodes_UploadServer, h *choirv1.UploadHeader, node string, r Round, queue Slots,
 ) (*Update, error) {

@@ -25,7 +25,7 @@ const (
 	spoolQuota  = 4 << 30          // bytes; the largest envelope has a quarter of that
 	partialLife = 15 * time.Minute // a partial upload expires this long after its stream ended
 	slowAfter   = 10 * time.Second // an upload that is incomplete after this time is slow
-	roomAgain   = 5 * time.Second  // a node waits so long when the quota is used up
+	roomAgain   = 5 * time.Second  // how long a node waits when the quota is used up
 )
 
 // spool keeps envelopes on disk from their first byte until their batch is committed. So an upload
@@ -149,8 +149,8 @@ func (s *spool) partialFor(
 	return p, nil
 }
 
-// makeRoom reports whether an upload fits the quota. For one that is not known to be slow, it evicts
-// slow uploads beyond their half, the least advanced first. s.mu must be held.
+// makeRoom reports whether an upload fits the quota. For one that is not known to be slow, it
+// evicts slow uploads beyond their half, the least advanced first. s.mu must be held.
 func (s *spool) makeRoom(size int64, isSlow bool) bool {
 	if !isSlow && s.used+size <= s.quota {
 		return true

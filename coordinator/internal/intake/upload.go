@@ -173,8 +173,8 @@ type received struct {
 	err error
 }
 
-// newTimedUpload reads chunks of so many bytes in all, one ahead. Its goroutine ends after them, or
-// with the stream, when the handler returns.
+// newTimedUpload reads the given number of bytes, one chunk ahead. Its goroutine ends after them,
+// or with the stream, when the handler returns.
 func newTimedUpload(
 	stream choirv1.Nodes_UploadServer, bytes int64, within time.Duration,
 ) *timedUpload {

@@ -38,8 +38,8 @@ type openedUpdate struct {
 	misfit  error // why it must not enter a sum
 }
 
-// ReadEnvelope decrypts an envelope from a stored batch, passes its payload to read, and verifies it.
-// It returns the update's node and digest.
+// ReadEnvelope decrypts an envelope from a stored batch, passes its payload to read, and verifies
+// it. It returns the update's node and digest.
 func ReadEnvelope(
 	s *state.State, keys []*seal.EpochKey, envelope io.Reader, size int64, read PayloadReader,
 ) (node string, digest state.Digest, err error) {

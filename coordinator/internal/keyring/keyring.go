@@ -1,6 +1,6 @@
-// Package keyring keeps a coordinator's epoch keys, to which nodes seal their updates. Once a key is
-// destroyed, updates that were captured before can no longer be opened. Package coordinator decides
-// when to make and destroy keys.
+// Package keyring keeps a coordinator's epoch keys, to which nodes seal their updates. Once a key
+// is destroyed, updates that were captured before can no longer be opened. Package coordinator
+// decides when to make and destroy keys.
 package keyring
 
 import (

@@ -115,8 +115,8 @@ func printable(text string) string {
 	return strings.ToValidUTF8(text, "")
 }
 
-// WhyDeclined describes why nodes declined an attempt, as any coordinator heard it. The most frequent
-// reasons come first. It is empty if no node declined.
+// WhyDeclined describes why nodes declined an attempt, as any coordinator heard it. The most
+// frequent reasons come first. It is empty if no node declined.
 func (p *Tracker) WhyDeclined(ctx context.Context, s *state.State, id attempt.ID) string {
 	all := p.Declines.reasons(id)
 	for _, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,

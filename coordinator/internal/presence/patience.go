@@ -72,8 +72,8 @@ func (p *Tracker) Await(s Step) *Patience {
 	}
 }
 
-// Note records the time since the step began, the nodes whose answers have just arrived, and whether
-// the minimum cohort has answered.
+// Note records the time since the step began, the nodes whose answers have just arrived, and
+// whether the minimum cohort has answered.
 func (p *Patience) Note(s *state.State, open time.Duration, arrived []string, enough bool) {
 	p.open = open
 	if len(arrived) > 0 {
@@ -132,8 +132,8 @@ func (p *Patience) limit(nodes []string) time.Duration {
 	return limit
 }
 
-// see takes a new view. It remembers progress that the view lacks, because the coordinator that knew
-// of it may have failed.
+// see takes a new view. It remembers progress that the view lacks, because the coordinator that
+// knew of it may have failed.
 func (p *Patience) see(v cohortView, at time.Duration) {
 	for name, old := range p.nodes {
 		one := v.nodes[name]
@@ -160,8 +160,8 @@ func (p *Patience) lasts(nodes []string) bool {
 // isGone reports whether a node has left, and is not expected back.
 func (p *Patience) isGone(node string) bool { return p.nodes[node].Left && !p.advances(node) }
 
-// advances reports whether a node has made progress lately. While the minimum cohort is missing, work
-// for another job counts, and so does an external trainer, which may hang. A member of a group
+// advances reports whether a node has made progress lately. While the minimum cohort is missing,
+// work for another job counts, and so does an external trainer, which may hang. A member of a group
 // has had nothing to do before the step, and may have taken up another job meanwhile.
 func (p *Patience) advances(node string) bool {
 	one := p.nodes[node]

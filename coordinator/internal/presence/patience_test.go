@@ -10,7 +10,8 @@ import (
 )
 
 func TestWhoIsWaitedFor(t *testing.T) {
-	const s, computing, trainer = time.Second, choirv1.Stage_STAGE_COMPUTING, choirv1.Stage_STAGE_TRAINER
+	const s = time.Second
+	const computing, trainer = choirv1.Stage_STAGE_COMPUTING, choirv1.Stage_STAGE_TRAINER
 	tracker := New(Config{})
 	tracker.responseTimes.note(&state.State{}, timedStep{}, []string{"a"}, 20*s)
 	for name, c := range map[string]struct {

@@ -46,8 +46,9 @@ func (rs *Rounds) baseline(ctx context.Context, p *ParsedJob) (*choirv1.Baseline
 	sameSchema := p.Schema == nil && m.Schema == nil || otherSchema(p.Schema, m.Schema) == ""
 	sameNetwork := sameParameters(p.Network, m.Network)
 	// a trainer runs only its own architecture
-	b.Comparable = sameSchema && (sameNetwork || capability.Check(capability.Part{Needs: capability.Native},
-		family.Part(p.Network.Family()), family.Part(m.Network.Family())) == nil)
+	native := capability.Check(capability.Part{Needs: capability.Native},
+		family.Part(p.Network.Family()), family.Part(m.Network.Family())) == nil
+	b.Comparable = sameSchema && (sameNetwork || native)
 	if p.Network.Repeats() != m.Network.Repeats() { // they are measured on different purchases
 		b.Comparable = false
 	}

@@ -47,7 +47,7 @@ func evaluationSum(nodes int64, e model.Evaluation) *choirv1.EvaluationSum {
 	}
 }
 
-// evaluatePublic measures the candidates on public or made-up rows and writes into the
+// evaluatePublic measures the candidates on public or synthetic rows and writes into the
 // command which round's model to release.
 func (rs *Rounds) evaluatePublic(
 	ctx context.Context, j *state.Job, spec *choirv1.JobSpec, cmd *choirv1.PublishRelease,
@@ -88,7 +88,7 @@ func (rs *Rounds) evaluatePublic(
 }
 
 // measurer returns the function that evaluates a job's candidates: on its public validation set, or
-// else on made-up rows.
+// else on synthetic rows.
 func (rs *Rounds) measurer(
 	ctx context.Context, j *state.Job, spec *choirv1.JobSpec,
 ) (func(*model.Model) (model.Evaluation, error), error) {
@@ -97,7 +97,7 @@ func (rs *Rounds) measurer(
 		if err != nil {
 			return nil, err
 		}
-		x, y := madeUpExamples(float, seeds.Derive("choir/gates/v1", spec.Seed, j.Name, j.Trained))
+		x, y := syntheticExamples(float, seeds.Derive("choir/gates/v1", spec.Seed, j.Name, j.Trained))
 		return func(m *model.Model) (model.Evaluation, error) {
 			t, err := task.OfModel(m)
 			if err != nil {

@@ -91,16 +91,16 @@ func (rs *Rounds) gather(
 	}
 }
 
-// split separates the nodes that are such from the others, which reuse the memory of all.
-func split(all []string, such func(string) bool) (others, those []string) {
+// split separates the matching nodes from the others, which reuse the memory of all.
+func split(all []string, matches func(string) bool) (others, matching []string) {
 	others = slices.DeleteFunc(all, func(node string) bool {
-		is := such(node)
+		is := matches(node)
 		if is {
-			those = append(those, node)
+			matching = append(matching, node)
 		}
 		return is
 	})
-	return others, those
+	return others, matching
 }
 
 // openFor returns for how long this leader has waited in an attempt whose step began at some time.

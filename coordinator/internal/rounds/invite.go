@@ -94,8 +94,9 @@ func (rs *Rounds) selection(
 	return out
 }
 
-// inWholeGroups counts the able ones of some sorted nodes that a round could use. Those are all,
-// unless the job has fixed groups: then they are its complete groups, and newcomers enough for one.
+// inWholeGroups counts how many of some sorted nodes a round could use. Without fixed groups these
+// are all able nodes. With fixed groups they are the members of complete groups, and the newcomers
+// if they are enough for a group.
 func inWholeGroups(j *state.Job, nodes []string, able func(node string) bool) (n int) {
 	there := func(node string) bool {
 		_, listed := slices.BinarySearch(nodes, node)

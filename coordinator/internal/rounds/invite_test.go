@@ -14,6 +14,7 @@ import (
 
 // Who is asked: letters are nodes of one fleet. Each case says what the coordinators know of them.
 func TestSelection(t *testing.T) {
+	type fleet = presence.Statuses
 	here := presence.Status{Protocol: protocol.V2}
 	gone := presence.Status{Protocol: protocol.V2, Ago: time.Minute, Left: true}
 	lost := presence.Status{Protocol: protocol.V2, Ago: 30 * time.Hour, Left: true}
@@ -25,41 +26,41 @@ func TestSelection(t *testing.T) {
 		Cohort: []string{"a", "b"}, Accepted: map[string]state.Acceptance{"a": {}}}
 	for _, tt := range []struct {
 		name   string
-		known  map[string]presence.Status
+		known  fleet
 		rounds []*state.Round
 		goal   uint32
 		waited time.Duration
 		free   string
 		opens  bool
 	}{
-		{"all are there", map[string]presence.Status{"a": here, "b": here, "c": here, "d": here}, nil, 0, 0,
+		{"all are there", fleet{"a": here, "b": here, "c": here, "d": here}, nil, 0, 0,
 			"abcd", true},
-		{"before the first round nodes may be starting", map[string]presence.Status{"a": here, "b": here}, nil,
+		{"before the first round nodes may be starting", fleet{"a": here, "b": here}, nil,
 			0, 0, "ab", false},
-		{"but not for ever", map[string]presence.Status{"a": here, "b": here}, nil, 0, time.Minute, "ab", true},
-		{"one was switched off", map[string]presence.Status{"a": here, "b": here, "c": here, "d": gone}, nil, 0,
+		{"but not for ever", fleet{"a": here, "b": here}, nil, 0, time.Minute, "ab", true},
+		{"one was switched off", fleet{"a": here, "b": here, "c": here, "d": gone}, nil, 0,
 			0, "abc", true},
 		{"one was switched off last week",
-			map[string]presence.Status{"a": here, "b": here, "c": here, "d": lost}, nil, 0, 0, "abc", true},
+			fleet{"a": here, "b": here, "c": here, "d": lost}, nil, 0, 0, "abc", true},
 		{"who was away all day does not count",
-			map[string]presence.Status{"a": here, "b": here, "c": lost, "d": lost}, nil, 0, 0, "ab", true},
-		{"two shops at night are not the fleet", map[string]presence.Status{"a": here, "b": gone, "c": gone,
+			fleet{"a": here, "b": here, "c": lost, "d": lost}, nil, 0, 0, "ab", true},
+		{"two shops at night are not the fleet", fleet{"a": here, "b": gone, "c": gone,
 			"d": gone}, nil, 0, time.Hour, "a", false},
 		{"one cannot take part, and is not waited for",
-			map[string]presence.Status{"a": here, "b": here, "c": unfit, "d": unfit}, nil, 0, 0, "ab", true},
-		{"one is still at its old task", map[string]presence.Status{"a": here, "b": here, "c": here, "d": busy},
+			fleet{"a": here, "b": here, "c": unfit, "d": unfit}, nil, 0, 0, "ab", true},
+		{"one is still at its old task", fleet{"a": here, "b": here, "c": here, "d": busy},
 			nil, 0, 0, "abc", true},
 		{"who took part in the last round may be moving",
-			map[string]presence.Status{"a": here, "b": here, "c": gone, "d": gone}, []*state.Round{closed}, 0, 0,
+			fleet{"a": here, "b": here, "c": gone, "d": gone}, []*state.Round{closed}, 0, 0,
 			"ab", false},
-		{"for a moment", map[string]presence.Status{"a": here, "b": here, "c": gone, "d": gone},
+		{"for a moment", fleet{"a": here, "b": here, "c": gone, "d": gone},
 			[]*state.Round{closed}, 0, 4 * time.Second, "ab", true},
 		{"a further attempt leaves out who was late",
-			map[string]presence.Status{"a": here, "b": here, "c": here, "d": here}, []*state.Round{closed, tried},
+			fleet{"a": here, "b": here, "c": here, "d": here}, []*state.Round{closed, tried},
 			2, 0, "acd", true},
-		{"unless there are too few others", map[string]presence.Status{"a": here, "b": here, "c": gone,
+		{"unless there are too few others", fleet{"a": here, "b": here, "c": gone,
 			"d": gone}, []*state.Round{tried}, 2, 2 * time.Second, "ab", true},
-		{"and not at once", map[string]presence.Status{"a": here, "b": here, "c": gone, "d": gone},
+		{"and not at once", fleet{"a": here, "b": here, "c": gone, "d": gone},
 			[]*state.Round{tried}, 2, 0, "a", false},
 	} {
 		s := &state.State{Nodes: map[string]state.Node{"a": {}, "b": {}, "c": {}, "d": {}}}

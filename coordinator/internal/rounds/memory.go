@@ -20,8 +20,8 @@ const (
 	cached = 128 << 20
 )
 
-// Memory estimates what jobs need on this coordinator. It refuses jobs that are too large, and makes
-// the steps of large jobs take turns.
+// Memory estimates what jobs need on this coordinator. It refuses jobs that are too large, and
+// makes the steps of large jobs take turns.
 type Memory struct {
 	limit int64 // bytes; 0 if that is not known
 	jobs  *jobCache

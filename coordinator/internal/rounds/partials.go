@@ -32,7 +32,7 @@ type PartialSum struct {
 	bytes  int // of memory
 }
 
-// spare stands for the batch of a sum that is kept only for its memory.
+// spare is the batch id of a sum that is kept only to reuse its memory.
 var spare state.Digest
 
 // partialBytes bounds the sums of an attempt in memory, unless one alone is larger. It fits eight

@@ -1,10 +1,10 @@
 // Package rounds trains the jobs of a federation, round after round.
 //
-// A round is one function, (*Rounds).round in round.go, which the leader runs for each job (job.go).
-// Every coordinator takes verified updates from package intake (receive.go) and commits them in
-// batches (collect.go, commit.go, batch.go), which the leader adds up (merge.go). Package presence
-// says which nodes are there, and how long to wait for them. Decisions go into the shared log
-// through cluster.Proposer; package state says what they do. Masked rounds have more steps
+// A round is one function, (*Rounds).round in round.go, which the leader runs for each job
+// (job.go). Every coordinator takes verified updates from package intake (receive.go) and commits
+// them in batches (collect.go, commit.go, batch.go), which the leader adds up (merge.go). Package
+// presence says which nodes are there, and how long to wait for them. Decisions go into the shared
+// log through cluster.Proposer; package state says what they do. Masked rounds have more steps
 // (masked.go, unmask.go), whose messages any coordinator relays to the leader (exchange.go).
 //
 // Package coordinator uses it and answers the calls of nodes and operators.
@@ -106,8 +106,8 @@ func New(cfg Config, deps Deps) *Rounds {
 	return rs
 }
 
-// SetMemory replaces the bounds on the payloads and on an attempt's sums in memory. With low bounds,
-// tests run small models through the code for large ones.
+// SetMemory replaces the bounds on the payloads and on an attempt's sums in memory. With low
+// bounds, tests run small models through the code for large ones.
 func (rs *Rounds) SetMemory(bytes int) {
 	rs.intake.SetMemory(int64(bytes))
 	rs.PartialSums.mu.Lock()

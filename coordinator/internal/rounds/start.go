@@ -24,7 +24,8 @@ import (
 // release of another schema or architecture, except for a recommender whose catalogue has grown.
 func (rs *Rounds) StartFromRelease(ctx context.Context, spec *choirv1.JobSpec) error {
 	if len(spec.GetStartModel())+len(spec.GetStartStatistics()) > 0 {
-		return errors.New("start_model and start_statistics are filled in by the coordinator; name a release in start")
+		return errors.New("start_model and start_statistics are filled in by the coordinator; " +
+			"name a release in start")
 	}
 	if spec.GetStart() == nil {
 		return jobspec.Declare(spec).Check(capability.Part{Key: "architecture", Needs: capability.Native,
@@ -62,7 +63,8 @@ func (rs *Rounds) StartFromFile(ctx context.Context, spec *choirv1.JobSpec, file
 		return fmt.Errorf("model file: %w", err)
 	}
 	if m.Quantised != nil {
-		return fmt.Errorf("the model file holds %s weights; send the float32 model that they were made from",
+		return fmt.Errorf("the model file holds %s weights; send the float32 model that they were "+
+			"made from",
 			m.Variant)
 	}
 	if served, ok := rs.Replica.State().Newest(spec.Model); ok && !served.Deleted {
@@ -71,7 +73,8 @@ func (rs *Rounds) StartFromFile(ctx context.Context, spec *choirv1.JobSpec, file
 			return err
 		}
 		if old.Schema != nil && !m.Schema.Covers(old.Schema) {
-			return fmt.Errorf("the model file is for another schema than release %d of %s, which nodes serve: %s",
+			return fmt.Errorf("the model file is for another schema than release %d of %s, which nodes "+
+				"serve: %s",
 				served.Version, served.Model, otherSchema(m.Schema, old.Schema))
 		}
 	}

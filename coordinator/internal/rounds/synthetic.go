@@ -8,18 +8,19 @@ import (
 	"choir.example/model/data"
 )
 
-// Gates use madeUpRows rows, or fewer if those have more than madeUpValues features and outputs.
+// Gates use syntheticRows rows, or fewer if those have more than syntheticValues features and
+// outputs.
 const (
-	madeUpRows   = 20_000
-	madeUpValues = 1 << 24
+	syntheticRows   = 20_000
+	syntheticValues = 1 << 24
 )
 
-// madeUpExamples draws rows from a model's statistics, and labels from its answers. Figures on
+// syntheticExamples draws rows from a model's statistics, and labels from its answers. Figures on
 // them tell how far a variant strays from that model, not how good either is. They cost no privacy,
 // because they follow from the model's file alone.
-func madeUpExamples(m *model.Model, seed uint64) (x, y []float32) {
+func syntheticExamples(m *model.Model, seed uint64) (x, y []float32) {
 	outputs := m.Network.Outputs()
-	y = make([]float32, min(madeUpRows, 1+madeUpValues/(m.Schema.Features()+outputs)))
+	y = make([]float32, min(syntheticRows, 1+syntheticValues/(m.Schema.Features()+outputs)))
 	x = m.Statistics.Synthetic(len(y), seed)
 	answers := make([]float32, len(y)*outputs)
 	m.Predictor().Predict(x, answers)

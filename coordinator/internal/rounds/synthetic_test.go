@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestMadeUpLabelsFollowTheAnswers(t *testing.T) {
+func TestSyntheticLabelsFollowTheAnswers(t *testing.T) {
 	rng, counts := rand.New(rand.NewPCG(1, 2)), [3]float64{}
 	for range 7000 {
 		counts[int(drawClass([]float32{0, math.Ln2, 2 * math.Ln2}, rng))]++

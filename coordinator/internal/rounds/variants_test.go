@@ -16,9 +16,17 @@ import (
 )
 
 const (
-	visits    = `{"name":"shop","unit":"visit","label":"buys","columns":[{"name":"age","kind":"numeric","max":100},{"name":"day","kind":"category","categories":["Mon","Tue"]},{"name":"buys","kind":"boolean"}]}`
-	questions = `{"name":"shop","unit":"question","label":"topic","columns":[{"name":"text","kind":"text","length":8,"buckets":64,"words":1},{"name":"topic","kind":"category","categories":["price","time","other"]}]}`
-	bought    = `{"name":"shop","unit":"offer","label":"buys","columns":[{"name":"user","kind":"id","min":1,"max":30},{"name":"item","kind":"id","min":1,"max":40},{"name":"buys","kind":"boolean"}]}`
+	visits = `{"name":"shop","unit":"visit","label":"buys","columns":[
+		{"name":"age","kind":"numeric","max":100},
+		{"name":"day","kind":"category","categories":["Mon","Tue"]},
+		{"name":"buys","kind":"boolean"}]}`
+	questions = `{"name":"shop","unit":"question","label":"topic","columns":[
+		{"name":"text","kind":"text","length":8,"buckets":64,"words":1},
+		{"name":"topic","kind":"category","categories":["price","time","other"]}]}`
+	bought = `{"name":"shop","unit":"offer","label":"buys","columns":[
+		{"name":"user","kind":"id","min":1,"max":30},
+		{"name":"item","kind":"id","min":1,"max":40},
+		{"name":"buys","kind":"boolean"}]}`
 )
 
 // pictures is a schema of images.
@@ -98,7 +106,8 @@ func TestVariantsOfJobs(t *testing.T) {
 // A student that has neither made-up nor public rows is refused with the cure.
 func TestStudentWithoutRowsIsRefused(t *testing.T) {
 	spec := variantsJob(t, questions, "text", "text")
-	const want = "job job: student: it learns from rows, and nobody can make up texts, histories or images; " +
+	const want = "job job: student: it learns from rows, and nobody can make up texts, histories " +
+		"or images; " +
 		"name a file of rows as public, or leave student out"
 	if _, err := ParseJob(spec, &Config{}); err == nil || err.Error() != want {
 		t.Errorf("%v, want %s", err, want)

@@ -18,7 +18,9 @@ import (
 const WaitReasonInterval = 2 * time.Second
 
 // LeftOut lists the present nodes that a job does not invite.
-func LeftOut(s *state.State, spec *choirv1.JobSpec, all presence.Statuses) (out []*choirv1.NodeDecline) {
+func LeftOut(
+	s *state.State, spec *choirv1.JobSpec, all presence.Statuses,
+) (out []*choirv1.NodeDecline) {
 	for _, name := range s.Eligible(spec) {
 		reason := cmp.Or(exclusionReason(spec, all[name]), overBudget(s, spec, name))
 		if reason != "" && all.Present(name) {
@@ -147,13 +149,13 @@ func reserves(node string) func(*state.Round) bool {
 	}
 }
 
-// rivals adds to the set the other jobs whose active round such selects. It reports whether there
+// rivals adds to the set the other jobs whose active round matches. It reports whether there
 // is one.
 func rivals(
-	s *state.State, job string, to map[string]bool, such func(*state.Round) bool,
+	s *state.State, job string, to map[string]bool, matches func(*state.Round) bool,
 ) (any bool) {
 	for name, j := range s.Jobs {
-		if r := j.Active(); name != job && r != nil && such(r) {
+		if r := j.Active(); name != job && r != nil && matches(r) {
 			to[name], any = true, true
 		}
 	}
@@ -191,7 +193,8 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) string {
 	case a.present < least:
 		return fmt.Sprintf("waits for nodes: %s%s, the minimum cohort is %d", there, a.working(), least)
 	case a.free < least && a.reserved > 0:
-		return fmt.Sprintf("waits for budget: %s, with budget left: %d, reserved by rounds of %s: %d; the minimum cohort is %d", there, a.free, list(a.reservers), a.reserved, least)
+		return fmt.Sprintf("waits for budget: %s, with budget left: %d, reserved by rounds of %s: %d; "+
+			"the minimum cohort is %d", there, a.free, list(a.reservers), a.reserved, least)
 	case a.free < least:
 		return fmt.Sprintf("waits for nodes: %s%s, with budget left: %d; the minimum cohort is %d", there,
 			a.working(), a.free, least)

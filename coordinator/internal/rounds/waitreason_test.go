@@ -48,22 +48,27 @@ func TestWhatAJobWaitsFor(t *testing.T) {
 			""},
 		{"reserved", spec(1, 2, 0), other(train, state.PhaseOpen), state.Node{Reserved: 1},
 			state.Node{Reserved: 1}, "abc",
-			"waits for budget: 3 of the 3 that may take part are present, with budget left: 1, reserved by rounds of other: 2; the minimum cohort is 2"},
+			"waits for budget: 3 of the 3 that may take part are present, with budget left: 1, reserved " +
+				"by rounds of other: 2; the minimum cohort is 2"},
 		{"enough is left", spec(2, 2, 0), other(train, state.PhaseOpen), state.Node{Reserved: 1},
 			state.Node{Reserved: 1}, "abc", ""},
 		{"no budget is asked for", spec(0, 2, 0), other(train, state.PhaseOpen), state.Node{Reserved: 1},
 			state.Node{Reserved: 1}, "abc", ""},
 		{"spent, and the others are away", spec(1, 2, 0), other(statistics, state.PhaseClosed),
 			state.Node{Spent: 1}, state.Node{}, "ac",
-			"waits for nodes: 2 of the 3 that may take part are present, with budget left: 1; the minimum cohort is 2"},
+			"waits for nodes: 2 of the 3 that may take part are present, with budget left: 1; " +
+				"the minimum cohort is 2"},
 		{"at work", spec(0, 2, 0), other(train, state.PhaseOpen), state.Node{}, state.Node{}, "c",
-			"waits for nodes: 1 of the 3 that may take part are present, away at work for other: 2, the minimum cohort is 2"},
+			"waits for nodes: 1 of the 3 that may take part are present, away at work for other: 2, the " +
+				"minimum cohort is 2"},
 		{"at work, one has done its part", spec(0, 2, 0), other(statistics, state.PhaseOpen, "a"),
 			state.Node{}, state.Node{}, "c",
-			"waits for nodes: 1 of the 3 that may take part are present, away at work for other: 1, the minimum cohort is 2"},
+			"waits for nodes: 1 of the 3 that may take part are present, away at work for other: 1, the " +
+				"minimum cohort is 2"},
 		{"at work, and the goal is not reached", spec(0, 1, 2), other(train, state.PhaseOpen),
 			state.Node{}, state.Node{}, "c",
-			"waits for nodes, at most 20s: 1 of the 3 that may take part are present, away at work for other: 2, the goal is 2"},
+			"waits for nodes, at most 20s: 1 of the 3 that may take part are present, away at work for " +
+				"other: 2, the goal is 2"},
 		{"the work is done", spec(0, 2, 0), other(train, state.PhaseCut), state.Node{}, state.Node{}, "c",
 			"waits for nodes: 1 of the 3 that may take part are present, the minimum cohort is 2"},
 	} {
