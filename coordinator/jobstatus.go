@@ -133,7 +133,7 @@ func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 	spec, terms := j.MustSpec(), j.Stated()
 	out.ReleasesBest = jobspec.ReleasesBest(spec)
 	out.Purpose, out.Terms = terms.Purpose, terms.String()
-	if note := jobspec.Declare(spec).Protection.Start; note != "" && len(spec.StartModel) > 0 {
+	if note := j.Declared().Protection.Start; note != "" && len(spec.StartModel) > 0 {
 		out.Terms += "; " + note
 	}
 	out.ApprovedBy = j.Approved

@@ -10,6 +10,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/jobspec"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -27,7 +28,7 @@ type aggregation interface {
 // aggregationOf returns the aggregation of a job's active round.
 func (rs *Rounds) aggregationOf(job string, r *state.Round) aggregation {
 	s := rs.Replica.State()
-	a := ledAttempt{rs, job, r, s.Jobs[job].MustSpec()}
+	a := ledAttempt{rs, job, r, s.Jobs[job].MustSpec(), s.Jobs[job].Declared()}
 	if r.Masks != nil {
 		return masked{a, rs.setupOf(s, job, r)}
 	}
@@ -37,9 +38,10 @@ func (rs *Rounds) aggregationOf(job string, r *state.Round) aggregation {
 // ledAttempt is an attempt that this coordinator leads.
 type ledAttempt struct {
 	*Rounds
-	job   string
-	found *state.Round // as it was when this leader took it up
-	spec  *choirv1.JobSpec
+	job      string
+	found    *state.Round // as it was when this leader took it up
+	spec     *choirv1.JobSpec
+	declared jobspec.Declared
 }
 
 func (a ledAttempt) key() *choirv1.RoundKey { return a.found.Key(a.job) }
@@ -54,7 +56,7 @@ func (a ledAttempt) now() *state.Round {
 
 // charge commits the charge, whose fields about groups the caller sets.
 func (a ledAttempt) charge(ctx context.Context, c *choirv1.Charge) error {
-	c.Key, c.Mechanism, c.Term = a.key(), state.Mechanism(a.spec), a.found.Term
+	c.Key, c.Mechanism, c.Term = a.key(), a.declared.Protection.Noise, a.found.Term
 	return a.ProposeAsLeader(ctx, &choirv1.Command{Body: &choirv1.Command_Charge{Charge: c}})
 }
 

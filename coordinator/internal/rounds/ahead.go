@@ -50,7 +50,7 @@ func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nex
 	spec := j.MustSpec()
 	sampled := r.Fleet > state.MaxMasked || spec.Goal > 0 && spec.Goal < r.Fleet
 	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Number >= spec.Rounds || sampled ||
-		rs.Config.Available != nil || len(spec.Schema) == 0 || jobspec.Declare(spec).PaysAttempts {
+		rs.Config.Available != nil || len(spec.Schema) == 0 || j.Declared().PaysAttempts {
 		return next
 	}
 	p, err := rs.ParsedJob(j)
@@ -77,7 +77,7 @@ func (m masked) prepare(ctx context.Context, c *choirv1.CutRound) error {
 	if nodes == nil {
 		return ctx.Err()
 	}
-	terms := encoding.Terms(jobspec.Declare(m.spec).Masks)
+	terms := encoding.Terms(m.declared.Masks)
 	roster, leftOut := secagg.Arrange(m.job, m.setup.next().work, terms, nodes, m.fixed())
 	if len(leftOut) > 0 {
 		return nil

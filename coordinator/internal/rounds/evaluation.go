@@ -18,11 +18,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// published returns the public sum of one evaluation. It is empty if fewer nodes than the minimum
-// cohort had examples, as their results would not hide each other, and in a private job.
-func published(sum *fedavg.Sum, i int, spec *choirv1.JobSpec) *choirv1.EvaluationSum {
+// published returns the public sum of one evaluation. It is empty if fewer than least nodes had
+// examples, as their results would not hide each other. A private job never reaches that number.
+func published(sum *fedavg.Sum, i int, least int64) *choirv1.EvaluationSum {
 	out := &choirv1.EvaluationSum{}
-	if sum.Evaluated[i] >= jobspec.Declare(spec).LeastEvaluated {
+	if sum.Evaluated[i] >= least {
 		out = evaluationSum(sum.Evaluated[i], sum.Evaluations[i])
 	}
 	out.Updates = uint64(sum.Count)
@@ -30,8 +30,7 @@ func published(sum *fedavg.Sum, i int, spec *choirv1.JobSpec) *choirv1.Evaluatio
 }
 
 // publishedMetrics returns the means of the trainers' own metrics, each under the same condition.
-func publishedMetrics(sums []reported.Metric, spec *choirv1.JobSpec) (means []*choirv1.Figure) {
-	least := jobspec.Declare(spec).LeastEvaluated
+func publishedMetrics(sums []reported.Metric, least int64) (means []*choirv1.Figure) {
 	for _, m := range sums {
 		if m.Nodes >= least && len(means) < reported.MostInUpdate {
 			means = append(means, &choirv1.Figure{Key: m.Name, Millionths: m.Millionths()})
@@ -50,13 +49,13 @@ func evaluationSum(nodes int64, e model.Evaluation) *choirv1.EvaluationSum {
 // evaluatePublic measures the candidates on public or synthetic rows and writes into the
 // command which round's model to release.
 func (rs *Rounds) evaluatePublic(
-	ctx context.Context, j *state.Job, spec *choirv1.JobSpec, cmd *choirv1.PublishRelease,
+	ctx context.Context, j *state.Job, p *ParsedJob, cmd *choirv1.PublishRelease,
 ) error {
 	vs, err := rs.candidates(ctx, j.Name)
 	if err != nil {
 		return err
 	}
-	measure, err := rs.measurer(ctx, j, spec)
+	measure, err := rs.measurer(ctx, j, p)
 	if err != nil {
 		return err
 	}
@@ -78,10 +77,10 @@ func (rs *Rounds) evaluatePublic(
 		func(v *choirv1.Variant) bool { return bytes.Equal(v.Blob, j.Served[:]) }); i >= 0 {
 		cmd.Served = vs[i].Evaluation
 	}
-	n := len(jobspec.Variants(spec))
+	n := len(p.variants())
 	last, best := vs[:n], vs[n:len(vs)/n*n] // without the served model at the end
-	cmd.Validation, cmd.Round, cmd.Variants = spec.Validation, j.Trained, last
-	if len(best) > 0 && better(spec, best[0], last[0]) {
+	cmd.Validation, cmd.Round, cmd.Variants = p.spec.Validation, j.Trained, last
+	if len(best) > 0 && p.better(best[0], last[0]) {
 		cmd.Round, cmd.Variants = j.Best.Round, best
 	}
 	return nil
@@ -90,14 +89,14 @@ func (rs *Rounds) evaluatePublic(
 // measurer returns the function that evaluates a job's candidates: on its public validation set, or
 // else on synthetic rows.
 func (rs *Rounds) measurer(
-	ctx context.Context, j *state.Job, spec *choirv1.JobSpec,
+	ctx context.Context, j *state.Job, p *ParsedJob,
 ) (func(*model.Model) (model.Evaluation, error), error) {
-	if state.UsesSyntheticRows(spec) {
+	if p.Declared.Synthetic {
 		float, err := rs.LoadModel(ctx, j.Model)
 		if err != nil {
 			return nil, err
 		}
-		x, y := syntheticExamples(float, seeds.Derive("choir/gates/v1", spec.Seed, j.Name, j.Trained))
+		x, y := syntheticExamples(float, seeds.Derive("choir/gates/v1", p.spec.Seed, j.Name, j.Trained))
 		return func(m *model.Model) (model.Evaluation, error) {
 			t, err := task.OfModel(m)
 			if err != nil {
@@ -112,11 +111,11 @@ func (rs *Rounds) measurer(
 			return task.Evaluate(t, m.Predictor(), m.Network.Outputs(), x, y), nil
 		}, nil
 	}
-	schema, err := data.ParseSchema(spec.Schema)
+	schema, err := data.ParseSchema(p.spec.Schema)
 	if err != nil {
 		return nil, err
 	}
-	rows, err := rs.publicRows(ctx, "validation", schema, spec, spec.Validation)
+	rows, err := rs.publicRows(ctx, "validation", schema, p.spec, p.spec.Validation)
 	if err != nil {
 		return nil, err
 	}
@@ -126,12 +125,11 @@ func (rs *Rounds) measurer(
 }
 
 // better reports whether variant a did better than b on a public set.
-func better(spec *choirv1.JobSpec, a, b *choirv1.Variant) bool {
-	judge := jobspec.Task(spec)
+func (p *ParsedJob) better(a, b *choirv1.Variant) bool {
 	point := func(e *choirv1.EvaluationSum) stopping.Point {
 		sum := &model.Evaluation{Examples: e.Examples, Correct: e.Correct, Loss: e.Loss,
 			Positives: e.Positives, Negatives: e.Negatives, Sums: e.Sums}
-		return stopping.PointOf(0, 0, sum, task.Values(judge, sum))
+		return stopping.PointOf(0, 0, sum, task.Values(p.Task, sum))
 	}
-	return jobspec.Stop(spec).Better(judge, point(a.Evaluation), point(b.Evaluation))
+	return jobspec.Stop(p.spec).Better(p.Task, point(a.Evaluation), point(b.Evaluation))
 }

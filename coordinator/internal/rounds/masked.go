@@ -11,7 +11,6 @@ import (
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/encoding"
-	"choir.example/internal/job/jobspec"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -130,7 +129,7 @@ func (m masked) announced(r *state.Round, lost func(string) bool) (nodes []*seca
 }
 
 func (m masked) arrange(nodes []*secagg.Announcement) (*secagg.Roster, []secagg.LeftOut) {
-	terms := encoding.Terms(jobspec.Declare(m.spec).Masks)
+	terms := encoding.Terms(m.declared.Masks)
 	return secagg.Arrange(m.job, m.setup.work, terms, nodes, m.fixed())
 }
 

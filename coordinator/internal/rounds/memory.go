@@ -47,7 +47,7 @@ func (m *Memory) needOf(p *ParsedJob, file int64) need {
 		updates = max(len(m.jobs.state().Eligible(p.spec)), int(p.spec.MinimumCohort))
 	}
 	bytes := footprint.Coordinator(p.Algorithm, footprint.Plan{Updates: updates, File: file,
-		Variants: jobspec.Publishes(p.spec) && len(jobspec.Variants(p.spec)) > 1})
+		Variants: jobspec.Publishes(p.spec) && len(p.variants()) > 1})
 	if !p.Each() {
 		updates = 0
 	}

@@ -50,7 +50,7 @@ func (p *ParsedJob) checkSupported(cfg *Config) error {
 	case p.Trusts() && cfg.Trusted == nil && len(p.spec.Public) == 0:
 		return errors.New("robust: the rule needs public rows for its trusted update; " +
 			"name a file of rows as public")
-	case state.UsesSyntheticRows(p.spec) && jobspec.Publishes(p.spec) && !jobspec.MakesUpRows(p.spec):
+	case p.Declared.Synthetic && jobspec.Publishes(p.spec) && !jobspec.MakesUpRows(p.spec):
 		return errors.New("validation: nodes of a private job evaluate nothing, and nobody can " +
 			"make up texts, histories or images; name a file of public rows as validation, " +
 			"or set publish: none")
@@ -97,6 +97,9 @@ func (p *ParsedJob) firstModel(t *data.Statistics, given *model.Model) *model.Mo
 	m.Thresholds = model.Thresholds{Alert: p.spec.Alert, Unsure: p.spec.Unsure}
 	return m
 }
+
+// variants returns the names of the variants that a release of the job has.
+func (p *ParsedJob) variants() []string { return p.Declared.Variants(p.spec) }
 
 // PerUpdate reports whether a round's batches keep each update instead of their sum.
 func (p *ParsedJob) PerUpdate(r *state.Round) bool {

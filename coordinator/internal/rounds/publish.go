@@ -73,13 +73,13 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) e
 	if spec.EveryMs > 0 || j.Limits.Until != 0 {
 		cmd.TimeMs = rs.Config.Now().UnixMilli()
 	}
-	if len(spec.Validation) > 0 || state.UsesSyntheticRows(spec) {
-		if err := rs.evaluatePublic(ctx, j, spec, cmd); err != nil {
+	if len(spec.Validation) > 0 || p.Declared.Synthetic {
+		if err := rs.evaluatePublic(ctx, j, p, cmd); err != nil {
 			return err
 		}
 	} else {
 		winner, _, _ := j.Winner(spec)
-		names := jobspec.Variants(spec)
+		names := p.variants()
 		cmd.Round, cmd.Evaluation = winner.Round, j.Closed(spec.Rounds+1).Key(job)
 		for i, id := range winner.Variants {
 			file, err := rs.blobs.Open(ctx, id)

@@ -93,8 +93,8 @@ func (rs *Rounds) cut(ctx context.Context, job string, r *state.Round, a aggrega
 func (rs *Rounds) close(
 	ctx context.Context, job string, r *state.Round, all *roundUpdates, m roundResult,
 ) error {
-	spec := rs.Replica.State().Jobs[job].MustSpec()
-	sum := all.sum
+	j, sum := rs.Replica.State().Jobs[job], all.sum
+	spec, least := j.MustSpec(), j.Declared().LeastEvaluated
 	digest := sum.Digest()
 	cmd := &choirv1.CloseRound{Key: r.Key(job), Sum: digest[:], Term: r.Term,
 		Counted: state.Bitmap(all.counted), Steps: all.steps, ErasedPpm: all.erased}
@@ -108,9 +108,9 @@ func (rs *Rounds) close(
 		cmd.StrategyState = m.strategy[:]
 	}
 	for i := range sum.Evaluations {
-		e := published(sum, i, spec)
+		e := published(sum, i, least)
 		if rs.Replica.State().Speaks() >= protocol.V3 {
-			e.Reported = publishedMetrics(sum.Evaluations[i].Reported, spec)
+			e.Reported = publishedMetrics(sum.Evaluations[i].Reported, least)
 		}
 		cmd.Evaluations = append(cmd.Evaluations, e)
 	}

@@ -31,7 +31,7 @@ func (rs *Rounds) compressed(
 		}
 	}
 	var out []*choirv1.Variant
-	for _, name := range jobspec.Variants(p.spec) {
+	for _, name := range p.variants() {
 		memory.Release(4 * len(c.Float.Params)) // the variant before
 		m, err := c.Make(ctx, name)
 		if err := ctx.Err(); err != nil {
