@@ -18,6 +18,7 @@ import (
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/state"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/sealedfile"
 	"choir.example/internal/setting"
 	"choir.example/privacy/seal"
 )
@@ -153,11 +154,7 @@ func (id *identity) save(dir string, box *seal.Box) error {
 }
 
 func writeSealed(path, place string, box *seal.Box, v any) error {
-	b, err := json.Marshal(v)
-	if err != nil {
-		return err
-	}
-	return seal.WriteFile(path, box.Seal([]byte(place), b))
+	return sealedfile.File{Path: path, Box: box, Label: place}.WriteJSON(v)
 }
 
 func readSealed(path, place string, box *seal.Box, v any) (ok bool, err error) {

@@ -3,16 +3,13 @@ package presence
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
 	"choir.example/coordinator/internal/disk"
 	"choir.example/internal/pause"
-	"choir.example/privacy/seal"
+	"choir.example/internal/sealedfile"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -39,15 +36,13 @@ func (p *Tracker) Save() error {
 		p.save(reportsFile, p.reports()))
 }
 
-func (p *Tracker) save(file string, v any) error {
-	b, err := json.Marshal(v)
-	if err != nil {
-		return err
-	}
-	return p.cfg.Gate.Write(func() error {
-		return seal.WriteFile(filepath.Join(p.cfg.Dir, file),
-			p.cfg.Box.Sub("seen").Seal([]byte(file), b))
-	})
+// file returns one of the tracker's files. Both are sealed under one key.
+func (p *Tracker) file(name string) sealedfile.File {
+	return sealedfile.In(p.cfg.Dir, name, p.cfg.Box.Sub("seen"))
+}
+
+func (p *Tracker) save(name string, v any) error {
+	return p.cfg.Gate.Write(func() error { return p.file(name).WriteJSON(v) })
 }
 
 // Load reads the files of Save. A damaged file does not prevent the start, as nodes
@@ -61,19 +56,9 @@ func (p *Tracker) Load() {
 	p.recallReports(reports)
 }
 
-func (p *Tracker) load(file string, into any) error {
-	b, err := os.ReadFile(filepath.Join(p.cfg.Dir, file))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err == nil {
-		b, err = p.cfg.Box.Sub("seen").Open([]byte(file), b)
-	}
-	if err == nil {
-		err = json.Unmarshal(b, into)
-	}
-	if err != nil {
-		return fmt.Errorf("read %s: %w", file, err)
+func (p *Tracker) load(name string, into any) error {
+	if err := p.file(name).ReadJSON(into); err != nil {
+		return fmt.Errorf("read %s: %w", name, err)
 	}
 	return nil
 }
