@@ -30,8 +30,8 @@ func FailedChecks(r audit.Report) string {
 type Log struct {
 	Bundle  []byte
 	Records []audit.Record
-	Root    string // fingerprint
-	AsOf    string // its last day
+	Root    string // fingerprint of the root that verified it
+	AsOf    string // last day of the log, as in 2026-03-31
 }
 
 // Fetch fetches the log. It is an error if the log does not verify.
@@ -45,6 +45,7 @@ func Fetch(
 	return FetchFrom(ctx, t, f)
 }
 
+// FetchFrom is Fetch for a federation that is open already.
 func FetchFrom(
 	ctx context.Context, t *cli.Terminal, f *client.Federation,
 ) (*Log, error) {

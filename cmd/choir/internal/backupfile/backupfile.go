@@ -17,10 +17,12 @@ func Hint(err error) error {
 		hint string
 	}{
 		{node.ErrHoldsRows,
-			"delete the imports first, or restore into the directory of a new node; choir data list shows the imports"},
+			"delete the imports first, or restore into the directory of a new node; choir data list " +
+				"shows the imports"},
 		{seal.ErrRecipient, "name the right one with --identity or --passphrase-file"},
 		{node.ErrDamagedBackup,
-			"use another copy of the backup, or write a new one with choir data backup on the node that has the rows"},
+			"use another copy of the backup, or write a new one with choir data backup on the node that " +
+				"has the rows"},
 		{node.ErrNoBackup, "choir data backup writes one"},
 		{node.ErrNoSchema, "there is nothing to back up; choir data import adds rows"},
 		{seal.ErrBadRecipient,

@@ -22,7 +22,8 @@ func readUnlock(t *cli.Terminal, identity, passphraseFile string) (unlock seal.U
 	return unlock, err
 }
 
-// Open opens a backup, and reads what opens it. hint says where backups come from.
+// Open opens a backup, and reads its identity file or passphrase. hint is shown if the file is not
+// a backup.
 func Open(
 	t *cli.Terminal, path, hint, identity, passphraseFile string,
 ) (file *os.File, size int64, unlock seal.Unlock, err error) {

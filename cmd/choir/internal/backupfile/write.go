@@ -24,7 +24,8 @@ type WriteFlags struct {
 	Force      bool     `help:"Overwrite an existing file."`
 }
 
-// Lock returns what opens the backup. It is an error if the file exists.
+// Lock returns the recipients or the passphrase that encrypt the backup.
+// It is an error if the file exists.
 func (c *WriteFlags) Lock(t *cli.Terminal) (lock seal.Lock, err error) {
 	if err := cli.CheckNew(c.File, c.Force); err != nil {
 		return lock, err
@@ -36,7 +37,7 @@ func (c *WriteFlags) Lock(t *cli.Terminal) (lock seal.Lock, err error) {
 	return lock, err
 }
 
-// Write writes the backup under another name until it is whole and reads back the same.
+// Write writes the backup to a temporary file, reads it back to check it, and then renames it.
 func (c *WriteFlags) Write(t *cli.Terminal, o cli.OutputFlag, backup func(io.Writer) error) error {
 	f, err := osfile.CreateTemp(filepath.Dir(c.File), ".backup-")
 	if err != nil {

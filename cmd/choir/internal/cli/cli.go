@@ -90,6 +90,7 @@ func WriteNew(path string, body []byte, force bool) error {
 	return seal.WriteFile(path, body)
 }
 
+// Exists reports whether there is a file or directory at path.
 func Exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil

@@ -185,7 +185,8 @@ func reportWaiting(w io.Writer, address string) (done func()) {
 			case <-answered:
 				return
 			case <-time.After(wait):
-				fmt.Fprintf(w, "no answer from %s yet; waiting (the cluster cannot decide anything without a majority of its coordinators)\n", address)
+				fmt.Fprintf(w, "no answer from %s yet; waiting (the cluster cannot decide anything without "+
+					"a majority of its coordinators)\n", address)
 			}
 		}
 	}()

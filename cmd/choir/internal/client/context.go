@@ -77,7 +77,8 @@ type Federation struct {
 	Dial            rpc.Dialer // nil: TCP
 }
 
-const contextHint = "choir coordinator --bootstrap writes a context; copy one, or give its directory with --context DIR or CHOIR_CONTEXT"
+const contextHint = "choir coordinator --bootstrap writes a context; copy one, or give its " +
+	"directory with --context DIR or CHOIR_CONTEXT"
 
 // Open reads a context without its credential.
 func Open(dir string) (*Federation, error) {
@@ -139,19 +140,25 @@ func (f *Federation) LoadCredential() error {
 			return cli.WithHint(fmt.Errorf("credential %s: %w", crt, err), CredentialHint(err, role))
 		}
 		if !id.Key.Equal(key.Public()) || id.Role != role {
-			return cli.WithHint(fmt.Errorf("credential %s: the key beside it does not match, or the certificate is for role %s", crt, id.Role), "restore the certificate and the key that were made together")
+			return cli.WithHint(fmt.Errorf("credential %s: the key beside it does not match, or the "+
+				"certificate is for role %s", crt, id.Role),
+				"restore the certificate and the key that were made together")
 		}
 		f.Role, f.Name, f.Credential = role, id.Name, &seal.Credential{Chain: chain, Key: key}
 		return nil
 	}
-	return cli.WithHint(fmt.Errorf("no credential in %s: want operator.crt and operator.key, or an officer's or auditor's", f.Dir), "ask the person who has the root key for one: choir credential create operator --name NAME")
+	return cli.WithHint(fmt.Errorf("no credential in %s: want operator.crt and operator.key, or "+
+		"an officer's or auditor's", f.Dir),
+		"ask the person who has the root key for one: choir credential create operator --name NAME")
 }
 
 // CredentialHint says what to do about a certificate that does not verify.
 func CredentialHint(err error, role seal.Role) string {
 	switch {
 	case errors.Is(err, seal.ErrExpired):
-		return fmt.Sprintf("check this machine's clock: it shows %s. If it is right, renew the credential with the root key: choir credential create %s --renew --root-key FILE", clock.Text(), role)
+		return fmt.Sprintf("check this machine's clock: it shows %s. If it is right, renew the "+
+			"credential with the root key: choir credential create %s --renew --root-key FILE",
+			clock.Text(), role)
 	case errors.Is(err, seal.ErrForeign):
 		return "it belongs to another federation; use the context of that federation"
 	}
@@ -167,7 +174,8 @@ func (f *Federation) warnOfExpiry(t *cli.Terminal, now time.Time) {
 	if err != nil || leaf.NotAfter.Sub(now) >= ExpiryNotice {
 		return
 	}
-	fmt.Fprintf(t.Err, "choir: warning: the certificate of %s %s ends on %s\nhint: renew it with the root key: choir credential create %s --renew --root-key FILE\n",
+	fmt.Fprintf(t.Err, "choir: warning: the certificate of %s %s ends on %s\n"+
+		"hint: renew it with the root key: choir credential create %s --renew --root-key FILE\n",
 		f.Role, f.Name, leaf.NotAfter.UTC().Format("2006-01-02 15:04 MST"), f.Role)
 }
 
@@ -177,7 +185,9 @@ func Save(dir string, f ContextFile, roots seal.Lineage) error {
 		return fmt.Errorf("write context: %w", err)
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "# The federation that choir's commands talk to. Written by choir; you may edit the addresses.\ncluster: %q\nroot: %s # fingerprint of root.crt\naddresses:\n", f.Cluster, f.Root)
+	fmt.Fprintf(&b, "# The federation that choir's commands talk to. Written by choir; you may "+
+		"edit the addresses.\ncluster: %q\nroot: %s # fingerprint of root.crt\naddresses:\n", f.Cluster,
+		f.Root)
 	for _, a := range f.Addresses {
 		fmt.Fprintf(&b, "  - %q\n", a)
 	}

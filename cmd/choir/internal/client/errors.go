@@ -25,7 +25,8 @@ func Explain(err error) error {
 		return unavailableHint(err, text)
 	case codes.Unauthenticated:
 		return cli.WithHint(text,
-			"the coordinators do not accept this credential; ask the person who has the root key for a new one: choir credential create")
+			"the coordinators do not accept this credential; ask the person who has the root key for a "+
+				"new one: choir credential create")
 	case codes.PermissionDenied:
 		return cli.WithHint(text, "this command needs another role; choir credential list shows yours")
 	case codes.Unimplemented:
@@ -106,7 +107,8 @@ func JobError(name string, err error) error {
 				"choose another name; the key model keeps the name of its releases")
 		}
 		return cli.WithHint(Explain(err),
-			"choose another name, or train more rounds of the job that has ended: choir job continue "+name+" --rounds N")
+			"choose another name, or train more rounds of the job that has ended: "+
+				"choir job continue "+name+" --rounds N")
 	}
 	return Explain(err)
 }

@@ -15,8 +15,8 @@ type ListFlags struct {
 // Listing says how to get a list from a coordinator and how to print it. E is an entry as the
 // coordinator sends it, T the row that programs get.
 type Listing[E, T any] struct {
-	Key   string // of the list in JSON
-	None  string // what people read if the list is empty
+	Key   string // the list's key in JSON
+	None  string // printed in place of an empty table
 	Get   func(*Federation, context.Context) ([]E, error)
 	Row   func(E) T
 	Head  []string // names of the table's columns

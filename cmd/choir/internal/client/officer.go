@@ -11,7 +11,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Officer signs one decision.
+// Officer is a federation with its current policy. It can sign one decision, because the policy
+// holds the number of the next one.
 type Officer struct {
 	*Federation
 	Policy *choirv1.Policy // in force

@@ -18,8 +18,8 @@ func KeyFingerprint(key []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// CertificateBeside returns the file in which a request gets its certificate.
-func CertificateBeside(request string) string {
+// CertificatePath returns where the certificate for a request is written: beside it, as .crt.
+func CertificatePath(request string) string {
 	return strings.TrimSuffix(request, filepath.Ext(request)) + ".crt"
 }
 

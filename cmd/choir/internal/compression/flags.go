@@ -25,8 +25,8 @@ type StudentFlags struct {
 // none is the value of --student for no student.
 const none = "none"
 
-// UsualPrune is the share of an imported model's weights that pruned-int8 lacks.
-const UsualPrune cli.Percent = 50
+// DefaultPrune is the share of an imported model's weights that pruned-int8 lacks.
+const DefaultPrune cli.Percent = 50
 
 // mostEpochs is the bound of a job's key student_epochs.
 const mostEpochs = 1000

@@ -21,8 +21,8 @@ import (
 const (
 	fewestAnswered = 20   // rows that a teacher must have answered
 	mostHeldOut    = 5000 // rows that compare student and teacher
-	// With few rows a student passes over them more often, until it has seen so many.
-	leastLessons = 64_000
+	// With few rows a student trains for more epochs, until it has seen this many examples.
+	minExamplesSeen = 64_000
 )
 
 // Distil returns the student of --teacher-outputs, and tells how it compares with its teacher.
@@ -116,7 +116,7 @@ func (f *StudentFlags) teach(s *data.Schema, rows []data.Row, outputs [][]float3
 		return nil, err
 	}
 	if p.StudentEpochs == 0 && s.Image == nil {
-		p.StudentEpochs = uint32(min(max(leastLessons/len(taught), 15), 200))
+		p.StudentEpochs = uint32(min(max(minExamplesSeen/len(taught), 15), 200))
 	}
 	var err error
 	if p.Model, err = untrained(s, pick(rows, taught)); err != nil {
@@ -153,7 +153,7 @@ func holdOut(s *data.Schema, rows []data.Row) (held, taught []int, labelled bool
 	return held, taught, true
 }
 
-// untrained returns the usual student for a schema, before it has learnt.
+// untrained returns the default student for a schema, with its initial weights.
 func untrained(s *data.Schema, rows []data.Row) (m *model.Model, err error) {
 	m = &model.Model{Name: s.Name, Variant: model.VariantFloat32, Schema: s}
 	if m.Statistics, err = data.NewStatistics(s, data.Collect(s, rows)); err != nil {

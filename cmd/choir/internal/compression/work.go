@@ -65,7 +65,7 @@ func (f *StudentFlags) fromModel(
 	if !jobfile.HasWeights(p.Model) {
 		p.Prune = 0
 	}
-	public, rows, err := f.lessons(t, source, m.Schema, rows)
+	public, rows, err := f.studentRows(t, source, m.Schema, rows)
 	if err != nil {
 		return nil, err
 	}
@@ -98,8 +98,8 @@ func compressible(m *model.Model, path string) (*model.Model, error) {
 	return m, nil
 }
 
-// lessons returns the rows that a student learns from, and the validation rows that remain.
-func (f *StudentFlags) lessons(
+// studentRows returns the rows that a student learns from, and the validation rows that remain.
+func (f *StudentFlags) studentRows(
 	t *cli.Terminal, source modelfile.Source, schema *data.Schema, validation []data.Row,
 ) (public, rest []data.Row, err error) {
 	if f.Student == none {

@@ -147,7 +147,8 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w,
 			`<!doctype html><meta http-equiv="refresh" content="0;url=/"><title>choir</title><link rel="icon" href="/icon.svg"><a href="/">console</a>`)
 	default:
-		http.Error(w, "only the browser that first opened the printed address may see this page; run choir console again for a new address", http.StatusForbidden)
+		http.Error(w, "only the browser that first opened the printed address may see this page; run "+
+			"choir console again for a new address", http.StatusForbidden)
 	}
 }
 
@@ -172,7 +173,8 @@ func equalSecrets(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a
 
 // contentPolicy allows the pages' style sheet and icon. The proxy sets it, so that a malicious
 // coordinator cannot run scripts in the browser.
-const contentPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+const contentPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; " +
+	"form-action 'none'; frame-ancestors 'none'"
 
 // forward fetches a page from a coordinator. The coordinator gets nothing of the browser's request
 // but the path; the browser gets only the page, its type and its refresh interval.

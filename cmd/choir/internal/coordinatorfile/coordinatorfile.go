@@ -84,6 +84,7 @@ func Read(path string) (File, error) {
 	return f, daemon.InFile(path, f, cmp.Or(f.LogKeys.Check(), f.UnsealKeys.Check(), c.Validate()))
 }
 
+// Config returns the settings that package coordinator takes.
 func (f File) Config() coordinator.Config {
 	c := coordinator.DefaultConfig()
 	c.Name, c.Cluster, c.Address, c.Listen, c.Dir = f.Name, f.Cluster, f.Address, f.Listen, f.Dir

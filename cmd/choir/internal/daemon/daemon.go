@@ -117,7 +117,8 @@ func InFile(path string, file any, err error) error {
 func StartError(err error) error {
 	if sockets.IsInUse(err) {
 		return cli.WithHint(err,
-			"another process uses the port, perhaps a second copy of this one; stop it, or change the address in the configuration")
+			"another process uses the port, perhaps a second copy of this one; stop it, or change the "+
+				"address in the configuration")
 	}
 	return err
 }

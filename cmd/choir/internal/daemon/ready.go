@@ -31,6 +31,7 @@ func (a AliveFlag) page() (path, good string) {
 	return "/readyz", "ready"
 }
 
+// ReadyHelp is the help that choir node ready and choir coordinator ready share.
 const ReadyHelp = `For probes that run a command beside the daemon, such as in a container. It asks /readyz at the health address in the
 configuration, and exits 0 if the daemon is ready. Otherwise it prints the reason and exits 1. Scripts that have
 just started the daemon can add --wait.`

@@ -33,7 +33,8 @@ func ReadToken(source string) (*seal.Token, error) {
 func EnrolError(err error) error {
 	if rpc.HasCode(err, codes.AlreadyExists) {
 		return cli.WithHint(err,
-			"another node has had this name, and names are not reused; choose another name in the configuration and use the same token")
+			"another node has had this name, and names are not reused; choose another name in the "+
+				"configuration and use the same token")
 	}
 	return tokenError(err)
 }
@@ -42,7 +43,8 @@ func EnrolError(err error) error {
 func JoinError(err error) error {
 	if rpc.HasCode(err, codes.AlreadyExists) {
 		return cli.WithHint(err,
-			"if the other coordinator is lost, free its name and address with choir cluster remove NAME; otherwise choose others here")
+			"if the other coordinator is lost, free its name and address with choir cluster remove "+
+				"NAME; otherwise choose others here")
 	}
 	return tokenError(err)
 }
@@ -53,14 +55,17 @@ func tokenError(err error) error {
 	switch {
 	case refused && errors.Is(err, seal.ErrExpired):
 		return cli.WithHint(err,
-			"check this machine's clock: it shows "+clock.Text()+". If it is right, ask an operator for a new token: choir token create")
+			"check this machine's clock: it shows "+clock.Text()+". If it is right, ask an operator for "+
+				"a new token: choir token create")
 	case errors.Is(err, seal.ErrForeign) && !rpc.HasCode(err, codes.Unavailable):
 		// the directory is foreign, not the server
 		return cli.WithHint(err,
-			"the directory belongs to another federation; choose another dir in the configuration, or use a token of that federation")
+			"the directory belongs to another federation; choose another dir in the configuration, or "+
+				"use a token of that federation")
 	case refused:
 		return cli.WithHint(err,
-			"ask an operator for a new token: choir token create; choir token list shows what happened to this one")
+			"ask an operator for a new token: choir token create; choir token list shows what happened "+
+				"to this one")
 	}
 	return err
 }

@@ -67,7 +67,8 @@ func (k UnsealKeys) unsealWith(t *cli.Terminal, dir string, fresh bool) (u seal.
 // readCredential reads a credential that systemd gives to a unit. It does not check the file's
 // mode: systemd uses an access control list, which looks like access for a group.
 func readCredential(name string) (string, error) {
-	const cure = "the unit needs LoadCredential or LoadCredentialEncrypted for it (deploy/systemd has the line); outside a unit, set CREDENTIALS_DIRECTORY to the directory that contains it"
+	const cure = "the unit needs LoadCredential or LoadCredentialEncrypted for it (deploy/systemd " +
+		"has the line); outside a unit, set CREDENTIALS_DIRECTORY to the directory that contains it"
 	dir := os.Getenv("CREDENTIALS_DIRECTORY")
 	if dir == "" {
 		return "", cli.WithHint(fmt.Errorf("credential %s is missing: CREDENTIALS_DIRECTORY is not set",
@@ -130,7 +131,8 @@ func (k *keyring) Open(dir string) (*seal.Box, error) {
 	mode := seal.UnsealMode(k.keys.Unseal)
 	if !fresh && (sealedBy == seal.UnsealPassphrase) != (mode == seal.UnsealPassphrase) {
 		// before anybody is asked for a secret
-		return nil, resealHint(fmt.Errorf("open keys in %s: they are sealed by %s, and the configuration says %s: %w", dir, sealedBy, mode, seal.ErrUnseal))
+		return nil, resealHint(fmt.Errorf("open keys in %s: they are sealed by %s, and the "+
+			"configuration says %s: %w", dir, sealedBy, mode, seal.ErrUnseal))
 	}
 	way, err := k.keys.unsealWith(k.t, dir, fresh)
 	if err != nil {
@@ -153,10 +155,12 @@ func resealHint(err error) error {
 	switch {
 	case errors.Is(err, seal.ErrUnseal):
 		return cli.WithHint(err,
-			"restore unseal in the configuration, or change how the keys are sealed: choir node reseal, choir coordinator reseal")
+			"restore unseal in the configuration, or change how the keys are sealed: choir node reseal, "+
+				"choir coordinator reseal")
 	case errors.Is(err, seal.ErrPassphrase):
 		return cli.WithHint(err,
-			"use the passphrase that the keys were sealed with; without it you can only restore a node's data from a backup")
+			"use the passphrase that the keys were sealed with; without it you can only restore a "+
+				"node's data from a backup")
 	}
 	return err
 }

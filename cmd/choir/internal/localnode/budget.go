@@ -32,7 +32,7 @@ func (n Flag) WithBudget(
 	return f(b)
 }
 
-// Retire asks, and then ends a node's part in private jobs.
+// Retire asks for confirmation, ends the node's part in private jobs, and returns its final ledger.
 func Retire(
 	ctx context.Context, t *cli.Terminal, b Budget, successor string, yes bool,
 ) ([]byte, error) {
@@ -50,8 +50,10 @@ type ClaimFlags struct {
 	From        string `help:"With --trust-log, the node that made the backup. Needed only if an earlier version of choir wrote it." placeholder:"NAME"`
 }
 
+// Given reports whether any of the flags is set.
 func (c ClaimFlags) Given() bool { return c != ClaimFlags{} }
 
+// Claim checks the flags, and reads the final ledger if they name one.
 func (c ClaimFlags) Claim() (claim node.Claim, err error) {
 	if c.From != "" && !c.TrustLog {
 		return claim, cli.Usage("--from needs --trust-log", "a final ledger names its node itself")

@@ -64,7 +64,8 @@ type File struct {
 	KeepTables map[string]time.Duration `yaml:"keep_tables"`
 	// your protection against wrong erasure orders; see docs/how-to/retention.md
 	Erasures node.ErasureConfig `yaml:"erasures"`
-	// which jobs the node takes part in; see docs/explanation/differential-privacy.md and docs/explanation/secure-aggregation.md
+	// which jobs the node takes part in; see docs/explanation/differential-privacy.md and
+	// docs/explanation/secure-aggregation.md
 	Policy node.Policy `yaml:"policy"`
 	// your program that trains external models; see docs/how-to/trainer.md
 	Trainer node.TrainerConfig `yaml:"trainer"`
@@ -140,12 +141,14 @@ func (f File) checkTrainer() error {
 func (f File) checkKeep() error {
 	for _, table := range slices.Sorted(maps.Keys(f.KeepTables)) {
 		if keep := f.KeepTables[table]; keep != 0 && keep < store.MinKeep {
-			return setting.Errorf("keep_tables", " has %v for %s, want at least 1h, such as 90d", keep, table)
+			return setting.Errorf("keep_tables", " has %v for %s, want at least 1h, such as 90d", keep,
+				table)
 		}
 	}
 	return nil
 }
 
+// Config returns the settings that package node takes.
 func (f File) Config() node.Config {
 	c := node.DefaultConfig()
 	c.Name, c.Dir, c.HTTP, c.Certificate, c.Key, c.Variant = f.Name, f.Dir, f.HTTP, f.Certificate,

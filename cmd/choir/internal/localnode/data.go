@@ -95,7 +95,7 @@ func (r runningNode) Budget() (Budget, error) { return r.Controller, nil }
 // stoppedStore is the data of a node that does not run.
 type stoppedStore struct {
 	tables *store.Tables
-	name   string // of the table; empty: the only one
+	name   string // the chosen table; empty means the only one
 	policy node.Policy
 
 	openBudget func() (Budget, error)

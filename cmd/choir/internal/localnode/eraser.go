@@ -9,7 +9,8 @@ import (
 	"choir.example/node/store"
 )
 
-// Eraser is a running node behind its control socket, or a stopped one.
+// Eraser has the calls that find and destroy rows. Both node.Controller, for a running node, and
+// node.Node, for a stopped one, implement it.
 type Eraser interface {
 	ShowOwner(ctx context.Context, id string) (*store.Owned, error)
 	EraseOwner(ctx context.Context, id string) (*store.Owned, error)
@@ -20,7 +21,8 @@ type Eraser interface {
 	Leave(ctx context.Context, how node.Leaving) error
 }
 
-// WithEraser calls f with the node and its name. It says what it does if that takes long.
+// WithEraser calls f with the node, and returns the node's name. If f takes long, it prints doing
+// as a sign of progress.
 func (n Flag) WithEraser(
 	ctx context.Context, t *cli.Terminal, doing string, f func(Eraser) error,
 ) (name string, err error) {

@@ -36,7 +36,8 @@ func RememberConfig(c client.ContextFlag, config string) error {
 		return fmt.Errorf("write context: %w", err)
 	}
 	return seal.WriteFile(path,
-		fmt.Appendf(nil, "# Where this machine's node is configured. Written by choir node --join-file.\nconfig: %q\n", config))
+		fmt.Appendf(nil, "# Where this machine's node is configured. Written by choir node "+
+			"--join-file.\nconfig: %q\n", config))
 }
 
 // Flag is the flag --config, which finds the node of this machine.

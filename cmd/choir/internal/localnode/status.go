@@ -48,7 +48,8 @@ func openStopped(t *cli.Terminal, file File) (*node.Node, error) {
 	}
 	if err != nil {
 		return nil, cli.WithHint(err,
-			"is this the right node? Give its configuration with --config, or enrol a new node with choir node --join-file")
+			"is this the right node? Give its configuration with --config, or enrol a new node with "+
+				"choir node --join-file")
 	}
 	return n, nil
 }

@@ -20,6 +20,7 @@ func FormatOf(path string) string {
 // WarnNotONNX warns if a safetensors file is named like an ONNX file.
 func WarnNotONNX(t *cli.Terminal, path string) {
 	if FormatOf(path) == "onnx" {
-		fmt.Fprintf(t.Err, "warning: %s is a safetensors file; choir model export --format onnx writes ONNX\n", path)
+		fmt.Fprintf(t.Err, "warning: %s is a safetensors file; choir model export --format onnx "+
+			"writes ONNX\n", path)
 	}
 }

@@ -67,7 +67,8 @@ func (s Source) complete(t *cli.Terminal, path string) (*model.Model, []data.Row
 	}
 	switch {
 	case err != nil && IsONNX(path) && !errors.Is(err, os.ErrNotExist):
-		return nil, nil, cli.WithHint(err, "a graph of another program needs --schema FILE and --validation FILE")
+		return nil, nil, cli.WithHint(err,
+			"a graph of another program needs --schema FILE and --validation FILE")
 	case err != nil || s.Validation == "":
 		return m, nil, err
 	}

@@ -69,7 +69,8 @@ var hints = []struct {
 	cure string
 }{
 	{data.ErrThousands,
-		"if the separator is for thousands, use --numbers 1,249.5 or --numbers 1.249,5, otherwise --numbers 1249.5 or --numbers 1249,5"},
+		"if the separator is for thousands, use --numbers 1,249.5 or --numbers 1.249,5, otherwise " +
+			"--numbers 1249.5 or --numbers 1249,5"},
 	{data.ErrDecimalComma, "use --numbers 1249,5"},
 	{data.ErrDates, "use --dates day-first or --dates month-first"},
 	{data.ErrMissingWord,

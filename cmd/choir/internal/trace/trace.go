@@ -223,7 +223,8 @@ func (l *Log) jobsOf(node string) []NodeJob {
 	jobs, index := []NodeJob{}, map[string]int{}
 	for _, record := range l.records {
 		b, ok := record.(*audit.BatchAccepted)
-		if !ok || !slices.ContainsFunc(b.Accepted, func(a audit.Accepted) bool { return a.Node == node }) {
+		if !ok || !slices.ContainsFunc(b.Accepted,
+			func(a audit.Accepted) bool { return a.Node == node }) {
 			continue
 		}
 		if _, known := index[b.Job]; !known {

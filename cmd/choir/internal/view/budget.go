@@ -10,7 +10,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// PrintBudget says what a restore or a claim has done. It spares nodes that know no private job.
+// PrintBudget prints the privacy spending after a restore or a claim. It prints nothing for a node
+// that has never been in a private job.
 func PrintBudget(w io.Writer, s *node.Spent) {
 	if s == nil {
 		return
@@ -22,7 +23,7 @@ func PrintBudget(w io.Writer, s *node.Spent) {
 	PrintStanding(w, s.Standing)
 }
 
-// PrintStanding says what restores and retirement mean for private jobs, and names the cure.
+// PrintStanding says what restores and retirement mean for private jobs, and what to do about it.
 func PrintStanding(w io.Writer, s *node.Standing) {
 	if s == nil {
 		return

@@ -2,6 +2,7 @@ package view
 
 import choirv1 "choir.example/proto/choir/v1"
 
+// NodeState returns withdrawn, revoked, present or away.
 func NodeState(n *choirv1.NodeStatus) string {
 	switch {
 	case n.Withdrawn:

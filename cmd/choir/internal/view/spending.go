@@ -13,6 +13,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
+// WarnIfWeak prints a warning if epsilon and delta guarantee little.
 func WarnIfWeak(w io.Writer, epsilon, delta float64) {
 	if why := protect.Weakness(epsilon, delta); why != "" {
 		fmt.Fprintln(w, "choir: warning:", why)
@@ -24,7 +25,7 @@ func WarnIfWeak(w io.Writer, epsilon, delta float64) {
 type Spending struct {
 	Node    string             `json:"node"`
 	Epsilon float64            `json:"epsilon"`
-	NewRows float64            `json:"epsilon_of_new_rows"` // and of all days outside the periods
+	NewRows float64            `json:"epsilon_of_new_rows"` // also of days outside the periods
 	Periods []node.SpentPeriod `json:"periods,omitempty"`
 }
 
@@ -32,6 +33,7 @@ func spentPeriod(w dp.Window, epsilon float64) node.SpentPeriod {
 	return node.SpentPeriod{First: w.From.String(), Last: (w.To - 1).String(), Epsilon: epsilon}
 }
 
+// SpendingOfStatus returns a node's spending as a coordinator reports it.
 func SpendingOfStatus(n *choirv1.NodeStatus) Spending {
 	v := Spending{Node: n.Name, Epsilon: n.Epsilon, NewRows: n.Epsilon}
 	for _, p := range n.Periods {
@@ -41,6 +43,7 @@ func SpendingOfStatus(n *choirv1.NodeStatus) Spending {
 	return v
 }
 
+// SpendingOfReport returns the spending of all nodes as the verified audit log shows it.
 func SpendingOfReport(r audit.Report) []Spending {
 	all := []Spending{}
 	for _, s := range r.Spending {
@@ -68,7 +71,7 @@ func DescribeMost(all []Spending, delta float64) string {
 	return strings.Join(append([]string{text}, DescribePeriods(most)...), "\n")
 }
 
-// DescribePeriods returns a line for each different spending by period, with its nodes.
+// DescribePeriods describes spending by period. Nodes with the same figures share a line.
 func DescribePeriods(all ...Spending) (lines []string) {
 	var texts []string
 	nodes := map[string][]string{}

@@ -17,18 +17,21 @@ func AnyPublished(variants []Variant) bool {
 // WithheldHint says how the job's next release can be published. Withheld variants lack examples to
 // measure an AUC.
 func WithheldHint(job string, variants []Variant) string {
-	again := fmt.Sprintf("choir data import --part validation FILE, then choir job continue %s --rounds 1", job)
+	again := fmt.Sprintf("choir data import --part validation FILE, then choir job continue %s "+
+		"--rounds 1", job)
 	switch m := variants[0].Metrics; {
-	case variants[0].MadeUp:
+	case variants[0].Synthetic:
 		return "the model gives all made-up rows one class; submit the job with a validation file"
 	case m.Examples == 0:
 		return "import validation rows on more nodes: " + again
 	case m.Nodes == 0: // measured on the job's public set
-		return "the job's validation file has only one class; submit the job under another name with a file that has both"
+		return "the job's validation file has only one class; submit the job under another name with " +
+			"a file that has both"
 	}
 	return "the nodes' validation rows have only one class; import rows of the other class: " + again
 }
 
+// Variant is one form of a released model, such as float32 or int8.
 type Variant struct {
 	Name      string          `json:"name"`
 	Digest    string          `json:"digest"`
@@ -36,13 +39,14 @@ type Variant struct {
 	Published bool            `json:"published"`
 	Reason    string          `json:"reason,omitempty"`
 	Metrics   quality.Quality `json:"metrics"`
-	MadeUp    bool            `json:"made_up,omitempty"` // the metrics are of made-up rows
+	Synthetic bool            `json:"made_up,omitempty"` // measured on synthetic rows
 }
 
 // SyntheticNote explains the figures of a private job without a public validation set.
 const SyntheticNote = "figures of made-up rows tell how close a variant is to float32, " +
 	"not how good the model is"
 
+// Variants converts the variants that a coordinator sends.
 func Variants(variants []*choirv1.Variant) (views []Variant) {
 	for _, x := range variants {
 		views = append(views, Variant{x.Name, hex.EncodeToString(x.Blob), x.Bytes, x.Published,

@@ -171,7 +171,8 @@ func (w decoder) checkZero(key string, n *yaml.Node, v reflect.Value, usual stri
 
 // zeroError is the reason why 0 is refused.
 func zeroError(usual string) string {
-	return fmt.Sprintf("0 would mean the default, %s: leave it out for the default, or use more than 0", usual)
+	return fmt.Sprintf("0 would mean the default, %s: leave it out for the default, or use "+
+		"more than 0", usual)
 }
 
 func (w decoder) stringMap(key string, n *yaml.Node, v reflect.Value) error {

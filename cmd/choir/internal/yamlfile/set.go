@@ -81,7 +81,8 @@ func valueAt(v reflect.Value, path string) (_ reflect.Value, usual string, _ *cl
 		case reflect.Slice:
 			i, err := strconv.Atoi(key)
 			if err != nil || i < 0 || i >= v.Len() {
-				return v, "", cli.Usage(fmt.Sprintf("%s: %s has %d items, want the number of an item, counted from 0",
+				return v, "", cli.Usage(fmt.Sprintf("%s: %s has %d items, want the number of an item, "+
+					"counted from 0",
 					path, at, v.Len()), "")
 			}
 			v, usual = v.Index(i), ""

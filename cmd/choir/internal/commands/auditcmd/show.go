@@ -105,8 +105,8 @@ func roundOf(r audit.Record) (job string, round uint64, ok bool) {
 	return j.String(), n.Uint(), true
 }
 
-// readableRecord is readableFields with names for the nodes that the records of a masked attempt
-// give by their places.
+// readableRecord is readableFields with the names of nodes. The records of a masked attempt
+// identify nodes only by their index in a group.
 func readableRecord(r audit.Record, m *auditreport.Masking) map[string]any {
 	out := readableFields(reflect.ValueOf(r).Elem()).(map[string]any)
 	named := func(sets []uint64) (names [][]string) {

@@ -66,7 +66,8 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 	case err != nil || r.OK:
 		return err
 	case r.Self:
-		return cli.WithHint(fmt.Errorf("self-consistent only: the bundle agrees with itself, but nothing shows which federation it is from"), "give the root's fingerprint with --root")
+		return cli.WithHint(fmt.Errorf("self-consistent only: the bundle agrees with itself, but "+
+			"nothing shows which federation it is from"), "give the root's fingerprint with --root")
 	case failed[audit.VerdictFork] != "":
 		return cli.WithHint(
 			fmt.Errorf("%s and %s show a fork of the audit log", c.Bundle, failed[audit.VerdictFork]),
@@ -76,7 +77,8 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 			"give the older file to --since; if a fresh export fails too, records were dropped")
 	}
 	return cli.WithHint(fmt.Errorf("%s does not verify: %s", c.Bundle, auditlog.FailedChecks(r)),
-		"do not rely on this bundle: export it again, and compare the root's fingerprint with one from another source")
+		"do not rely on this bundle: export it again, and compare the root's fingerprint with one "+
+			"from another source")
 }
 
 func (c *verifyCommand) verify(root string) (audit.Report, error) {

@@ -35,7 +35,7 @@ type nodeRow struct {
 	Key     string            `json:"key"`
 	Spent   uint32            `json:"spent"`
 	Epsilon float64           `json:"epsilon"` // charged over all private jobs
-	// as in Spending
+	// NewRows and Periods are as in view.Spending
 	NewRows float64            `json:"epsilon_of_new_rows"`
 	Periods []node.SpentPeriod `json:"periods,omitempty"`
 
@@ -55,8 +55,9 @@ type nodeRow struct {
 }
 
 func newNodeRow(n *choirv1.NodeStatus) nodeRow {
-	r := nodeRow{Name: n.Name, State: view.NodeState(n), Labels: n.Labels, Key: client.KeyFingerprint(n.Key),
-		Spent: n.Spent, Protocol: n.Protocol, TookPart: n.TookPart, Rounds: n.Rounds,
+	r := nodeRow{Name: n.Name, State: view.NodeState(n), Labels: n.Labels,
+		Key: client.KeyFingerprint(n.Key), Spent: n.Spent, Protocol: n.Protocol,
+		TookPart: n.TookPart, Rounds: n.Rounds,
 		LastContact: cli.Timestamp(n.LastContactMs), Expires: cli.Timestamp(n.CertificateExpiresMs),
 		Reported: n.Report != nil, Version: n.Report.GetVersion(), Trouble: n.Report.GetTrouble(),
 		Epsilon: n.Epsilon, status: n}

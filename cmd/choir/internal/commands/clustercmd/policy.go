@@ -77,7 +77,8 @@ func (c *policyCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		spending, most = append(spending, view.SpendingOfStatus(n)), max(most, n.Epsilon)
 	}
 	all["spending"], all["most_spent"] = spending, most
-	text := strings.TrimSpace(d.Policy() + "\n" + view.DescribeMost(spending, protect.TotalsDelta(d.Delta)))
+	spent := view.DescribeMost(spending, protect.TotalsDelta(d.Delta))
+	text := strings.TrimSpace(d.Policy() + "\n" + spent)
 	return c.Tell(t, t.Out, all, "%s", text)
 }
 

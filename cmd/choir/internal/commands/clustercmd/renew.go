@@ -24,7 +24,8 @@ func certifyCoordinator(
 		return nil, fmt.Errorf("coordinator %s: %w", c.Name, err)
 	}
 	if len(keys.Issuer) == 0 {
-		return nil, cli.WithHint(fmt.Errorf("coordinator %s does not answer, and no other one knows its issuing key", c.Name), "start it, and try again")
+		return nil, cli.WithHint(fmt.Errorf("coordinator %s does not answer, and no other one knows "+
+			"its issuing key", c.Name), "start it, and try again")
 	}
 	out := &choirv1.CertifiedCoordinator{Name: c.Name}
 	if out.Chain, err = root.Certify(seal.RoleCoordinator, c.Name, ed25519.PublicKey(keys.Key), now,

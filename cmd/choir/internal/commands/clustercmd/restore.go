@@ -48,8 +48,8 @@ func (c *restoreCommand) Run(t *cli.Terminal, version cli.Version) error {
 	if err != nil {
 		return err
 	}
-	file, size, unlock, err := backupfile.Open(t, c.File, "choir cluster backup writes one", c.Identity,
-		c.Opens)
+	file, size, unlock, err := backupfile.Open(t, c.File, "choir cluster backup writes one",
+		c.Identity, c.Opens)
 	if err != nil {
 		return err
 	}
@@ -82,13 +82,16 @@ func (c *restoreCommand) Run(t *cli.Terminal, version cli.Version) error {
 	}
 	if !r.Known {
 		fmt.Fprintf(t.Err,
-			"choir: warning: no coordinator of the backup had the address %s; point the address of a lost coordinator there, or running nodes will not find it\n", cfg.Address)
+			"choir: warning: no coordinator of the backup had the address %s; point the address of a "+
+				"lost coordinator there, or running nodes will not find it\n", cfg.Address)
 	}
 	fmt.Fprintln(t.Err, "repeat each recall and erasure that was ordered after the backup; "+
 		"choir cluster nodes names the recalls that nodes remember")
 	return c.Tell(t, t.Err, map[string]any{"cluster": r.Cluster, "number": r.Number,
 		"records": r.Records, "lost": r.Lost},
-		"federation %s is restored (restore %d, %d records); no longer members: %s\nstart it: choir coordinator --config %s", r.Cluster, r.Number, r.Records, strings.Join(r.Lost, ", "), c.Config)
+		"federation %s is restored (restore %d, %d records); no longer members: %s\n"+
+			"start it: choir coordinator --config %s", r.Cluster, r.Number, r.Records,
+		strings.Join(r.Lost, ", "), c.Config)
 }
 
 // context adds the new coordinator's address to the operator's context, or makes the context if

@@ -78,7 +78,9 @@ func (c *rotateRootCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	return c.Tell(t, t.Err, map[string]any{"cluster": f.Cluster, "root": next.Fingerprint(),
 		"root_key": c.New},
-		"the new root of federation %s\n  root key     %s (keep it off this machine, and destroy copies of the old one)\n  fingerprint  %s", f.Cluster, c.New, next.Fingerprint())
+		"the new root of federation %s\n"+
+			"  root key     %s (keep it off this machine, and destroy copies of the old one)\n"+
+			"  fingerprint  %s", f.Cluster, c.New, next.Fingerprint())
 }
 
 // rotateRoot replaces the federation's root.

@@ -27,8 +27,8 @@ Example: choir cluster verify-backup shop.backup --identity key.txt`
 
 // Run verifies a backup.
 func (c *verifyBackupCommand) Run(t *cli.Terminal) error {
-	file, size, unlock, err := backupfile.Open(t, c.File, "choir cluster backup writes one", c.Identity,
-		c.Passphrase)
+	file, size, unlock, err := backupfile.Open(t, c.File, "choir cluster backup writes one",
+		c.Identity, c.Passphrase)
 	if err != nil {
 		return err
 	}

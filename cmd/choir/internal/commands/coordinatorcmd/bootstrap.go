@@ -15,8 +15,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// FoundFederation makes the root key, the first operator's context and the coordinator's directory. After
-// a crash in between, the same command completes the rest.
+// FoundFederation makes the root key, the first operator's context and the coordinator's
+// directory. After a crash in between, the same command completes the rest.
 func (c *runCommand) FoundFederation(
 	t *cli.Terminal, cfg coordinator.Config, deps coordinator.Deps,
 ) error {
@@ -42,7 +42,10 @@ func (c *runCommand) FoundFederation(
 	if err := coordinator.Found(cfg, deps, root); err != nil {
 		return err
 	}
-	fmt.Fprintf(t.Err, "federation %s is founded\n  root key     %s (keep it off this machine; it certifies coordinators and people)\n  fingerprint  %s\n  context      %s\n",
+	fmt.Fprintf(t.Err, "federation %s is founded\n"+
+		"  root key     %s (keep it off this machine; it certifies coordinators and people)\n"+
+		"  fingerprint  %s\n"+
+		"  context      %s\n",
 		cfg.Cluster, c.RootKey, root.Fingerprint(), dir)
 	return nil
 }
@@ -58,7 +61,7 @@ func (c *runCommand) officers(t *cli.Terminal, root *seal.Root) (prints [][]byte
 		if err != nil {
 			return nil, err
 		}
-		out := client.CertificateBeside(path)
+		out := client.CertificatePath(path)
 		if err := client.WritePEM(out, "CERTIFICATE", chain...); err != nil {
 			return nil, err
 		}
@@ -91,7 +94,8 @@ func (c *runCommand) root(
 		return c.OpenRoot(t, old)
 	case noRoot == nil:
 		return nil, cli.WithHint(fmt.Errorf("%s already exists: it is the root key of a federation",
-			c.RootKey), "name another file with --root-key; to add a coordinator to that federation, use --join")
+			c.RootKey),
+			"name another file with --root-key; to add a coordinator to that federation, use --join")
 	}
 	pass, err := c.ReadPassphrase(t, true)
 	if err != nil {

@@ -103,8 +103,8 @@ func (c *runCommand) explain(file coordinatorfile.File, err error) error {
 	return daemon.StartError(daemon.InFile(c.Config, file, err))
 }
 
-// JoinFederation asks to join and waits for the approval. It does nothing if the coordinator has joined
-// before.
+// JoinFederation asks to join and waits for the approval. It does nothing if the coordinator has
+// joined before.
 func (c *runCommand) JoinFederation(
 	ctx context.Context, cfg coordinator.Config, deps coordinator.Deps,
 ) error {

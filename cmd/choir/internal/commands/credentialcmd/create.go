@@ -73,7 +73,8 @@ func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return c.certifyRequest(ctx, t, f)
 	case c.Role == string(seal.RoleOfficer):
 		return cli.Usage("officers make their own keys",
-			"the officer runs choir credential request officer --name NAME --out FILE and sends you the file for --request")
+			"the officer runs choir credential request officer --name NAME --out FILE and sends you the "+
+				"file for --request")
 	case c.Name == "":
 		return cli.Usage("--name is missing", "say whose credential it is")
 	}
@@ -212,7 +213,8 @@ func (c *createCommand) registerOfficer(
 	if c.Replace != "" {
 		b, err := hex.DecodeString(strings.ToLower(c.Replace))
 		if err != nil || len(b) != len(replaces) {
-			return cli.Usage(fmt.Sprintf("--replaces is %q, want the fingerprint of an officer's key: 64 hex digits", c.Replace), "choir cluster status lists the officers' keys")
+			return cli.Usage(fmt.Sprintf("--replaces is %q, want the fingerprint of an officer's key: "+
+				"64 hex digits", c.Replace), "choir cluster status lists the officers' keys")
 		}
 		replaces = [32]byte(b)
 	}

@@ -41,7 +41,7 @@ Example: choir credential request officer --name olga --out olga.csr`
 
 // Run makes a key and a request.
 func (c *requestCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	if c.From != "" && c.Wait <= 0 || c.Wait > 0 && client.CertificateBeside(c.Out) == c.Out {
+	if c.From != "" && c.Wait <= 0 || c.Wait > 0 && client.CertificatePath(c.Out) == c.Out {
 		return cli.Usage("--from needs --wait, and --wait a request that does not end in .crt",
 			"for example: --out olga.csr --wait 1h --from shared-context")
 	}
@@ -71,7 +71,7 @@ func (c *requestCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	print := client.KeyFingerprint(key.Public().(ed25519.PublicKey))
 	text := fmt.Sprintf("%s: request of %s; fingerprint of the key: %s", c.Out, c.Name, print)
 	if c.Wait > 0 {
-		fmt.Fprintf(t.Err, "%s\nwaiting for %s\n", text, client.CertificateBeside(c.Out))
+		fmt.Fprintf(t.Err, "%s\nwaiting for %s\n", text, client.CertificatePath(c.Out))
 		return c.install(ctx, t)
 	}
 	return c.Tell(t, t.Out, map[string]any{"name": c.Name, "role": c.Role, "key": print,
@@ -82,7 +82,7 @@ func (c *requestCommand) Run(ctx context.Context, t *cli.Terminal) error {
 func (c *requestCommand) install(ctx context.Context, t *cli.Terminal) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Wait)
 	defer cancel()
-	path := client.CertificateBeside(c.Out)
+	path := client.CertificatePath(c.Out)
 	for {
 		_, err := client.ReadPEM(path, "CERTIFICATE") // it may be half copied
 		if err == nil {

@@ -41,7 +41,8 @@ func (c *revokeCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	certificate := client.KnownHere(f.Dir, print)
 	if certificate == nil {
 		fmt.Fprintln(t.Err,
-			"no certificate with this fingerprint was issued from this context; check it, because the cluster also accepts unknown fingerprints")
+			"no certificate with this fingerprint was issued from this context; check it, because the "+
+				"cluster also accepts unknown fingerprints")
 	}
 	if err := cli.Confirm(t, c.Yes, "revoke the certificate "+print+" for good?"); err != nil {
 		return err

@@ -62,7 +62,7 @@ this context, and prints its name.
 Example: choir data import --schema shop.yaml sessions.csv`
 }
 
-// idx reports whether the file is one of images.
+// idx reports whether the flags describe an IDX file of images.
 func (c *importCommand) idx() (bool, error) {
 	rows := c.Flags
 	rows.Positive = ""
@@ -149,7 +149,7 @@ func (c *importCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	} else {
 		err = c.load(ctx, t, h, schema, file, src)
 	}
-	endTable(ctx, t, h, schema.Name, before, err != nil)
+	reportNewTable(ctx, t, h, schema.Name, before, err != nil)
 	return err
 }
 
@@ -202,7 +202,7 @@ func (c *importCommand) report(
 		}{file.Name, got, table})
 	}
 	where := "node " + file.Name
-	all, _ := h.Tables(ctx) // the rows are in, whether this fails or not
+	all, _ := h.Tables(ctx) // an error here does not undo the import
 	if slices.ContainsFunc(all,
 		func(t store.Table) bool { return t.Name != table && rowsIn(t) > 0 }) {
 		where += ", table " + table

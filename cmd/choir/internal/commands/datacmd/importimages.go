@@ -34,7 +34,8 @@ func (c *importCommand) loadImages(
 	return c.load(ctx, t, h, schema, file, src)
 }
 
-// embedding imports files with their images inside, since the node may not be able to read those.
+// embedding replaces the paths of images by their contents during an import, because the node may
+// not be allowed to read those files.
 type embedding struct {
 	localnode.Data
 	schema *data.Schema

@@ -21,7 +21,9 @@ type tableImport struct {
 }
 
 // listData returns all tables and their imports, or the named one.
-func listData(ctx context.Context, h localnode.Data, only string) ([]store.Table, []tableImport, error) {
+func listData(
+	ctx context.Context, h localnode.Data, only string,
+) ([]store.Table, []tableImport, error) {
 	tables, err := h.Tables(ctx)
 	if err != nil {
 		return nil, nil, err

@@ -20,7 +20,8 @@ type ownerFlags struct {
 	Owner string `required:"" help:"The customer's id, as files have it in a column with owner: true." placeholder:"ID"`
 }
 
-// find shows or erases the customer, and prints the result as JSON if that is wanted.
+// find looks up the customer's rows, or erases them. With -o json it also prints the result, which
+// includes the rows only if values is set.
 func (c *ownerFlags) find(
 	ctx context.Context, t *cli.Terminal, erase, values bool,
 ) (name string, o *store.Owned, err error) {

@@ -48,7 +48,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return errors.Join(err, o.Err())
 }
 
-// printTrainedReleases names the releases that have learnt from a customer's rows.
+// printTrainedReleases names the releases that were trained on a customer's rows.
 func printTrainedReleases(w io.Writer, node string, o *store.Owned) {
 	var names []string
 	for _, r := range o.Releases {
@@ -58,7 +58,8 @@ func printTrainedReleases(w io.Writer, node string, o *store.Owned) {
 	case o.Count() == 0:
 	case o.ReleasesUnknown != "":
 		fmt.Fprintf(w, "no coordinator said which releases have learnt from these rows (%s); "+
-			"choir audit trace --node %s lists all that have learnt from this node\n", o.ReleasesUnknown, node)
+			"choir audit trace --node %s lists all that have learnt from this node\n", o.ReleasesUnknown,
+			node)
 	case len(names) == 0:
 		fmt.Fprintln(w, "no release has learnt from these rows")
 	default:

@@ -32,9 +32,9 @@ func tableHint(err error) error {
 	return err
 }
 
-// schemaOf sets the schema in a file, if path is not empty. It returns the table that the flag or
-// that schema names, and its schema; nil if the node has none. With widen, a schema of another name
-// only adds to that of the table.
+// schemaOf returns the chosen table and its schema, which is nil if the node has none. If path is
+// not empty, it first sets the schema in that file, and the schema's name chooses the table unless
+// --table does. With widen, a schema with another name only adds categories and ranges.
 func (f tableFlag) schemaOf(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, path string, widen bool,
 ) (localnode.Data, *data.Schema, error) {
@@ -84,11 +84,12 @@ func (f tableFlag) setSchema(
 	return h.WithTable(name), nil
 }
 
-// endTable ends an import into a table that may be new beside others. It tells of the table, or
-// takes it back after a failure, because commands would need --table from then on. A node without
-// rows keeps the schema for the next try.
-func endTable(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, name string, before []store.Table, failed bool,
+// reportNewTable tells the user if an import has added a table to a node that had others. If the
+// import failed, it drops the new table instead, because all commands would need --table from then
+// on. A node without any rows keeps the table, so that the next try has its schema.
+func reportNewTable(
+	ctx context.Context, t *cli.Terminal, h localnode.Data, name string, before []store.Table,
+	failed bool,
 ) {
 	hasRows := func(table store.Table) bool { return rowsIn(table) > 0 }
 	switch {

@@ -44,7 +44,8 @@ func printDemo(w io.Writer, r *demo.DemoResult, keep string) error {
 		fmt.Fprintf(w, "%-14s  %7s  %*s  %6.1f µs  %6.1f µs   %s over HTTP\n\n", "", "", width, "",
 			r.HTTP.P50, r.HTTP.P99, r.HTTPVariant)
 	}
-	fmt.Fprintf(w, "uplink: %d bytes for each node and round, including TLS; %s\n", r.Uplink, r.SumsGap())
+	fmt.Fprintf(w, "uplink: %d bytes for each node and round, including TLS; %s\n", r.Uplink,
+		r.SumsGap())
 	fmt.Fprintf(w, "prediction of a node: %s\nin words: %s\n\n", r.Answer, r.Said())
 	if keep != "" {
 		fmt.Fprintf(w, "check it yourself: choir audit verify %s --root %s\n",

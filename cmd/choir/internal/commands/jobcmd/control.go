@@ -38,6 +38,7 @@ func (c jobName) control(
 		"last_round": reply.Rounds}, "job %s %s", c.Name, says)
 }
 
+// stopCommand is `choir job stop`.
 type stopCommand struct{ jobName }
 
 // Help is the text of --help.
@@ -48,6 +49,7 @@ func (c *stopCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.control(ctx, t, state.ActionStop, 0, "stops after the current round")
 }
 
+// pauseCommand is `choir job pause`.
 type pauseCommand struct{ jobName }
 
 // Help is the text of --help.
@@ -58,6 +60,7 @@ func (c *pauseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.control(ctx, t, state.ActionPause, 0, "rests after the current round")
 }
 
+// resumeCommand is `choir job resume`.
 type resumeCommand struct{ jobName }
 
 // Help is the text of --help.
@@ -68,6 +71,7 @@ func (c *resumeCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.control(ctx, t, state.ActionResume, 0, "continues")
 }
 
+// continueCommand is `choir job continue`.
 type continueCommand struct {
 	jobName
 	Rounds uint64 `help:"Extra rounds to train. 0 resumes a job that was stopped or has failed, and finishes its planned rounds." default:"0" placeholder:"N"`

@@ -14,7 +14,7 @@ import (
 // planView is how a job trains, with its defaults, in the keys of a job's file.
 type planView struct {
 	fedavg.Settings
-	Rounds    uint64             `json:"rounds" yaml:"rounds"` // number of the last one
+	Rounds    uint64             `json:"rounds" yaml:"rounds"` // number of the last round
 	StopEarly simulate.StopEarly `json:"stop_early,omitzero" yaml:"stop_early"`
 	Release   string             `json:"release,omitempty" yaml:"release"`
 }

@@ -50,7 +50,7 @@ func (v *jobView) qualityText() (lines []string) {
 		}
 		each = append(each, text)
 	}
-	if v.Variants[0].MadeUp {
+	if v.Variants[0].Synthetic {
 		return []string{first.Title + " on made-up rows: " + strings.Join(each, ", "), view.SyntheticNote}
 	}
 	lines = append(lines, first.Title+" on validation rows: "+strings.Join(each, ", "))
@@ -67,9 +67,9 @@ func (v *jobView) qualityText() (lines []string) {
 	}
 	if round, f := v.bestRound(); quality.Better(f, first) && !v.releasesBest {
 		lines = append(lines,
-			fmt.Sprintf("round %d was better, with %s %s; to publish the best model, set release: best in the job's file; "+
-				"to fetch this one, use choir job model %s --round %d", round, f.Title, quality.Text(f), v.Name,
-				round))
+			fmt.Sprintf("round %d was better, with %s %s; to publish the best model, "+
+				"set release: best in the job's file; to fetch this one, use choir job model %s --round %d",
+				round, f.Title, quality.Text(f), v.Name, round))
 	}
 	return lines
 }

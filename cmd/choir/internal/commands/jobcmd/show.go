@@ -85,7 +85,8 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if i := slices.IndexFunc(v.Rounds, func(r roundView) bool { return r.Cut > 0 }); i >= 0 {
 		fmt.Fprintf(t.Out,
-			"since round %d compression.range has been too small: %.3g %% of the updates' coordinates were cut in that round; set a larger range\n",
+			"since round %d compression.range has been too small: %.3g %% of the updates' coordinates "+
+				"were cut in that round; set a larger range\n",
 			v.Rounds[i].Round, 100*v.Rounds[i].Cut)
 	}
 	if i := slices.IndexFunc(v.Rounds, func(r roundView) bool { return r.Erased > 0 }); i >= 0 {

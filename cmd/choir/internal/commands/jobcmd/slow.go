@@ -15,10 +15,10 @@ import (
 type slowNode struct {
 	Node    string `json:"node"`
 	Stage   string `json:"stage"`           // unknown, downloading, computing or uploading
-	Job     string `json:"job,omitempty"`   // another job for which it does that
+	Job     string `json:"job,omitempty"`   // set if the node is busy with another job
 	Done    uint64 `json:"done,omitempty"`  // bytes of its transfer
 	Total   uint64 `json:"total,omitempty"` // bytes
-	Stalled uint64 `json:"stalled_seconds"` // since it advanced
+	Stalled uint64 `json:"stalled_seconds"` // since its last progress
 	Away    bool   `json:"away,omitempty"`  // it has no connection
 }
 

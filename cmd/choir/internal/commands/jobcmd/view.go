@@ -22,16 +22,16 @@ type jobView struct {
 	Rounds  []roundView `json:"rounds"`
 	LeftOut []leftOut   `json:"left_out,omitempty"`
 
-	Slow      []slowNode `json:"slow,omitempty"`       // the least advanced of SlowNodes
-	SlowNodes uint32     `json:"slow_nodes,omitempty"` // for which the open round waits
+	Slow      []slowNode `json:"slow,omitempty"`       // the nodes that are furthest behind
+	SlowNodes uint32     `json:"slow_nodes,omitempty"` // how many nodes the open round waits for
 
-	EarlyRound uint64 `json:"early_round,omitempty"` // after which stop_early ended the training
+	EarlyRound uint64 `json:"early_round,omitempty"` // last round before stop_early ended the job
 	BestRound  uint64 `json:"best_round,omitempty"`
 
 	ReleasedRound uint64 `json:"released_round,omitempty"` // round of the published model
 	releasesBest  bool
 
-	Terms *oversight.Terms `json:"terms,omitempty"` // older coordinators tell none
+	Terms *oversight.Terms `json:"terms,omitempty"` // older coordinators do not send it
 
 	Purpose    string  `json:"purpose,omitempty"`
 	ApprovedBy string  `json:"approved_by,omitempty"`
@@ -39,7 +39,7 @@ type jobView struct {
 	// with shared noise, the epsilon if peers were honest
 	HonestPeers float64 `json:"epsilon_honest_peers,omitempty"`
 
-	Plan  *planView `json:"plan,omitempty"`  // older coordinators tell none
+	Plan  *planView `json:"plan,omitempty"`  // older coordinators do not send it
 	Notes []string  `json:"notes,omitempty"` // how the training ended, and what to do about it
 
 	// variants of its last release, published or not
@@ -80,10 +80,10 @@ func newJobView(s *choirv1.JobStatus) jobView {
 		Notes: s.Notes, HonestPeers: s.EpsilonHonestPeers}
 	for _, r := range s.Rounds {
 		v.Rounds = append(v.Rounds, roundView{
-			Round: r.Round, Attempt: r.Attempt, Kind: view.RoundKind(r.Kind), State: r.State, Reason: r.Reason,
-			Invited: r.Invited, Accepted: r.Accepted, Rejected: r.Refused, Metrics: quality.Of(r.Evaluation),
-			Cut: float64(r.CutPpm) / 1e6, Erased: float64(r.ErasedPpm) / 1e6,
-			Masking: groups.Of(r.Masking),
+			Round: r.Round, Attempt: r.Attempt, Kind: view.RoundKind(r.Kind), State: r.State,
+			Reason: r.Reason, Invited: r.Invited, Accepted: r.Accepted, Rejected: r.Refused,
+			Metrics: quality.Of(r.Evaluation), Cut: float64(r.CutPpm) / 1e6,
+			Erased: float64(r.ErasedPpm) / 1e6, Masking: groups.Of(r.Masking),
 		})
 	}
 	for _, n := range s.LeftOut {

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// WatchCommand is `choir job watch`.
+// WatchCommand is `choir job watch`. choir model push follows its job with it.
 type WatchCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
@@ -79,12 +79,13 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return cli.WithHint(fmt.Errorf("job %s: %s%s", v.Name, v.State, inBrackets(v.Reason)),
 			v.failureHint())
 	case len(v.Variants) > 0 && !view.AnyPublished(v.Variants):
-		return cli.WithHint(fmt.Errorf("job %s: %s", v.Name, v.Reason), view.WithheldHint(v.Name, v.Variants))
+		return cli.WithHint(fmt.Errorf("job %s: %s", v.Name, v.Reason),
+			view.WithheldHint(v.Name, v.Variants))
 	}
 	return nil
 }
 
-// watcher prints the news about a job.
+// watcher prints what has changed in a job since the last status.
 type watcher struct {
 	out     io.Writer
 	state   string // last printed state
@@ -92,7 +93,7 @@ type watcher struct {
 	left    map[leftOut]bool // nodes that were printed as left out
 	slow    []string         // last printed lines about slow nodes
 	slowAt  time.Time
-	warned  bool // of the grid
+	warned  bool // whether it has printed a gridWarning
 }
 
 // print prints the job's state and the finished attempts that it has not printed before.
@@ -158,15 +159,16 @@ func (w *watcher) print(v jobView) error {
 	return nil
 }
 
-// muchCut is the share of clipped coordinates from which a model suffers. They are the largest ones.
-const muchCut = .001
+// harmfulClipping is the share of clipped coordinates that harms a model. It is small, because
+// clipping hits the largest coordinates.
+const harmfulClipping = .001
 
-// gridWarning says that the job's grid spoils the round's updates, or is empty.
+// gridWarning returns a warning if quantisation spoilt the round's updates, and "" otherwise.
 func (r roundView) gridWarning() string {
 	switch {
 	case r.Erased > 0:
 		return "warning: " + r.erasedText()
-	case r.Cut >= muchCut:
+	case r.Cut >= harmfulClipping:
 		return fmt.Sprintf("warning: in round %d the grid clipped %.3g %% of the updates' coordinates; "+
 			"set a larger compression.range, or compression: {codec: adaptive}", r.Round, 100*r.Cut)
 	}

@@ -11,7 +11,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// groupView counts nodes that are equally far.
+// groupView counts the nodes that serve the same release in the same state.
 type groupView struct {
 	view.Delivery
 	Nodes uint32   `json:"nodes"`

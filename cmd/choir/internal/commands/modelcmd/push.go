@@ -106,7 +106,8 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	case err != nil:
 		return client.Explain(err)
 	}
-	watch := jobcmd.WatchCommand{ContextFlag: c.ContextFlag, OutputFlag: c.OutputFlag, Name: reply.Name}
+	watch := jobcmd.WatchCommand{ContextFlag: c.ContextFlag, OutputFlag: c.OutputFlag,
+		Name: reply.Name}
 	if err := watch.Run(ctx, t); err != nil {
 		return err
 	}
@@ -181,7 +182,8 @@ func (c *pushCommand) settings(
 ) error {
 	m := p.Model
 	if served.GetDeleted() {
-		fmt.Fprintf(t.Err, "warning: the files of release %d are deleted, so its alert, unsure and unseen are not kept\n",
+		fmt.Fprintf(t.Err, "warning: the files of release %d are deleted, so its alert, unsure and "+
+			"unseen are not kept\n",
 			served.Version)
 	} else if served != nil {
 		old, err := fetchFloat32(ctx, t, f, served)
@@ -193,7 +195,7 @@ func (c *pushCommand) settings(
 	}
 	prune := cli.Percent(served.GetPrunePercent())
 	if served == nil && modelfile.IsONNX(c.File) {
-		prune = compression.UsualPrune
+		prune = compression.DefaultPrune
 	}
 	if !jobfile.HasWeights(m) {
 		prune = 0

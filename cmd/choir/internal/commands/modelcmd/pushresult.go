@@ -53,10 +53,12 @@ func (c *pushCommand) tellRollout(w io.Writer, r *choirv1.Release) {
 	switch {
 	case r.Canary != nil:
 		fmt.Fprintf(w, "release %d is a canary: %s\n", r.Version, rolloutText(r))
-		fmt.Fprintf(w, "choir model show %[1]s compares them; choir model promote %[1]s gives it to all nodes\n",
+		fmt.Fprintf(w, "choir model show %[1]s compares them; choir model promote %[1]s gives it to "+
+			"all nodes\n",
 			r.Model)
 	case c.Canary > 0:
-		fmt.Fprintf(w, "warning: --canary had no effect: %s has no earlier release to keep, so all nodes fetch this one\n",
+		fmt.Fprintf(w, "warning: --canary had no effect: %s has no earlier release to keep, so all "+
+			"nodes fetch this one\n",
 			r.Model)
 	}
 }
@@ -85,7 +87,8 @@ func warnOfLosses(w io.Writer, r, served *choirv1.Release) {
 			clearlyWorse*math.Abs(float64(before.Millionths)) {
 		return
 	}
-	fmt.Fprintf(w, "warning: release %d is published, but worse than release %d: %s %s against %s, each on its job's validation rows\n",
+	fmt.Fprintf(w, "warning: release %d is published, but worse than release %d: %s %s against "+
+		"%s, each on its job's validation rows\n",
 		r.Version, served.Version, now.Title, quality.Text(now), quality.Text(before))
 	if !served.Deleted {
 		fmt.Fprintf(w, "hint: take it back with choir model rollback %s --to %d\n", r.Model,

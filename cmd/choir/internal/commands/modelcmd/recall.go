@@ -50,7 +50,7 @@ type recallView struct {
 	By          string            `json:"by"`
 	Time        time.Time         `json:"time"`
 	Reason      string            `json:"reason"`
-	Nodes       uint32            `json:"nodes"` // that are to confirm
+	Nodes       uint32            `json:"nodes"` // how many must confirm
 	Outstanding []unconfirmedView `json:"outstanding"`
 }
 
@@ -66,7 +66,7 @@ type descendantView struct {
 	Job           string `json:"job"`
 	ParentModel   string `json:"parent_model"`
 	ParentVersion uint64 `json:"parent_version"`
-	Same          bool   `json:"same_model"` // as its parent's
+	Same          bool   `json:"same_model"` // it has its parent's weights
 	Recalled      bool   `json:"recalled"`
 }
 
@@ -133,7 +133,7 @@ func variantBlobs(r *choirv1.Release) (blobs [][32]byte) {
 	return blobs
 }
 
-// give gives the order, and waits a while for the nodes.
+// give signs and sends the order, and waits up to --wait for the nodes' confirmations.
 func (c *recallCommand) give(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, o *audit.Order,
 ) (*recallView, error) {
@@ -192,7 +192,8 @@ func (r *recallResult) complete(ctx context.Context, t *cli.Terminal, f *client.
 			d.Parent.Version, d.Same, orders.Recalling(d.Model, d.Version, d.Blobs()...) != nil})
 	}
 	releases, err := f.Releases(ctx)
-	slices.SortFunc(releases, func(a, b *choirv1.Release) int { return cmp.Compare(a.Version, b.Version) })
+	slices.SortFunc(releases,
+		func(a, b *choirv1.Release) int { return cmp.Compare(a.Version, b.Version) })
 	published := func(v *choirv1.Variant) bool { return v.Published }
 	for _, x := range releases {
 		switch {
@@ -211,7 +212,8 @@ func (r *recallResult) print(w io.Writer) error {
 	r.recallView.print(w)
 	switch {
 	case r.Serves == 0:
-		fmt.Fprintf(w, "no release replaces it: predictions of %s fail until there is a new one\n", r.Model)
+		fmt.Fprintf(w, "no release replaces it: predictions of %s fail until there is a new one\n",
+			r.Model)
 	case r.ServesFrom > 0:
 		fmt.Fprintf(w, "nodes get release %d, the model of release %d\n", r.Serves, r.ServesFrom)
 	default:
@@ -239,7 +241,8 @@ func (r *recallResult) print(w io.Writer) error {
 
 // print says who recalled a release, and which nodes have not confirmed.
 func (v *recallView) print(w io.Writer) {
-	fmt.Fprintf(w, "recalled by %s on %s (order %d): %q\n", v.By, v.Time.Format("2006-01-02 15:04 MST"),
+	fmt.Fprintf(w, "recalled by %s on %s (order %d): %q\n", v.By,
+		v.Time.Format("2006-01-02 15:04 MST"),
 		v.Order, v.Reason)
 	var names []string
 	for _, n := range v.Outstanding {

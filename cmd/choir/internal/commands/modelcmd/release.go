@@ -54,7 +54,7 @@ func (n releaseName) get(
 	return n.ask(ctx, t, false)
 }
 
-// ask is get. With fleet it also asks which releases the nodes serve.
+// ask fetches the release. With fleet it also asks which releases the nodes serve.
 func (n releaseName) ask(
 	ctx context.Context, t *cli.Terminal, fleet bool,
 ) (*client.Federation, *choirv1.Release, error) {

@@ -72,7 +72,7 @@ func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 	if err := tab.Print(t.Out, "no variants"); err != nil || len(r.Variants) == 0 {
 		return err
 	}
-	if r.Variants[0].MadeUp {
+	if r.Variants[0].Synthetic {
 		_, err = fmt.Fprintln(t.Out, view.SyntheticNote)
 		return err
 	}

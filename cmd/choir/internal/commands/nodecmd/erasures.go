@@ -85,6 +85,7 @@ func printErasures(w io.Writer, pending []node.Erasure) {
 	}
 	if len(texts) > 0 {
 		fmt.Fprintf(w, "hides rows for %s, and will destroy them: %s; choir node erasures shows or "+
-			"cancels them\n", format.Count(len(texts), "ordered erasure"), oversight.Some(texts, view.MaxNamedNodes))
+			"cancels them\n", format.Count(len(texts), "ordered erasure"),
+			oversight.Some(texts, view.MaxNamedNodes))
 	}
 }

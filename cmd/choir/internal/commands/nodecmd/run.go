@@ -83,7 +83,8 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 		return daemon.StartError(daemon.InFile(c.Config, file, err))
 	}
 	defer func() { err = errors.Join(err, n.Close()) }()
-	daemon.ReloadOnHangup(ctx, log, level, file, func() (any, error) { return localnode.ReadConfig(c.Config) })
+	daemon.ReloadOnHangup(ctx, log, level, file,
+		func() (any, error) { return localnode.ReadConfig(c.Config) })
 	log.Info("node starts", "predictions", n.Address(), "version", string(version))
 	if err := n.Run(ctx); err != nil {
 		return err

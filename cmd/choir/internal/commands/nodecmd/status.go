@@ -100,10 +100,11 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 		fmt.Fprintf(t.Out, "answers with model %s, release %d, %s, digest %s\n", m.Name, m.Version,
 			m.Variant, m.Digest)
 	}
-	printWorth(t, s.Worth)
+	printLocalEvaluations(t, s.Worth)
 	for _, x := range s.Serving {
 		fmt.Fprintf(t.Out,
-			"tells coordinators about model %s, release %d: %d requests, %d failed; %d outcomes, %d predicted right\n",
+			"tells coordinators about model %s, release %d: %d requests, %d failed; %d outcomes, %d "+
+				"predicted right\n",
 			x.Model, x.Version, x.Requests, x.Failed, x.Examples, x.Correct)
 	}
 	return printSent(t, s)
@@ -149,9 +150,9 @@ func printSent(t *cli.Terminal, s *node.Status) error {
 	return tab.Print(t.Out, "nothing")
 }
 
-// printWorth prints how good released models are on the node's own rows, and which it does not
-// serve.
-func printWorth(t *cli.Terminal, all []node.Worth) {
+// printLocalEvaluations prints how good released models are on the node's own rows, and which it
+// does not serve.
+func printLocalEvaluations(t *cli.Terminal, all []node.Worth) {
 	for _, w := range all {
 		if w.Others != nil {
 			fmt.Fprintln(t.Out, w)
@@ -177,10 +178,12 @@ func printSpent(t *cli.Terminal, p *node.Spent) {
 		}
 	}
 	if p.Unprotected > 0 {
-		fmt.Fprintf(t.Out, "; this does not cover %s without protection", format.Count(p.Unprotected, "job"))
+		fmt.Fprintf(t.Out, "; this does not cover %s without protection",
+			format.Count(p.Unprotected, "job"))
 	}
 	if p.OtherUnit > 0 {
-		fmt.Fprintf(t.Out, "; this is no bound for one %s, because %s protected another or an unknown unit",
+		fmt.Fprintf(t.Out, "; this is no bound for one %s, because %s protected another or an "+
+			"unknown unit",
 			cmp.Or(p.Policy.User, "row"), format.Count(p.OtherUnit, "job"))
 	}
 	fmt.Fprintln(t.Out)

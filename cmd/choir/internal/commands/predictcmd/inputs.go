@@ -18,8 +18,8 @@ import (
 	"choir.example/internal/pause"
 )
 
-// A node fetches a new release a moment after its job has finished. A model that the node does not
-// have is asked for again for this long.
+// A node fetches a new release a moment after its job has finished. So the command repeats its
+// request for a missing model, every releaseAgain, until releaseArrives has passed.
 const (
 	releaseArrives = 2 * time.Second
 	releaseAgain   = 100 * time.Millisecond
@@ -29,7 +29,7 @@ const (
 type modelInputs struct {
 	columns []tensorView // inputs with their values
 	outputs []tensorName
-	labels  []string // of several probabilities
+	labels  []string // class names, in the order of the probabilities
 }
 
 type tensorName struct {
@@ -37,7 +37,9 @@ type tensorName struct {
 }
 
 // inputs asks for the model's inputs and fills them from KEY=VALUE.
-func (s *server) inputs(ctx context.Context, path string, values []string) (a modelInputs, err error) {
+func (s *server) inputs(
+	ctx context.Context, path string, values []string,
+) (a modelInputs, err error) {
 	var meta struct {
 		Inputs     []tensorView `json:"inputs"`
 		Outputs    []tensorName `json:"outputs"`

@@ -58,7 +58,8 @@ type prediction struct {
 
 // Run asks for a prediction.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
-	if strings.HasSuffix(c.Name, modelfile.Suffix) || strings.ContainsRune(c.Name, filepath.Separator) {
+	if strings.HasSuffix(c.Name, modelfile.Suffix) ||
+		strings.ContainsRune(c.Name, filepath.Separator) {
 		return c.fromFile(t)
 	}
 	s, err := c.server()

@@ -20,7 +20,7 @@ import (
 )
 
 // await waits until all members have answered an erasure, or --wait is over, and lists the answers.
-// It outlasts coordinators that are down, since nodes may take days.
+// It keeps waiting while coordinators are down, since nodes may take days.
 func (c *eraseCommand) await(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, o *audit.Order,
 ) error {

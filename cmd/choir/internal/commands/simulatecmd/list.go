@@ -118,8 +118,10 @@ func listGroups(w io.Writer) error {
 		return err
 	}
 	_, err := fmt.Fprintln(w,
-		"\nchoir simulate list 'niid-*' lists a group with the figures of its sources. The data sets shoppers,\n"+
-			"loans, trips and fedprox-synthetic are built in; docs/reference/fleets.md says where to get the files of the others.")
+		"\nchoir simulate list 'niid-*' lists a group with the figures of its sources. "+
+			"The data sets shoppers,\n"+
+			"loans, trips and fedprox-synthetic are built in; docs/reference/fleets.md says where to "+
+			"get the files of the others.")
 	return err
 }
 

@@ -103,7 +103,8 @@ func printNotes(w io.Writer, r *simulate.Result) {
 		fmt.Fprintln(w, "\n"+note)
 	}
 	if p := r.Personal; p != nil {
-		fmt.Fprintf(w, "\non the examples of %s: accuracy %.4f (deviation %.4f, worst %.4f) with the global model, %.4f (%.4f, %.4f) with their personal models\n",
+		fmt.Fprintf(w, "\non the examples of %s: accuracy %.4f (deviation %.4f, worst %.4f) with the "+
+			"global model, %.4f (%.4f, %.4f) with their personal models\n",
 			format.Count(p.Nodes, "node"), p.Global.Mean, p.Global.Deviation, p.Global.Worst, p.Own.Mean,
 			p.Own.Deviation, p.Own.Worst)
 	}
@@ -111,7 +112,8 @@ func printNotes(w io.Writer, r *simulate.Result) {
 		fmt.Fprintf(w, "\naccuracy of the surest 80 %%: %.4f\n", sure)
 	}
 	if p := r.Privacy; p != nil {
-		fmt.Fprintf(w, "\nepsilon %.3f (Rényi), %.3f (privacy loss distribution) at delta %v; noise multiplier %v\n",
+		fmt.Fprintf(w, "\nepsilon %.3f (Rényi), %.3f (privacy loss distribution) at delta %v; noise "+
+			"multiplier %v\n",
 			p.Epsilon, p.EpsilonPLD, p.Delta, p.NoiseMultiplier)
 		if p.Alone > 0 {
 			fmt.Fprintf(w, "that needs honest peers; without them epsilon is %.3f\n", p.Alone)
@@ -124,10 +126,12 @@ func printNotes(w io.Writer, r *simulate.Result) {
 		fmt.Fprintln(w, "\nthe model is no better than offering the most popular items: "+
 			"try more rows or rounds, or another kind of recommender")
 	} else if r.Chance {
-		fmt.Fprintln(w, "\nthe model is no better than guessing: try another local.learning_rate, an optimiser such as adam, or more rounds")
+		fmt.Fprintln(w, "\nthe model is no better than guessing: try another local.learning_rate, an "+
+			"optimiser such as adam, or more rounds")
 	}
 	if r.Saturated > 0 {
-		fmt.Fprintf(w, "\ncompression.range is too small: %s of the updates were cut; set a larger range\n",
+		fmt.Fprintf(w, "\ncompression.range is too small: %s of the updates were cut; set a "+
+			"larger range\n",
 			format.Count(r.Saturated, "coordinate"))
 	}
 }

@@ -135,13 +135,15 @@ func (c *runCommand) explain(ctx context.Context, x *simulate.Experiment, err er
 		return errors.New("interrupted; with --out you could resume it")
 	case errors.As(err, &file) && c.Out != "" && sweep.Unfinished(c.Out):
 		return cli.WithHint(err,
-			"mend that, or name another directory; run the same command with --resume to continue with what there is")
+			"mend that, or name another directory; run the same command with --resume to continue with "+
+				"what there is")
 	case errors.As(err, new(*cli.Hinted)):
 	case errors.Is(err, model.ErrDiverged):
 		return cli.WithHint(err, "try a lower "+rateOf(x, err))
 	case err != nil && c.Out != "" && simulate.Founded(filepath.Join(c.Out, sweep.FederationName)):
 		return cli.WithHint(err,
-			"run the same command with --resume to continue; should that come to the same, remove "+filepath.Join(c.Out, sweep.FederationName)+": the run then begins anew")
+			"run the same command with --resume to continue; should that come to the same, remove "+
+				filepath.Join(c.Out, sweep.FederationName)+": the run then begins anew")
 	}
 	return c.Explain(err)
 }

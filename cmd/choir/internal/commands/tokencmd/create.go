@@ -50,7 +50,8 @@ func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return cli.Usage(text, "")
 	}
 	if c.Uses < 1 || c.Uses > 100_000 || c.Uses > 1 && c.Role != "node" {
-		return cli.Usage(fmt.Sprintf("--uses is %d for a %s, want 1 to 100000 for nodes and 1 for a coordinator", c.Uses, c.Role), "")
+		return cli.Usage(fmt.Sprintf("--uses is %d for a %s, want 1 to 100000 for nodes and 1 for a "+
+			"coordinator", c.Uses, c.Role), "")
 	}
 	for key, value := range c.Label {
 		if key == "" || value == "" {
@@ -78,7 +79,8 @@ func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return client.Explain(err)
 	}
 	if c.Uses > 1 && reply.Uses != c.Uses {
-		return cli.WithHint(errors.New("the coordinator runs an older version, which does not support --uses"), "upgrade the coordinators; the new token is not shown, and will expire")
+		return cli.WithHint(errors.New("the coordinator runs an older version, which does not "+
+			"support --uses"), "upgrade the coordinators; the new token is not shown, and will expire")
 	}
 	tokens := reply.Tokens
 	if len(tokens) == 0 {

@@ -34,7 +34,8 @@ func (f scheduleFlags) check() error {
 		return cli.Usage(fmt.Sprintf("--step-epochs is %d, want 1 to %d with --schedule step",
 			f.StepEpochs, maxEpochs), such)
 	case f.Schedule == "step" && !(f.StepFactor > 0 && f.StepFactor < 1):
-		return cli.Usage(fmt.Sprintf("--step-factor is %v, want more than 0 and less than 1 with --schedule step", f.StepFactor), such)
+		return cli.Usage(fmt.Sprintf("--step-factor is %v, want more than 0 and less than 1 with "+
+			"--schedule step", f.StepFactor), such)
 	case f.Warmup < 0:
 		return cli.Usage(fmt.Sprintf("--warmup is %d steps, want at least 0", f.Warmup), "")
 	}

@@ -158,7 +158,8 @@ func (c *Command) descend(
 	done, err := how.Train(ctx, t.Err, network, m.Params, set)
 	if err == nil && set.ByChance(done) {
 		fmt.Fprintln(t.Err,
-			"the model is no better than guessing: try another --rate, an --optimiser such as adam, or more --epochs")
+			"the model is no better than guessing: try another --rate, an --optimiser such as adam, or "+
+				"more --epochs")
 	}
 	return m, done, trained{Optimiser: how.Optimiser.Kind, Rate: how.Rate, Batch: c.Batch,
 		Epochs: c.Epochs, Schedule: how.Schedule, Decay: c.Decay, Clip: c.Clip}, err

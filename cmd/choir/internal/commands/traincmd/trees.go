@@ -30,7 +30,7 @@ func (c *Command) checkTrees() error {
 	return nil
 }
 
-// boost is descend for trees.
+// boost trains gradient-boosted trees. Like descend, it also returns the settings for the report.
 func (c *Command) boost(
 	ctx context.Context, t *cli.Terminal, _ central.Source, set *central.Set,
 ) (*model.Model, *central.Result, trained, error) {

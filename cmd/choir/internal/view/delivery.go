@@ -2,7 +2,7 @@ package view
 
 import choirv1 "choir.example/proto/choir/v1"
 
-// Delivery says how far a node has followed the releases of a model.
+// Delivery says which release of a model a node serves, and which one it should serve.
 type Delivery struct {
 	Model        string  `json:"model"`
 	Version      *uint64 `json:"version"`       // 0: none; null: not reported
@@ -12,6 +12,7 @@ type Delivery struct {
 	Reason       string  `json:"reason,omitempty"`
 }
 
+// NewDelivery converts what a coordinator reports about a node and a model.
 func NewDelivery(u *choirv1.Uptake) Delivery {
 	v := Delivery{u.Model, &u.Version, u.VerifiedOnly, u.Due, u.State, u.Reason}
 	if u.Unreported {
