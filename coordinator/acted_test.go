@@ -66,7 +66,7 @@ var actOf = map[string]audit.Record{
 // cannot get past that, because the call's record is refused without a person.
 func TestEveryCallThatChangesSomethingNamesItsPerson(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := startInMemory(t, 1)
+		f := startFederation(t, 1)
 		f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 		c, tokens := f.member("c1"), 0
 		token := func() *choirv1.Command {

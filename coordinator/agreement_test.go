@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
@@ -28,112 +29,120 @@ func (f *testFederation) agreed() {
 // nobody up. Whoever looks at the job reads its name and the reason.
 func TestOldNodeIsLeftOutOfAJob(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 3, nil, Observer{})
-	f.agreed()
-	nodes := f.enrol("a", "b", "old")
-	young, old := nodes[:2], nodes[2]
-	for _, n := range young {
-		n.speaks = protocol.V2
-	}
-	ask := func(n *testNode) *choirv1.PollReply {
-		t.Helper()
-		reply, err := n.at(f.leader()).Poll(f.ctx(),
-			&choirv1.PollRequest{Roster: 1, Done: n.done, Protocol: n.speaks})
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 3)
+		f.agreed()
+		nodes := f.enrol("a", "b", "old")
+		young, old := nodes[:2], nodes[2]
+		for _, n := range young {
+			n.speaks = protocol.V2
+		}
+		ask := func(n *testNode) *choirv1.PollReply {
+			t.Helper()
+			reply, err := n.at(f.leader()).Poll(f.ctx(),
+				&choirv1.PollRequest{Roster: 1, Done: n.done, Protocol: n.speaks})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return reply
+		}
+		ask(old) // it is there
+		spec := testJob(t, 1)
+		spec.Protocol, spec.MinimumCohort = protocol.V2, 2
+		f.submit(spec)
+		f.statistics(young)
+		for i, task := range f.tasks(young) {
+			if task.Protocol != protocol.V2 {
+				t.Errorf("the task wants an update of protocol %d", task.Protocol)
+			}
+			p := young[i].payload(task, 1)
+			if i == 0 { // all of its coordinates were cut, none of the other's
+				p.Cut.Coordinates = int64(len(p.Vectors[0]))
+			}
+			p.Cut.Updates = 1
+			young[i].deliver(f.leader(), task, p)
+		}
+		r := f.round(f.leader(), 1, state.PhaseClosed)
+		if len(r.Cohort) != 2 || r.Invites("old") || r.CutPPM != 500_000 {
+			t.Errorf("round 1 invited %v and had %d millionths cut", r.Cohort, r.CutPPM)
+		}
+		job, err := f.operators().GetJob(f.ctx(), &choirv1.GetJobRequest{Name: "job"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return reply
-	}
-	ask(old) // it is there
-	spec := testJob(t, 1)
-	spec.Protocol, spec.MinimumCohort = protocol.V2, 2
-	f.submit(spec)
-	f.statistics(young)
-	for i, task := range f.tasks(young) {
-		if task.Protocol != protocol.V2 {
-			t.Errorf("the task wants an update of protocol %d", task.Protocol)
+		want := "its program speaks protocol 1, and the job needs 2: upgrade it"
+		if len(job.LeftOut) != 1 || job.LeftOut[0].Node != "old" || job.LeftOut[0].Reason != want {
+			t.Errorf("left out: %v", job.LeftOut)
 		}
-		p := young[i].payload(task, 1)
-		if i == 0 { // all of its coordinates were cut, none of the other's
-			p.Cut.Coordinates = int64(len(p.Vectors[0]))
+		for i, task := range f.tasks(young) { // the evaluation
+			young[i].answer(f.leader(), task, 0)
 		}
-		p.Cut.Updates = 1
-		young[i].deliver(f.leader(), task, p)
-	}
-	r := f.round(f.leader(), 1, state.PhaseClosed)
-	if len(r.Cohort) != 2 || r.Invites("old") || r.CutPPM != 500_000 {
-		t.Errorf("round 1 invited %v and had %d millionths cut", r.Cohort, r.CutPPM)
-	}
-	job, err := f.operators().GetJob(f.ctx(), &choirv1.GetJobRequest{Name: "job"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := "its program speaks protocol 1, and the job needs 2: upgrade it"
-	if len(job.LeftOut) != 1 || job.LeftOut[0].Node != "old" || job.LeftOut[0].Reason != want {
-		t.Errorf("left out: %v", job.LeftOut)
-	}
-	for i, task := range f.tasks(young) { // the evaluation
-		young[i].answer(f.leader(), task, 0)
-	}
-	f.wait(f.leader(), "released", func(s *state.State) bool { return len(s.Releases["toy"]) == 1 })
-	if reply := ask(old); reply.Task != nil || len(reply.Releases) > 0 {
-		t.Errorf("the old node is offered %v", reply)
-	}
-	if reply := ask(young[0]); len(reply.Releases) != 1 {
-		t.Errorf("the new node is offered %v", reply)
-	}
+		f.wait(f.leader(), "released", func(s *state.State) bool { return len(s.Releases["toy"]) == 1 })
+		if reply := ask(old); reply.Task != nil || len(reply.Releases) > 0 {
+			t.Errorf("the old node is offered %v", reply)
+		}
+		if reply := ask(young[0]); len(reply.Releases) != 1 {
+			t.Errorf("the new node is offered %v", reply)
+		}
+	})
 }
 
 // A node that was drawn and then went back to an older program is not waited for.
 func TestNodeThatBecameTooOldDeclines(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	f.agreed()
-	nodes := f.enrol("a", "b")
-	for _, n := range nodes {
-		n.speaks = protocol.V2
-	}
-	spec := testJob(t, 1)
-	spec.Protocol = protocol.V2
-	f.submit(spec)
-	f.statistics(nodes)
-	tasks := f.tasks(nodes)
-	nodes[0].answer("c1", tasks[0], 1)
-	reply, err := nodes[1].at("c1").Poll(f.ctx(), &choirv1.PollRequest{Roster: 1})
-	if err != nil || reply.Task != nil {
-		t.Fatalf("got %v, %v", reply, err)
-	}
-	f.round("c1", 1, state.PhaseClosed) // long before its duration is over
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		f.agreed()
+		nodes := f.enrol("a", "b")
+		for _, n := range nodes {
+			n.speaks = protocol.V2
+		}
+		spec := testJob(t, 1)
+		spec.Protocol = protocol.V2
+		f.submit(spec)
+		f.statistics(nodes)
+		tasks := f.tasks(nodes)
+		nodes[0].answer("c1", tasks[0], 1)
+		reply, err := nodes[1].at("c1").Poll(f.ctx(), &choirv1.PollRequest{Roster: 1})
+		if err != nil || reply.Task != nil {
+			t.Fatalf("got %v, %v", reply, err)
+		}
+		f.round("c1", 1, state.PhaseClosed) // long before its duration is over
+	})
 }
 
 // Until all coordinators speak a version, nobody may ask for what it brought.
 func TestJobWaitsForTheUpgrade(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	f.agreed()
-	spec := testJob(t, 1)
-	spec.Protocol = protocol.Current + 1
-	_, err := f.operators().SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{Spec: spec})
-	if status.Code(err) != codes.InvalidArgument ||
-		!strings.Contains(err.Error(),
-			fmt.Sprintf("protocol is %d, want 0 to %d", spec.Protocol, protocol.Current)) {
-		t.Errorf("submitted: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		f.agreed()
+		spec := testJob(t, 1)
+		spec.Protocol = protocol.Current + 1
+		_, err := f.operators().SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{Spec: spec})
+		if status.Code(err) != codes.InvalidArgument ||
+			!strings.Contains(err.Error(),
+				fmt.Sprintf("protocol is %d, want 0 to %d", spec.Protocol, protocol.Current)) {
+			t.Errorf("submitted: %v", err)
+		}
+	})
 }
 
 // A joiner whose program is older than what the coordinators have agreed on could not read their
 // log.
 func TestOldCoordinatorMayNotJoin(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	f.agreed()
-	key, issuer := newKey(t), newKey(t)
-	req := &choirv1.JoinRequest{Name: "c9", Address: "127.0.0.1:9",
-		PublicKey: key.Public().(ed25519.PublicKey), IssuerKey: issuer.Public().(ed25519.PublicKey)}
-	req.Proof = seal.ProveJoin(key, req.TokenId, req.Name, req.Address, req.IssuerKey)
-	_, err := choirv1.NewEnrolmentClient(f.connect("c1", nil)).Join(f.ctx(), req)
-	if status.Code(err) != codes.InvalidArgument ||
-		!strings.Contains(err.Error(), "install the version that they run") {
-		t.Errorf("joined: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		f.agreed()
+		key, issuer := newKey(t), newKey(t)
+		req := &choirv1.JoinRequest{Name: "c9", Address: "127.0.0.1:9",
+			PublicKey: key.Public().(ed25519.PublicKey), IssuerKey: issuer.Public().(ed25519.PublicKey)}
+		req.Proof = seal.ProveJoin(key, req.TokenId, req.Name, req.Address, req.IssuerKey)
+		_, err := choirv1.NewEnrolmentClient(f.connect("c1", nil)).Join(f.ctx(), req)
+		if status.Code(err) != codes.InvalidArgument ||
+			!strings.Contains(err.Error(), "install the version that they run") {
+			t.Errorf("joined: %v", err)
+		}
+	})
 }

@@ -82,36 +82,38 @@ func (n *testNode) proved(coordinator string) *audit.Released {
 // followed, and one that was away when it was published.
 func TestEveryCoordinatorProvesTheRelease(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 3, nil, Observer{})
-	nodes := f.enrol("n1", "n2")
-	f.submit(testJob(t, 1))
-	f.finish(nodes)
-	want := f.member("c1").replica.State().Releases["toy"][0]
-	check := func(coordinator string) {
-		t.Helper()
-		got := nodes[0].proved(coordinator)
-		if got.Model != "toy" || got.Version != 1 || len(got.Variants) != len(want.Variants) {
-			t.Errorf("%s proves %+v", coordinator, got)
-		}
-		for i, v := range got.Variants {
-			if v.Blob != want.Variants[i].Blob || v.Published != want.Variants[i].Published {
-				t.Errorf("%s proves variant %+v, committed is %+v", coordinator, v, want.Variants[i])
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 3)
+		nodes := f.enrol("n1", "n2")
+		f.submit(testJob(t, 1))
+		f.finish(nodes)
+		want := f.member("c1").replica.State().Releases["toy"][0]
+		check := func(coordinator string) {
+			t.Helper()
+			got := nodes[0].proved(coordinator)
+			if got.Model != "toy" || got.Version != 1 || len(got.Variants) != len(want.Variants) {
+				t.Errorf("%s proves %+v", coordinator, got)
+			}
+			for i, v := range got.Variants {
+				if v.Blob != want.Variants[i].Blob || v.Published != want.Variants[i].Published {
+					t.Errorf("%s proves variant %+v, committed is %+v", coordinator, v, want.Variants[i])
+				}
 			}
 		}
-	}
-	for _, v := range f.voters {
-		check(v.Name)
-	}
-	f.restart(f.kill("c3"))
-	f.wait("c3", "caught up", func(s *state.State) bool { return len(s.Releases["toy"]) > 0 })
-	check("c3")
+		for _, v := range f.voters {
+			check(v.Name)
+		}
+		f.restart(f.kill("c3"))
+		f.wait("c3", "caught up", func(s *state.State) bool { return len(s.Releases["toy"]) > 0 })
+		check("c3")
 
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	service := nodesService{Coordinator: f.member("c1").Coordinator}
-	if p := service.proof(ended, "toy", 2); p != nil {
-		t.Error("a release is proved that does not exist")
-	}
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		service := nodesService{Coordinator: f.member("c1").Coordinator}
+		if p := service.proof(ended, "toy", 2); p != nil {
+			t.Error("a release is proved that does not exist")
+		}
+	})
 }
 
 // signingPeer is a peer whose answer to SignHead a test chooses.

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
@@ -14,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
@@ -319,98 +321,96 @@ var badUpdates = []badUpdate{
 // update is taken afterwards, the round closes, and its sum is that of the honest ones.
 func TestBadUpdates(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	var names []string
-	for i := range badUpdates {
-		names = append(names, fmt.Sprintf("n%02d", i))
-	}
-	nodes := f.enrol(append(names, "victim", "thief")...)
-	spec := algorithmJob(t, 2, fedavg.Settings{
-		Local:   fedavg.LocalSettings{Epochs: 1, Batch: 1, LearningRate: .1},
-		Privacy: fedavg.Privacy{Clip: 1}, // 2^20 on a grid of range 8
-	})
-	spec.DurationMs = 600_000 // the cases take turns with other tests
-	f.submit(spec)
-	f.statistics(nodes)
-	tasks := f.tasks(nodes)
-	victim, thief := len(badUpdates), len(badUpdates)+1
-	good := make([]*attack, len(nodes))
-	for i, n := range nodes {
-		good[i] = newAttack(n, tasks[i])
-		good[i].pack(t)
-	}
-	t.Run("cases", func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		var names []string
+		for i := range badUpdates {
+			names = append(names, fmt.Sprintf("n%02d", i))
+		}
+		nodes := f.enrol(append(names, "victim", "thief")...)
+		spec := algorithmJob(t, 2, fedavg.Settings{
+			Local:   fedavg.LocalSettings{Epochs: 1, Batch: 1, LearningRate: .1},
+			Privacy: fedavg.Privacy{Clip: 1}, // 2^20 on a grid of range 8
+		})
+		f.submit(spec)
+		f.statistics(nodes)
+		tasks := f.tasks(nodes)
+		victim, thief := len(badUpdates), len(badUpdates)+1
+		good := make([]*attack, len(nodes))
+		for i, n := range nodes {
+			good[i] = newAttack(n, tasks[i])
+			good[i].pack(t)
+		}
+		answers := make([]chan error, len(badUpdates))
+		for i, bad := range badUpdates { // all at once
+			a := newAttack(nodes[i], tasks[i])
+			if bad.change != nil {
+				bad.change(t, a)
+			}
+			a.pack(t)
+			if bad.spoil != nil {
+				bad.spoil(t, a)
+			}
+			answers[i] = make(chan error, 1)
+			go func() { answers[i] <- a.send(f.ctx()) }()
+		}
 		for i, bad := range badUpdates {
-			t.Run(bad.name, func(t *testing.T) {
-				t.Parallel()
-				a := newAttack(nodes[i], tasks[i])
-				if bad.change != nil {
-					bad.change(t, a)
+			t.Log("case:", bad.name)
+			text := bad.text
+			if bad.reason != "" {
+				text = fmt.Sprintf("node %s, round 1: ", nodes[i].name)
+			}
+			f.refused(t, <-answers[i], cmp.Or(bad.code, codes.InvalidArgument), text, bad.text)
+			f.incidentOf(nodes[i].name, bad.reason)
+		}
+		stolen := *good[victim]
+		stolen.n = nodes[thief]
+		f.refused(t, stolen.send(f.ctx()), codes.InvalidArgument,
+			"node thief, round 1: node thief sent an update of node victim")
+		f.incidentOf("thief", audit.ReasonSignature)
+
+		var sending sync.WaitGroup
+		for _, a := range good {
+			sending.Go(func() {
+				out, err := uploadTo(f.ctx(), a.n.at("c1"), a.header, a.envelope)
+				if err != nil || out.GetReceipt() == nil {
+					t.Errorf("the honest update of %s: %v, %v", a.n.name, out, err)
 				}
-				a.pack(t)
-				if bad.spoil != nil {
-					bad.spoil(t, a)
-				}
-				code, text := bad.code, bad.text
-				if code == 0 {
-					code = codes.InvalidArgument
-				}
-				if bad.reason != "" {
-					text = fmt.Sprintf("node %s, round 1: ", nodes[i].name)
-				}
-				f.refused(t, a.send(f.ctx()), code, text, bad.text)
-				f.incidentOf(nodes[i].name, bad.reason)
 			})
 		}
-		t.Run("stolen from another node", func(t *testing.T) {
-			stolen := *good[victim]
-			stolen.n = nodes[thief]
-			f.refused(t, stolen.send(f.ctx()), codes.InvalidArgument,
-				"node thief, round 1: node thief sent an update of node victim")
-			f.incidentOf("thief", audit.ReasonSignature)
-		})
-	})
-	var sending sync.WaitGroup
-	for _, a := range good {
-		sending.Go(func() {
-			out, err := uploadTo(f.ctx(), a.n.at("c1"), a.header, a.envelope)
-			if err != nil || out.GetReceipt() == nil {
-				t.Errorf("the honest update of %s: %v, %v", a.n.name, out, err)
+		sending.Wait()
+		if t.Failed() {
+			return
+		}
+		r := f.round("c1", 1, state.PhaseClosed)
+		want := fedavg.NewSum(fedavg.Shape{Vectors: []int{7}, Evaluations: 1, WeightCap: 1000})
+		refused := 1 // the thief
+		for i, a := range good {
+			if err := want.Add(&a.payload.Update); err != nil {
+				t.Fatal(err)
 			}
-		})
-	}
-	sending.Wait()
-	if t.Failed() {
-		return
-	}
-	r := f.round("c1", 1, state.PhaseClosed)
-	want := fedavg.NewSum(fedavg.Shape{Vectors: []int{7}, Evaluations: 1, WeightCap: 1000})
-	refused := 1 // the thief
-	for i, a := range good {
-		if err := want.Add(&a.payload.Update); err != nil {
-			t.Fatal(err)
+			if i < len(badUpdates) && badUpdates[i].reason != "" {
+				refused++
+			}
 		}
-		if i < len(badUpdates) && badUpdates[i].reason != "" {
-			refused++
+		if int(r.Count) != len(nodes) || r.Sum != want.Digest() || int(r.Refused) != refused {
+			t.Errorf("%d updates counted, want %d; %d nodes refused, want %d; sum %v", r.Count, len(nodes),
+				r.Refused, refused, r.Sum)
 		}
-	}
-	if int(r.Count) != len(nodes) || r.Sum != want.Digest() || int(r.Refused) != refused {
-		t.Errorf("%d updates counted, want %d; %d nodes refused, want %d; sum %v", r.Count, len(nodes),
-			r.Refused, refused, r.Sum)
-	}
 
-	// Round 2: what was good in round 1 is a replay.
-	task := nodes[0].poll("c1")
-	replay := *good[0]
-	replay.header = &choirv1.UploadHeader{Key: task.Key, Update: good[0].header.Update,
-		Size: good[0].header.Size}
-	f.refused(t, replay.send(f.ctx()), codes.InvalidArgument,
-		`node n00, round 2: the update answers round 1 attempt 1 of job "job", not round 2 attempt 1 of job "job"`)
-	s := f.wait("c1", "incident of n00",
-		func(s *state.State) bool { return s.Jobs["job"].Find(2, 1).Incidents["n00"] != "" })
-	if r := s.Jobs["job"].Find(2, 1); r.Incidents["n00"] != audit.ReasonReplay || r.Count != 0 {
-		t.Errorf("incidents %v, %d counted", r.Incidents, r.Count)
-	}
+		// Round 2: what was good in round 1 is a replay.
+		task := nodes[0].poll("c1")
+		replay := *good[0]
+		replay.header = &choirv1.UploadHeader{Key: task.Key, Update: good[0].header.Update,
+			Size: good[0].header.Size}
+		f.refused(t, replay.send(f.ctx()), codes.InvalidArgument,
+			`node n00, round 2: the update answers round 1 attempt 1 of job "job", not round 2 attempt 1 of job "job"`)
+		s := f.wait("c1", "incident of n00",
+			func(s *state.State) bool { return s.Jobs["job"].Find(2, 1).Incidents["n00"] != "" })
+		if r := s.Jobs["job"].Find(2, 1); r.Incidents["n00"] != audit.ReasonReplay || r.Count != 0 {
+			t.Errorf("incidents %v, %d counted", r.Incidents, r.Count)
+		}
+	})
 }
 
 // refused checks the code and the texts of an answer.
@@ -443,25 +443,27 @@ func (f *testFederation) incidentOf(node, reason string) {
 // no memory.
 func TestNonsenseAgainAndAgain(t *testing.T) {
 	t.Parallel()
-	f, nodes, tasks := trained(t, 1, Observer{}, "a", "b")
-	m := f.member("c1")
-	a := newAttack(nodes[0], tasks[0])
-	a.payload.Weight = 0
-	a.pack(t)
-	f.refused(t, a.send(f.ctx()), codes.InvalidArgument, "weight 0")
-	s := f.wait("c1", "incident",
-		func(s *state.State) bool { return s.Jobs["job"].Find(1, 1).Refused == 1 })
-	for range 20 {
+	synctest.Test(t, func(t *testing.T) {
+		f, nodes, tasks := trained(t, 1, Observer{}, "a", "b")
+		m := f.member("c1")
+		a := newAttack(nodes[0], tasks[0])
+		a.payload.Weight = 0
+		a.pack(t)
 		f.refused(t, a.send(f.ctx()), codes.InvalidArgument, "weight 0")
-	}
-	nodes[0].answer("c1", tasks[0], 1)
-	if now := m.replica.State().Index; now > s.Index+1 {
-		t.Errorf("the log grew by %d entries, want the batch alone", now-s.Index)
-	}
-	f.spoolEmpty("c1")
-	// the one that there is
-	k := m.rounds.Collector(attempt.Of(tasks[0].Key), nil, false)
-	f.eventually("the committed update is forgotten", func() bool { return k.InMemory() == 0 })
+		s := f.wait("c1", "incident",
+			func(s *state.State) bool { return s.Jobs["job"].Find(1, 1).Refused == 1 })
+		for range 20 {
+			f.refused(t, a.send(f.ctx()), codes.InvalidArgument, "weight 0")
+		}
+		nodes[0].answer("c1", tasks[0], 1)
+		if now := m.replica.State().Index; now > s.Index+1 {
+			t.Errorf("the log grew by %d entries, want the batch alone", now-s.Index)
+		}
+		f.spoolEmpty("c1")
+		// the one that there is
+		k := m.rounds.Collector(attempt.Of(tasks[0].Key), nil, false)
+		f.eventually("the committed update is forgotten", func() bool { return k.InMemory() == 0 })
+	})
 }
 
 func (f *testFederation) spoolEmpty(name string) {
@@ -481,181 +483,188 @@ func (f *testFederation) spoolEmpty(name string) {
 // the spool.
 func TestEquivocationBeforeTheBatch(t *testing.T) {
 	t.Parallel()
-	f, nodes, tasks := trained(t, 1, Observer{}, "a", "b")
-	m, n := f.member("c1"), nodes[0]
-	s := m.replica.State()
-	shape, err := m.rounds.Shape(s.Jobs["job"], s.Jobs["job"].Find(1, 1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	bad := newAttack(n, tasks[0])
-	bad.payload.Weight = 0
-	bad.pack(t)
-	f.refused(t, bad.send(f.ctx()), codes.InvalidArgument, "weight 0")
-	f.incidentOf("a", audit.ReasonShape)
-	m.rounds.Config.BatchDelay = time.Minute
-	k := m.rounds.Collector(attempt.Of(tasks[0].Key), encoding.Plain(shape), false)
-	k.BeginUpload() // another upload is under way, so the batch waits
-	sent := make(chan *choirv1.Outcome, 1)
-	first, digest := n.sealed(tasks[0], n.payload(tasks[0], 1))
-	ctx := f.ctx()
-	go func() {
-		out, err := n.upload(ctx, "c1", tasks[0].Key, first, digest)
+	synctest.Test(t, func(t *testing.T) {
+		f, nodes, tasks := trained(t, 1, Observer{}, "a", "b")
+		m, n := f.member("c1"), nodes[0]
+		s := m.replica.State()
+		shape, err := m.rounds.Shape(s.Jobs["job"], s.Jobs["job"].Find(1, 1))
 		if err != nil {
-			t.Error(err)
+			t.Fatal(err)
 		}
-		sent <- out
-	}()
-	f.eventually("the first waits", func() bool { return k.Pending() == 1 })
-	second, other := n.sealed(tasks[0], n.payload(tasks[0], 2))
-	_, err = n.upload(f.ctx(), "c1", tasks[0].Key, second, other)
-	f.refused(t, err, codes.InvalidArgument,
-		"node a, round 1: node a signed two different updates for one attempt")
-	s = f.wait("c1", "incident", func(s *state.State) bool {
-		return s.Jobs["job"].Find(1, 1).Incidents["a"] == audit.ReasonEquivocation
+		bad := newAttack(n, tasks[0])
+		bad.payload.Weight = 0
+		bad.pack(t)
+		f.refused(t, bad.send(f.ctx()), codes.InvalidArgument, "weight 0")
+		f.incidentOf("a", audit.ReasonShape)
+		m.rounds.Config.BatchDelay = time.Minute
+		k := m.rounds.Collector(attempt.Of(tasks[0].Key), encoding.Plain(shape), false)
+		k.BeginUpload() // another upload is under way, so the batch waits
+		sent := make(chan *choirv1.Outcome, 1)
+		first, digest := n.sealed(tasks[0], n.payload(tasks[0], 1))
+		ctx := f.ctx()
+		go func() {
+			out, err := n.upload(ctx, "c1", tasks[0].Key, first, digest)
+			if err != nil {
+				t.Error(err)
+			}
+			sent <- out
+		}()
+		f.eventually("the first waits", func() bool { return k.Pending() == 1 })
+		second, other := n.sealed(tasks[0], n.payload(tasks[0], 2))
+		_, err = n.upload(f.ctx(), "c1", tasks[0].Key, second, other)
+		f.refused(t, err, codes.InvalidArgument,
+			"node a, round 1: node a signed two different updates for one attempt")
+		s = f.wait("c1", "incident", func(s *state.State) bool {
+			return s.Jobs["job"].Find(1, 1).Incidents["a"] == audit.ReasonEquivocation
+		})
+		record, err := audit.Decode(s.Log.Record(s.Log.Size() - 1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if i, ok := record.(*audit.Incident); !ok || [32]byte(i.First) != digest ||
+			[32]byte(i.Second) != other {
+			t.Errorf("the last record is %+v", record)
+		}
+		k.EndUpload()
+		if r := n.receipt(<-sent); r.Update != digest {
+			t.Errorf("receipt for %x, want %x", r.Update, digest)
+		}
+		f.spoolEmpty("c1")
 	})
-	record, err := audit.Decode(s.Log.Record(s.Log.Size() - 1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if i, ok := record.(*audit.Incident); !ok || [32]byte(i.First) != digest ||
-		[32]byte(i.Second) != other {
-		t.Errorf("the last record is %+v", record)
-	}
-	k.EndUpload()
-	if r := n.receipt(<-sent); r.Update != digest {
-		t.Errorf("receipt for %x, want %x", r.Update, digest)
-	}
-	f.spoolEmpty("c1")
 }
 
 // Who may not come in is told so by the handshake.
 func TestStrangersHearAnAlert(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	_, strangers := f.people()
-	for _, p := range strangers {
-		t.Run(p.who, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		_, strangers := f.people()
+		for _, p := range strangers {
 			err := f.listen("c1", p.cred)
 			if err == nil || !strings.HasPrefix(err.Error(), "remote error: tls: ") {
-				t.Errorf("%v", err)
+				t.Errorf("%s: %v", p.who, err)
 			}
-		})
-	}
-	if _, err := choirv1.NewOperatorsClient(f.connect("c1", f.operator)).GetStatus(f.ctx(),
-		&choirv1.StatusRequest{}); err != nil {
-		t.Errorf("afterwards: %v", err)
-	}
+		}
+		if _, err := choirv1.NewOperatorsClient(f.connect("c1", f.operator)).GetStatus(f.ctx(),
+			&choirv1.StatusRequest{}); err != nil {
+			t.Errorf("afterwards: %v", err)
+		}
+	})
 }
 
 // Every field of a job's specification is checked before the job is in the log; the answer names
 // field and range.
 func TestBadJobs(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	operators := f.operators()
-	type job = *choirv1.JobSpec
-	for _, c := range []struct {
-		change func(job)
-		text   string
-	}{
-		{func(s job) { s.Name = "" }, `job name "": want 1 to 63 of`},
-		{func(s job) { s.Name = "../job" }, `job name "../job": want 1 to 63 of`},
-		{func(s job) { s.Model = "A" }, `model name "A": want 1 to 63 of`},
-		{func(s job) { s.Schema = nil }, "job job: want a schema, or examples"},
-		{func(s job) { s.Schema = []byte(`{"name":"toy","colour":"red"}`) }, "colour"},
-		{func(s job) { s.Algorithm = nil }, "job job: hidden: number of layers is 0, want 1 to 8"},
-		{func(s job) { s.Algorithm = []byte("{") }, "job job: algorithm is not JSON"},
-		{func(s job) { s.Algorithm = []byte(`{"a":1}`) }, `json: unknown field "a"`},
-		{func(s job) { s.Hidden = []uint32{2} }, "job job: algorithm says what hidden"},
-		{func(s job) { s.Rounds = 0 }, "job job: rounds is 0, want 1 to"},
-		{func(s job) { s.Rounds = math.MaxUint64 }, "job job: rounds is "},
-		{func(s job) { s.WeightCap = 0 }, "job job: weight_cap is 0, want 1 to"},
-		{func(s job) { s.WeightCap = math.MinInt64 }, "job job: weight_cap is -9.2"},
-		{func(s job) { s.WeightCap = fedavg.MaxWeight + 1 }, "job job: weight_cap is "},
-		{func(s job) { s.MinimumCohort = 0 }, "job job: minimum_cohort is 0, want 1 to 65536"},
-		{func(s job) { s.Goal = 1 << 17 }, "job job: goal is 131072, want 0 to 65536"},
-		{func(s job) { s.MinimumCohort, s.Goal = 3, 2 }, "job job: goal 2 is below minimum_cohort 3"},
-		{func(s job) { s.DurationMs = 99 }, "job job: duration_ms is 99, want 100 to"},
-		{func(s job) { s.DurationMs = math.MaxUint64 }, "job job: duration_ms is "},
-		{func(s job) { s.MaxAttempts = 0 }, "job job: max_attempts is 0, want 1 to 1000"},
-		{func(s job) { s.GateInt8Ppm = -1 }, "job job: gate_int8_ppm is -1, want 0 to"},
-		{func(s job) { s.GateStudentPpm = 1e6 + 1 }, "job job: gate_student_ppm is "},
-		{func(s job) { s.StudentHidden = 1 << 20 }, "job job: student_hidden is "},
-		{func(s job) { s.StudentRows = 1 << 30 }, "job job: student_rows is "},
-		{func(s job) { s.StudentTemperature = 0 }, "job job: student_temperature is 0, want 0.1 to 100"},
-		{func(s job) { s.StudentEpochs = 1001 }, "job job: student_epochs is 1001, want 0 to 1000"},
-		{func(s job) { s.WaitMs = math.MaxUint64 }, "job job: wait_ms is "},
-		{func(s job) { s.StudentRate = -1 }, "job job: student_rate is -1, want"},
-		{func(s job) { s.Validation = []byte{1} },
-			"submit job: the specification names a validation set"},
-		{func(s job) { s.Validation = make([]byte, 32) },
-			"submit job: the specification names a validation set"},
-		{func(s job) { s.Public = make([]byte, 32) }, "submit job: the specification names a public set"},
-	} {
-		spec := testJob(t, 1)
-		c.change(spec)
-		_, err := operators.SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{Spec: spec})
-		f.refused(t, err, codes.InvalidArgument, "submit job: ", c.text)
-	}
-	_, err := operators.SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{})
-	f.refused(t, err, codes.InvalidArgument, "submit job: job: no specification")
-	for csv, text := range map[string]string{
-		"x,y\n0.5,true\n0.5,perhaps\n": "validation:3",
-		"x,y\n":                        "validation: no rows",
-		"x,z\n0.5,true\n":              "validation",
-	} {
-		_, err := operators.SubmitJob(f.ctx(),
-			&choirv1.SubmitJobRequest{Spec: testJob(t, 1), Validation: []byte(csv)})
-		f.refused(t, err, codes.InvalidArgument, "submit job: ", text)
-	}
-	if jobs := f.member("c1").replica.State().Jobs; len(jobs) > 0 {
-		t.Fatalf("jobs %v", jobs)
-	}
-	f.submit(testJob(t, 1))
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		operators := f.operators()
+		type job = *choirv1.JobSpec
+		for _, c := range []struct {
+			change func(job)
+			text   string
+		}{
+			{func(s job) { s.Name = "" }, `job name "": want 1 to 63 of`},
+			{func(s job) { s.Name = "../job" }, `job name "../job": want 1 to 63 of`},
+			{func(s job) { s.Model = "A" }, `model name "A": want 1 to 63 of`},
+			{func(s job) { s.Schema = nil }, "job job: want a schema, or examples"},
+			{func(s job) { s.Schema = []byte(`{"name":"toy","colour":"red"}`) }, "colour"},
+			{func(s job) { s.Algorithm = nil }, "job job: hidden: number of layers is 0, want 1 to 8"},
+			{func(s job) { s.Algorithm = []byte("{") }, "job job: algorithm is not JSON"},
+			{func(s job) { s.Algorithm = []byte(`{"a":1}`) }, `json: unknown field "a"`},
+			{func(s job) { s.Hidden = []uint32{2} }, "job job: algorithm says what hidden"},
+			{func(s job) { s.Rounds = 0 }, "job job: rounds is 0, want 1 to"},
+			{func(s job) { s.Rounds = math.MaxUint64 }, "job job: rounds is "},
+			{func(s job) { s.WeightCap = 0 }, "job job: weight_cap is 0, want 1 to"},
+			{func(s job) { s.WeightCap = math.MinInt64 }, "job job: weight_cap is -9.2"},
+			{func(s job) { s.WeightCap = fedavg.MaxWeight + 1 }, "job job: weight_cap is "},
+			{func(s job) { s.MinimumCohort = 0 }, "job job: minimum_cohort is 0, want 1 to 65536"},
+			{func(s job) { s.Goal = 1 << 17 }, "job job: goal is 131072, want 0 to 65536"},
+			{func(s job) { s.MinimumCohort, s.Goal = 3, 2 }, "job job: goal 2 is below minimum_cohort 3"},
+			{func(s job) { s.DurationMs = 99 }, "job job: duration_ms is 99, want 100 to"},
+			{func(s job) { s.DurationMs = math.MaxUint64 }, "job job: duration_ms is "},
+			{func(s job) { s.MaxAttempts = 0 }, "job job: max_attempts is 0, want 1 to 1000"},
+			{func(s job) { s.GateInt8Ppm = -1 }, "job job: gate_int8_ppm is -1, want 0 to"},
+			{func(s job) { s.GateStudentPpm = 1e6 + 1 }, "job job: gate_student_ppm is "},
+			{func(s job) { s.StudentHidden = 1 << 20 }, "job job: student_hidden is "},
+			{func(s job) { s.StudentRows = 1 << 30 }, "job job: student_rows is "},
+			{func(s job) { s.StudentTemperature = 0 }, "job job: student_temperature is 0, want 0.1 to 100"},
+			{func(s job) { s.StudentEpochs = 1001 }, "job job: student_epochs is 1001, want 0 to 1000"},
+			{func(s job) { s.WaitMs = math.MaxUint64 }, "job job: wait_ms is "},
+			{func(s job) { s.StudentRate = -1 }, "job job: student_rate is -1, want"},
+			{func(s job) { s.Validation = []byte{1} },
+				"submit job: the specification names a validation set"},
+			{func(s job) { s.Validation = make([]byte, 32) },
+				"submit job: the specification names a validation set"},
+			{func(s job) { s.Public = make([]byte, 32) },
+				"submit job: the specification names a public set"},
+		} {
+			spec := testJob(t, 1)
+			c.change(spec)
+			_, err := operators.SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{Spec: spec})
+			f.refused(t, err, codes.InvalidArgument, "submit job: ", c.text)
+		}
+		_, err := operators.SubmitJob(f.ctx(), &choirv1.SubmitJobRequest{})
+		f.refused(t, err, codes.InvalidArgument, "submit job: job: no specification")
+		for csv, text := range map[string]string{
+			"x,y\n0.5,true\n0.5,perhaps\n": "validation:3",
+			"x,y\n":                        "validation: no rows",
+			"x,z\n0.5,true\n":              "validation",
+		} {
+			_, err := operators.SubmitJob(f.ctx(),
+				&choirv1.SubmitJobRequest{Spec: testJob(t, 1), Validation: []byte(csv)})
+			f.refused(t, err, codes.InvalidArgument, "submit job: ", text)
+		}
+		if jobs := f.member("c1").replica.State().Jobs; len(jobs) > 0 {
+			t.Fatalf("jobs %v", jobs)
+		}
+		f.submit(testJob(t, 1))
+	})
 }
 
 // Questions about what there is not, and answers that say so.
 func TestBadQuestions(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	n := f.enrol("a")[0]
-	nodes, operators, ctx := n.at("c1"), f.operators(), f.ctx()
-	blob := func(id []byte) error {
-		stream, err := operators.GetBlob(ctx, &choirv1.BlobRequest{Id: id})
-		if err == nil {
-			_, err = stream.Recv()
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		n := f.enrol("a")[0]
+		nodes, operators, ctx := n.at("c1"), f.operators(), f.ctx()
+		blob := func(id []byte) error {
+			stream, err := operators.GetBlob(ctx, &choirv1.BlobRequest{Id: id})
+			if err == nil {
+				_, err = stream.Recv()
+			}
+			return err
 		}
-		return err
-	}
-	nodeBlob := func(id []byte) error {
-		stream, err := nodes.GetBlob(ctx, &choirv1.BlobRequest{Id: id})
-		if err == nil {
-			_, err = stream.Recv()
+		nodeBlob := func(id []byte) error {
+			stream, err := nodes.GetBlob(ctx, &choirv1.BlobRequest{Id: id})
+			if err == nil {
+				_, err = stream.Recv()
+			}
+			return err
 		}
-		return err
-	}
-	id := make([]byte, 32)
-	id[0] = 0xab
-	f.refused(t, blob(id), codes.NotFound, "blob ab00", "is not public")
-	f.refused(t, nodeBlob(id), codes.NotFound, "blob ab00", "is not public")
-	f.refused(t, nodeBlob(make([]byte, 32)), codes.NotFound, "blob 0000", "is not public")
-	f.refused(t, blob([]byte{1}), codes.InvalidArgument, "blob id of 1 bytes, want 32")
-	_, err := operators.GetJob(ctx, &choirv1.GetJobRequest{Name: "jab"})
-	f.refused(t, err, codes.NotFound, `job "jab" does not exist`)
-	_, err = nodes.GetRelease(ctx, &choirv1.ReleaseRequest{Model: "toy", Version: 3})
-	f.refused(t, err, codes.NotFound, `model "toy" has no release 3`)
-	_, err = nodes.GetOutcome(ctx, &choirv1.OutcomeRequest{Update: []byte{1}})
-	f.refused(t, err, codes.InvalidArgument, "get outcome: the update's digest is missing")
-	for _, life := range []uint64{0, uint64(maxTokenLife/time.Millisecond) + 1,
-		math.MaxUint64/1_000_000 + 2, math.MaxUint64} {
-		_, err = operators.CreateToken(ctx, &choirv1.CreateTokenRequest{LifetimeMs: life})
-		f.refused(t, err, codes.InvalidArgument,
-			fmt.Sprintf("create token: lifetime_ms is %d, want 1 to 2592000000 (30 days)", life))
-	}
-	_, err = operators.CreateToken(ctx, &choirv1.CreateTokenRequest{LifetimeMs: 1000,
-		Labels: map[string]string{"x": strings.Repeat("x", 1<<16)}})
-	f.refused(t, err, codes.InvalidArgument, "create token: ", "at most 65536 are allowed")
+		id := make([]byte, 32)
+		id[0] = 0xab
+		f.refused(t, blob(id), codes.NotFound, "blob ab00", "is not public")
+		f.refused(t, nodeBlob(id), codes.NotFound, "blob ab00", "is not public")
+		f.refused(t, nodeBlob(make([]byte, 32)), codes.NotFound, "blob 0000", "is not public")
+		f.refused(t, blob([]byte{1}), codes.InvalidArgument, "blob id of 1 bytes, want 32")
+		_, err := operators.GetJob(ctx, &choirv1.GetJobRequest{Name: "jab"})
+		f.refused(t, err, codes.NotFound, `job "jab" does not exist`)
+		_, err = nodes.GetRelease(ctx, &choirv1.ReleaseRequest{Model: "toy", Version: 3})
+		f.refused(t, err, codes.NotFound, `model "toy" has no release 3`)
+		_, err = nodes.GetOutcome(ctx, &choirv1.OutcomeRequest{Update: []byte{1}})
+		f.refused(t, err, codes.InvalidArgument, "get outcome: the update's digest is missing")
+		for _, life := range []uint64{0, uint64(maxTokenLife/time.Millisecond) + 1,
+			math.MaxUint64/1_000_000 + 2, math.MaxUint64} {
+			_, err = operators.CreateToken(ctx, &choirv1.CreateTokenRequest{LifetimeMs: life})
+			f.refused(t, err, codes.InvalidArgument,
+				fmt.Sprintf("create token: lifetime_ms is %d, want 1 to 2592000000 (30 days)", life))
+		}
+		_, err = operators.CreateToken(ctx, &choirv1.CreateTokenRequest{LifetimeMs: 1000,
+			Labels: map[string]string{"x": strings.Repeat("x", 1<<16)}})
+		f.refused(t, err, codes.InvalidArgument, "create token: ", "at most 65536 are allowed")
+	})
 }
 
 // A committed batch is one node's own statistics or delta, where it holds one update. It is there,
@@ -663,56 +672,58 @@ func TestBadQuestions(t *testing.T) {
 // open and afterwards.
 func TestBatchesAreForCoordinatorsOnly(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	nodes := f.enrol("a", "b")
-	f.submit(testJob(t, 2))
-	type receiver interface {
-		Recv() (*choirv1.BlobChunk, error)
-	}
-	ask := func(id state.Digest,
-		get func(context.Context, *choirv1.BlobRequest) (receiver, error)) error {
-		stream, err := get(f.ctx(), &choirv1.BlobRequest{Id: id[:]})
-		if err == nil {
-			_, err = stream.Recv()
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		nodes := f.enrol("a", "b")
+		f.submit(testJob(t, 2))
+		type receiver interface {
+			Recv() (*choirv1.BlobChunk, error)
 		}
-		return err
-	}
-	as := map[string]func(context.Context, *choirv1.BlobRequest) (receiver, error){
-		"its node": func(ctx context.Context, r *choirv1.BlobRequest) (receiver, error) {
-			return nodes[0].at("c1").GetBlob(ctx, r)
-		},
-		"another node": func(ctx context.Context, r *choirv1.BlobRequest) (receiver, error) {
-			return nodes[1].at("c1").GetBlob(ctx, r)
-		},
-		"an operator": func(ctx context.Context, r *choirv1.BlobRequest) (receiver, error) {
-			return f.operators().GetBlob(ctx, r)
-		},
-	}
-	peer := choirv1.NewPeersClient(f.connect("c1", f.member("c1").deps.Credential))
-	check := func(id state.Digest) {
-		t.Helper()
-		if err := ask(id, func(ctx context.Context, r *choirv1.BlobRequest) (receiver,
-			error) {
-			return peer.FetchBlob(ctx, r)
-		}); err != nil {
-			t.Errorf("a coordinator: %v", err)
+		ask := func(id state.Digest,
+			get func(context.Context, *choirv1.BlobRequest) (receiver, error)) error {
+			stream, err := get(f.ctx(), &choirv1.BlobRequest{Id: id[:]})
+			if err == nil {
+				_, err = stream.Recv()
+			}
+			return err
 		}
-		for who, get := range as {
-			if err := ask(id, get); status.Code(err) != codes.NotFound ||
-				!strings.Contains(err.Error(), "is not public") {
-				t.Errorf("%s asks for batch %v: %v", who, id, err)
+		as := map[string]func(context.Context, *choirv1.BlobRequest) (receiver, error){
+			"its node": func(ctx context.Context, r *choirv1.BlobRequest) (receiver, error) {
+				return nodes[0].at("c1").GetBlob(ctx, r)
+			},
+			"another node": func(ctx context.Context, r *choirv1.BlobRequest) (receiver, error) {
+				return nodes[1].at("c1").GetBlob(ctx, r)
+			},
+			"an operator": func(ctx context.Context, r *choirv1.BlobRequest) (receiver, error) {
+				return f.operators().GetBlob(ctx, r)
+			},
+		}
+		peer := choirv1.NewPeersClient(f.connect("c1", f.member("c1").deps.Credential))
+		check := func(id state.Digest) {
+			t.Helper()
+			if err := ask(id, func(ctx context.Context, r *choirv1.BlobRequest) (receiver,
+				error) {
+				return peer.FetchBlob(ctx, r)
+			}); err != nil {
+				t.Errorf("a coordinator: %v", err)
+			}
+			for who, get := range as {
+				if err := ask(id, get); status.Code(err) != codes.NotFound ||
+					!strings.Contains(err.Error(), "is not public") {
+					t.Errorf("%s asks for batch %v: %v", who, id, err)
+				}
 			}
 		}
-	}
-	for number := range uint64(2) { // statistics, training
-		tasks := f.tasks(nodes)
-		nodes[0].answer("c1", tasks[0], 1)
-		id := f.member("c1").rounds.Latest("job", f.round("c1", number, state.PhaseOpen)).Batches[0].ID
-		check(id)
-		nodes[1].answer("c1", tasks[1], 1)
-		f.round("c1", number, state.PhaseClosed)
-		check(id)
-	}
+		for number := range uint64(2) { // statistics, training
+			tasks := f.tasks(nodes)
+			nodes[0].answer("c1", tasks[0], 1)
+			id := f.member("c1").rounds.Latest("job", f.round("c1", number, state.PhaseOpen)).Batches[0].ID
+			check(id)
+			nodes[1].answer("c1", tasks[1], 1)
+			f.round("c1", number, state.PhaseClosed)
+			check(id)
+		}
+	})
 }
 
 // A configuration that cannot run is refused with the name of the field.
@@ -774,52 +785,40 @@ func TestDirectoryThatCannotBeWritten(t *testing.T) {
 	for _, blocked := range []string{"", "keys", "spool", "raft.db", "snapshots"} {
 		t.Run("instead of "+filepath.Join("DIR", blocked), func(t *testing.T) {
 			t.Parallel()
-			f, m := lone(t)
-			path := filepath.Join(m.cfg.Dir, blocked)
-			if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-				t.Fatal(err)
-			}
-			if blocked == "raft.db" {
-				if err := os.Mkdir(path, 0o700); err != nil {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFederation(t, inMemory(t))
+				m := f.founders(1)[0]
+				path := filepath.Join(m.cfg.Dir, blocked)
+				if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 					t.Fatal(err)
 				}
-			} else if err := os.WriteFile(path, nil, 0o600); err != nil {
-				t.Fatal(err)
-			}
-			c, err := New(m.cfg, m.deps)
-			if err == nil {
-				err = c.Run(f.ctx())
-			}
-			if err == nil || !strings.Contains(err.Error(), path) ||
-				!strings.Contains(err.Error(), "coordinator c1: ") {
-				t.Errorf("%v, want the coordinator and %s in it", err, path)
-			}
-			_ = m.deps.Listener.Close()
+				if blocked == "raft.db" {
+					if err := os.Mkdir(path, 0o700); err != nil {
+						t.Fatal(err)
+					}
+				} else if err := os.WriteFile(path, nil, 0o600); err != nil {
+					t.Fatal(err)
+				}
+				c, err := New(m.cfg, m.deps)
+				if err == nil {
+					err = c.Run(f.ctx())
+				}
+				if err == nil || !strings.Contains(err.Error(), path) ||
+					!strings.Contains(err.Error(), "coordinator c1: ") {
+					t.Errorf("%v, want the coordinator and %s in it", err, path)
+				}
+				_ = m.deps.Listener.Close()
+			})
 		})
 	}
-}
-
-// lone is a federation of one coordinator that does not run yet.
-func lone(t *testing.T) (*testFederation, *testMember) {
-	t.Helper()
-	root, err := seal.NewRoot("test", time.Now(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	f := &testFederation{t: t, dir: t.TempDir(), root: root, clock: time.Now,
-		running: map[string]*testMember{}}
-	m := f.prepare("c1")
-	m.cfg.Voters = []cluster.Voter{{Name: "c1", Address: m.cfg.Address,
-		Chain: m.deps.Credential.Chain}}
-	f.voters = m.cfg.Voters
-	return f, m
 }
 
 // A port that is taken ends the start with the address in the message. Without a listener of the
 // caller's, the coordinator listens on its address itself.
 func TestPortInUse(t *testing.T) {
 	t.Parallel()
-	f, m := lone(t)
+	f := newFederation(t, loopback{t}) // the error is the kernel's
+	m := f.founders(1)[0]
 	taken := m.deps.Listener
 	m.deps.Listener = nil
 	c, err := New(m.cfg, m.deps)
@@ -834,7 +833,6 @@ func TestPortInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.run(m) // now it starts
-	t.Cleanup(f.stop)
 	f.wait("c1", "founded", func(s *state.State) bool { return s.Cluster != "" })
 }
 
@@ -842,7 +840,7 @@ func TestPortInUse(t *testing.T) {
 // nothing.
 func TestListenerClosed(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
+	f := newFederation(t, loopback{t}).found(1) // the error is a real listener's
 	m := f.member("c1")
 	if err := m.deps.Listener.Close(); err != nil {
 		t.Fatal(err)
@@ -858,29 +856,31 @@ func TestListenerClosed(t *testing.T) {
 // An update that fills several chunks is taken; one byte too many in any of them is not.
 func TestUpdateOfManyChunks(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	nodes := f.enrol("a")
-	f.submit(testJob(t, 1, 1<<14, 10))
-	f.statistics(nodes)
-	task := nodes[0].poll("c1")
-	a := newAttack(nodes[0], task)
-	for i := range a.payload.Vectors[0] {
-		a.payload.Vectors[0][i] = int32(i) << 5 // so that they need three bytes each
-	}
-	a.pack(t)
-	if len(a.envelope) < 2*rpc.ChunkBytes {
-		t.Fatalf("the envelope has %d bytes", len(a.envelope))
-	}
-	a.messages = []*choirv1.UploadRequest{header(a.header)}
-	for part := range slices.Chunk(a.envelope, rpc.ChunkBytes+1) {
-		a.messages = append(a.messages, chunk(part))
-	}
-	f.refused(t, a.send(f.ctx()), codes.InvalidArgument,
-		fmt.Sprintf("chunk of %d bytes after 0 of %d", rpc.ChunkBytes+1, len(a.envelope)))
-	out, err := uploadTo(f.ctx(), nodes[0].at("c1"), a.header, a.envelope)
-	if err != nil {
-		t.Fatal(err)
-	}
-	nodes[0].receipt(out)
-	f.round("c1", 1, state.PhaseClosed)
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		nodes := f.enrol("a")
+		f.submit(testJob(t, 1, 1<<14, 10))
+		f.statistics(nodes)
+		task := nodes[0].poll("c1")
+		a := newAttack(nodes[0], task)
+		for i := range a.payload.Vectors[0] {
+			a.payload.Vectors[0][i] = int32(i) << 5 // so that they need three bytes each
+		}
+		a.pack(t)
+		if len(a.envelope) < 2*rpc.ChunkBytes {
+			t.Fatalf("the envelope has %d bytes", len(a.envelope))
+		}
+		a.messages = []*choirv1.UploadRequest{header(a.header)}
+		for part := range slices.Chunk(a.envelope, rpc.ChunkBytes+1) {
+			a.messages = append(a.messages, chunk(part))
+		}
+		f.refused(t, a.send(f.ctx()), codes.InvalidArgument,
+			fmt.Sprintf("chunk of %d bytes after 0 of %d", rpc.ChunkBytes+1, len(a.envelope)))
+		out, err := uploadTo(f.ctx(), nodes[0].at("c1"), a.header, a.envelope)
+		if err != nil {
+			t.Fatal(err)
+		}
+		nodes[0].receipt(out)
+		f.round("c1", 1, state.PhaseClosed)
+	})
 }

@@ -51,9 +51,9 @@ func benchVector(i int) []int32 {
 // BenchmarkRound is a round in which nobody computes: each node polls, fetches the model, seals an
 // update, uploads it and waits for its receipt; the coordinator verifies, spools, folds, commits,
 // makes the next model and closes the round. Mutual TLS, signatures, age, fsync and the raft log
-// are all on; one coordinator, loopback.
+// are all on; one coordinator, loopback, real time.
 func BenchmarkRound(b *testing.B) {
-	f := startFederation(b, 1, nil, Observer{})
+	f := newFederation(b, loopback{b}).found(1)
 	var names []string
 	for i := range benchNodes {
 		names = append(names, fmt.Sprintf("n%d", i))

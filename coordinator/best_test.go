@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/state"
@@ -28,32 +29,35 @@ func graded(good bool) model.Evaluation {
 // history.
 func TestTheBestRoundIsReleased(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	node := f.enrol("a")[0]
-	f.wait("c1", "protocol 2", func(s *state.State) bool { return s.Speaks() >= 2 })
-	spec := testJob(t, 2)
-	spec.Release = "best"
-	f.submit(spec)
-	for task := range 4 {
-		got := node.poll("c1")
-		p := node.payload(got, 1000)
-		for i := range p.Evaluations {
-			p.Evaluations[i] = graded(task == 2 || i >= len(jobspec.Variants(spec)))
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		node := f.enrol("a")[0]
+		f.wait("c1", "protocol 2", func(s *state.State) bool { return s.Speaks() >= 2 })
+		spec := testJob(t, 2)
+		spec.Release = "best"
+		f.submit(spec)
+		for task := range 4 {
+			got := node.poll("c1")
+			p := node.payload(got, 1000)
+			for i := range p.Evaluations {
+				p.Evaluations[i] = graded(task == 2 || i >= len(jobspec.Variants(spec)))
+			}
+			if got.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE &&
+				len(p.Evaluations) != 2*len(jobspec.Variants(spec)) {
+				t.Fatalf("%d candidates", len(p.Evaluations))
+			}
+			node.deliver("c1", got, p)
 		}
-		if got.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE &&
-			len(p.Evaluations) != 2*len(jobspec.Variants(spec)) {
-			t.Fatalf("%d candidates", len(p.Evaluations))
+		s := f.wait("c1", "finished", func(s *state.State) bool { return s.Jobs["job"].Ended() })
+		j := s.Jobs["job"]
+		rel, _ := s.Made(j)
+		if j.State != state.JobFinished || rel.Round != 1 || rel.Withheld() != "" ||
+			rel.Variants[0].Blob != j.Closed(1).Next {
+			t.Errorf("%s: %s, release of round %d, withheld %q", j.State, j.Reason, rel.Round,
+				rel.Withheld())
 		}
-		node.deliver("c1", got, p)
-	}
-	s := f.wait("c1", "finished", func(s *state.State) bool { return s.Jobs["job"].Ended() })
-	j := s.Jobs["job"]
-	rel, _ := s.Made(j)
-	if j.State != state.JobFinished || rel.Round != 1 || rel.Withheld() != "" ||
-		rel.Variants[0].Blob != j.Closed(1).Next {
-		t.Errorf("%s: %s, release of round %d, withheld %q", j.State, j.Reason, rel.Round, rel.Withheld())
-	}
-	if r := audit.Verify(f.bundle(), f.root.Fingerprint(), time.Now()); !r.OK {
-		t.Errorf("audit: %+v", r.Checks)
-	}
+		if r := audit.Verify(f.bundle(), f.root.Fingerprint(), time.Now()); !r.OK {
+			t.Errorf("audit: %+v", r.Checks)
+		}
+	})
 }

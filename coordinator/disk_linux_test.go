@@ -18,7 +18,8 @@ import (
 )
 
 // A full disk is said in the log; what was asked for meanwhile fails; when there is space again the
-// coordinator goes on by itself, and its directory opens again afterwards.
+// coordinator goes on by itself, and its directory opens again afterwards. The disk is real, and
+// stopping has a limit of real time.
 func TestFullDisk(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
@@ -24,24 +25,27 @@ func (n *testNode) busy() (stop func()) {
 // measured by the third, which is the last one; the release is its model.
 func TestTrainingEndsEarly(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	spec := testJob(t, 1000)
-	spec.Patience = 1
-	defer f.enrol("a")[0].busy()()
-	f.wait("c1", "protocol 2", func(s *state.State) bool { return s.Speaks() >= 2 })
-	f.submit(spec)
-	s := f.wait("c1", "finished",
-		func(s *state.State) bool { return s.Jobs["job"] != nil && s.Jobs["job"].Ended() })
-	j := s.Jobs["job"]
-	if rel, ok := s.Made(j); !ok || j.State != state.JobFinished || j.Trained != 3 || rel.Round != 3 ||
-		rel.Withheld() != "" {
-		t.Errorf("%s after round %d: %s; release %+v", j.State, j.Trained, j.Reason, rel)
-	}
-	if err := f.control("job", state.ActionContinue, 1); err != nil {
-		t.Fatal(err)
-	}
-	f.wait("c1", "one more round after the evaluation", func(s *state.State) bool {
-		return s.Jobs["job"].Release == 2 && s.Jobs["job"].Trained == 5
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		spec := testJob(t, 1000)
+		spec.Patience = 1
+		defer f.enrol("a")[0].busy()()
+		f.wait("c1", "protocol 2", func(s *state.State) bool { return s.Speaks() >= 2 })
+		f.submit(spec)
+		s := f.wait("c1", "finished",
+			func(s *state.State) bool { return s.Jobs["job"] != nil && s.Jobs["job"].Ended() })
+		j := s.Jobs["job"]
+		if rel, ok := s.Made(j); !ok || j.State != state.JobFinished || j.Trained != 3 ||
+			rel.Round != 3 ||
+			rel.Withheld() != "" {
+			t.Errorf("%s after round %d: %s; release %+v", j.State, j.Trained, j.Reason, rel)
+		}
+		if err := f.control("job", state.ActionContinue, 1); err != nil {
+			t.Fatal(err)
+		}
+		f.wait("c1", "one more round after the evaluation", func(s *state.State) bool {
+			return s.Jobs["job"].Release == 2 && s.Jobs["job"].Trained == 5
+		})
 	})
 }
 
@@ -49,24 +53,26 @@ func TestTrainingEndsEarly(t *testing.T) {
 // release when budget_rounds runs out.
 func TestTrainingEndsWithoutGain(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	spec := testJob(t, 1000)
-	spec.Patience, spec.MinGainPpm, spec.BudgetRounds, spec.Protocol = 1, 1000, 7, protocol.V3
-	n := f.enrol("a")[0]
-	n.speaks = protocol.V3
-	defer n.busy()()
-	f.agreed()
-	f.submit(spec)
-	for i, want := range []string{"round 3, because its last 1 rounds brought no gain",
-		"round 7, because its last 1 rounds", "round 9, because too few nodes have budget_rounds left"} {
-		if i > 0 {
-			if err := f.control("job", state.ActionContinue, 100); err != nil {
-				t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		spec := testJob(t, 1000)
+		spec.Patience, spec.MinGainPpm, spec.BudgetRounds, spec.Protocol = 1, 1000, 7, protocol.V3
+		n := f.enrol("a")[0]
+		n.speaks = protocol.V3
+		defer n.busy()()
+		f.agreed()
+		f.submit(spec)
+		for i, want := range []string{"round 3, because its last 1 rounds brought no gain",
+			"round 7, because its last 1 rounds", "round 9, because too few nodes have budget_rounds left"} {
+			if i > 0 {
+				if err := f.control("job", state.ActionContinue, 100); err != nil {
+					t.Fatal(err)
+				}
+			}
+			f.wait("c1", "a release", func(s *state.State) bool { return len(s.Releases["toy"]) == i+1 })
+			if notes := f.jobStatus("job").Notes; len(notes) != 1 || !strings.Contains(notes[0], want) {
+				t.Fatalf("notes %q, want %q", notes, want)
 			}
 		}
-		f.wait("c1", "a release", func(s *state.State) bool { return len(s.Releases["toy"]) == i+1 })
-		if notes := f.jobStatus("job").Notes; len(notes) != 1 || !strings.Contains(notes[0], want) {
-			t.Fatalf("notes %q, want %q", notes, want)
-		}
-	}
+	})
 }

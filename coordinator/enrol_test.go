@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/state"
@@ -76,67 +77,70 @@ func reused(t *testing.T, s *state.State) (out []*audit.Incident) {
 // no place in the log: the caller has no certificate. The token admits its node afterwards.
 func TestBadEnrolments(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	f.enrol("taken")
-	m := f.member("c1")
-	token, expired, key, other := f.token(time.Hour), f.token(time.Millisecond), newKey(t), newKey(t)
-	f.eventually("the token has expired",
-		func() bool { return time.Now().After(expired.Expires.Add(time.Millisecond)) })
-	before := m.replica.State()
-	for _, c := range []struct {
-		name  string
-		token *seal.Token
-		node  string
-		key   ed25519.PrivateKey
-		spoil func(*choirv1.EnrolRequest)
-		code  codes.Code
-		text  string
-	}{
-		{name: "wrong secret",
-			spoil: func(r *choirv1.EnrolRequest) { r.TokenSecret = bytes.Repeat([]byte{1}, 32) },
-			code:  codes.PermissionDenied, text: "token refused: its secret is wrong"},
-		{name: "no secret", spoil: func(r *choirv1.EnrolRequest) { r.TokenSecret = nil },
-			code: codes.PermissionDenied, text: "token refused: its secret is wrong"},
-		{name: "expired token", token: expired, code: codes.PermissionDenied,
-			text: "token refused: it has expired"},
-		{name: "unknown token", token: &seal.Token{ID: "0123456789abcdef", Secret: token.Secret},
-			code: codes.PermissionDenied, text: "token refused: it is not known"},
-		{name: "name of another node", node: "taken", code: codes.AlreadyExists,
-			text: "node taken exists already, enrolled with another token"},
-		{name: "no name", node: "-", spoil: func(r *choirv1.EnrolRequest) {
-			r.Name, r.Proof = "",
-				seal.ProveEnrolment(key, r.TokenId, "")
-		},
-			code: codes.InvalidArgument, text: `node name "": want 1 to 63 of a-z, 0-9`},
-		{name: "name like a path", node: "../a", code: codes.InvalidArgument,
-			text: `node name "../a": want 1 to 63 of`},
-		{name: "name in capitals", node: "Ada", code: codes.InvalidArgument,
-			text: `node name "Ada": want 1 to 63 of`},
-		{name: "name with a line break", node: "a\nb", code: codes.InvalidArgument,
-			text: `node name "a\nb": want 1 to 63 of`},
-		{name: "long name", node: strings.Repeat("a", 64), code: codes.InvalidArgument,
-			text: "want 1 to 63 of"},
-		{name: "name of 64 KiB", node: strings.Repeat("a", 64<<10), code: codes.InvalidArgument,
-			text: "at most 65536 are allowed"},
-		{name: "short key", spoil: func(r *choirv1.EnrolRequest) { r.PublicKey = r.PublicKey[:31] },
-			code: codes.InvalidArgument, text: "the request is not signed by its own key"},
-		{name: "no key", spoil: func(r *choirv1.EnrolRequest) { r.PublicKey = nil },
-			code: codes.InvalidArgument, text: "the request is not signed by its own key"},
-		{name: "no proof", spoil: func(r *choirv1.EnrolRequest) { r.Proof = nil },
-			code: codes.InvalidArgument, text: "the request is not signed by its own key"},
-		{name: "proof by another key",
-			spoil: func(r *choirv1.EnrolRequest) { r.Proof = seal.ProveEnrolment(other, r.TokenId, r.Name) },
-			code:  codes.InvalidArgument, text: "the request is not signed by its own key"},
-		{name: "proof for another name",
-			spoil: func(r *choirv1.EnrolRequest) { r.Proof = seal.ProveEnrolment(key, r.TokenId, "b") },
-			code:  codes.InvalidArgument, text: "the request is not signed by its own key"},
-		{name: "proof for another token",
-			spoil: func(r *choirv1.EnrolRequest) { r.Proof = seal.ProveEnrolment(key, expired.ID, r.Name) },
-			code:  codes.InvalidArgument, text: "the request is not signed by its own key"},
-		{name: "nothing", spoil: func(r *choirv1.EnrolRequest) { *r = choirv1.EnrolRequest{} },
-			code: codes.InvalidArgument, text: "the request is not signed by its own key"},
-	} {
-		t.Run(c.name, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		f.enrol("taken")
+		m := f.member("c1")
+		token, expired, key, other := f.token(time.Hour), f.token(time.Millisecond), newKey(t), newKey(t)
+		f.eventually("the token has expired",
+			func() bool { return time.Now().After(expired.Expires.Add(time.Millisecond)) })
+		before := m.replica.State()
+		for _, c := range []struct {
+			name  string
+			token *seal.Token
+			node  string
+			key   ed25519.PrivateKey
+			spoil func(*choirv1.EnrolRequest)
+			code  codes.Code
+			text  string
+		}{
+			{name: "wrong secret",
+				spoil: func(r *choirv1.EnrolRequest) { r.TokenSecret = bytes.Repeat([]byte{1}, 32) },
+				code:  codes.PermissionDenied, text: "token refused: its secret is wrong"},
+			{name: "no secret", spoil: func(r *choirv1.EnrolRequest) { r.TokenSecret = nil },
+				code: codes.PermissionDenied, text: "token refused: its secret is wrong"},
+			{name: "expired token", token: expired, code: codes.PermissionDenied,
+				text: "token refused: it has expired"},
+			{name: "unknown token", token: &seal.Token{ID: "0123456789abcdef", Secret: token.Secret},
+				code: codes.PermissionDenied, text: "token refused: it is not known"},
+			{name: "name of another node", node: "taken", code: codes.AlreadyExists,
+				text: "node taken exists already, enrolled with another token"},
+			{name: "no name", node: "-", spoil: func(r *choirv1.EnrolRequest) {
+				r.Name, r.Proof = "",
+					seal.ProveEnrolment(key, r.TokenId, "")
+			},
+				code: codes.InvalidArgument, text: `node name "": want 1 to 63 of a-z, 0-9`},
+			{name: "name like a path", node: "../a", code: codes.InvalidArgument,
+				text: `node name "../a": want 1 to 63 of`},
+			{name: "name in capitals", node: "Ada", code: codes.InvalidArgument,
+				text: `node name "Ada": want 1 to 63 of`},
+			{name: "name with a line break", node: "a\nb", code: codes.InvalidArgument,
+				text: `node name "a\nb": want 1 to 63 of`},
+			{name: "long name", node: strings.Repeat("a", 64), code: codes.InvalidArgument,
+				text: "want 1 to 63 of"},
+			{name: "name of 64 KiB", node: strings.Repeat("a", 64<<10), code: codes.InvalidArgument,
+				text: "at most 65536 are allowed"},
+			{name: "short key", spoil: func(r *choirv1.EnrolRequest) { r.PublicKey = r.PublicKey[:31] },
+				code: codes.InvalidArgument, text: "the request is not signed by its own key"},
+			{name: "no key", spoil: func(r *choirv1.EnrolRequest) { r.PublicKey = nil },
+				code: codes.InvalidArgument, text: "the request is not signed by its own key"},
+			{name: "no proof", spoil: func(r *choirv1.EnrolRequest) { r.Proof = nil },
+				code: codes.InvalidArgument, text: "the request is not signed by its own key"},
+			{name: "proof by another key",
+				spoil: func(r *choirv1.EnrolRequest) {
+					r.Proof = seal.ProveEnrolment(other, r.TokenId, r.Name)
+				},
+				code: codes.InvalidArgument, text: "the request is not signed by its own key"},
+			{name: "proof for another name",
+				spoil: func(r *choirv1.EnrolRequest) { r.Proof = seal.ProveEnrolment(key, r.TokenId, "b") },
+				code:  codes.InvalidArgument, text: "the request is not signed by its own key"},
+			{name: "proof for another token",
+				spoil: func(r *choirv1.EnrolRequest) { r.Proof = seal.ProveEnrolment(key, expired.ID, r.Name) },
+				code:  codes.InvalidArgument, text: "the request is not signed by its own key"},
+			{name: "nothing", spoil: func(r *choirv1.EnrolRequest) { *r = choirv1.EnrolRequest{} },
+				code: codes.InvalidArgument, text: "the request is not signed by its own key"},
+		} {
+			t.Log("case:", c.name)
 			with, node := token, "a"
 			if c.token != nil {
 				with = c.token
@@ -150,172 +154,184 @@ func TestBadEnrolments(t *testing.T) {
 			}
 			_, err := f.enrolAt("c1", req)
 			f.refused(t, err, c.code, "enrol: ", c.text)
-		})
-	}
-	if after := m.replica.State(); after.Index != before.Index ||
-		!maps.EqualFunc(after.Nodes, before.Nodes, func(a, b state.Node) bool {
-			return reflect.DeepEqual(a, b)
-		}) {
-		t.Errorf("the log grew from %d to %d; nodes %v, were %v", before.Index, after.Index, after.Nodes,
-			before.Nodes)
-	}
-	reply, err := f.enrolAt("c1", enrolment(token, "a", key))
-	if err != nil {
-		t.Fatal(err)
-	}
-	f.admitted("c1", "a", key, reply)
+		}
+		if after := m.replica.State(); after.Index != before.Index ||
+			!maps.EqualFunc(after.Nodes, before.Nodes, func(a, b state.Node) bool {
+				return reflect.DeepEqual(a, b)
+			}) {
+			t.Errorf("the log grew from %d to %d; nodes %v, were %v", before.Index, after.Index, after.Nodes,
+				before.Nodes)
+		}
+		reply, err := f.enrolAt("c1", enrolment(token, "a", key))
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.admitted("c1", "a", key, reply)
+	})
 }
 
 // The same key may fetch its certificate again, with and without the old one, under its name only.
 func TestEnrolAgain(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	token, key := f.token(time.Hour), newKey(t)
-	first, err := f.enrolAt("c1", enrolment(token, "a", key))
-	if err != nil {
-		t.Fatal(err)
-	}
-	f.admitted("c1", "a", key, first)
-	before := f.member("c1").replica.State()
-	for _, cred := range []*seal.Credential{nil, {Chain: first.Chain, Key: key}} {
-		again, err := choirv1.NewEnrolmentClient(f.connect("c1", cred)).Enrol(f.ctx(),
-			enrolment(token, "a", key))
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		token, key := f.token(time.Hour), newKey(t)
+		first, err := f.enrolAt("c1", enrolment(token, "a", key))
 		if err != nil {
 			t.Fatal(err)
 		}
-		f.admitted("c1", "a", key, again)
-	}
-	_, err = f.enrolAt("c1", enrolment(token, "b", key))
-	f.refused(t, err, codes.PermissionDenied, "enrol: token refused: it was used by node a")
-	if after := f.member("c1").replica.State(); len(after.Nodes) != 1 ||
-		after.Roster != before.Roster || after.Log.Size() != before.Log.Size() {
-		t.Errorf("nodes %v, roster %d, was %d, %d records, were %d", after.Nodes, after.Roster,
-			before.Roster, after.Log.Size(), before.Log.Size())
-	}
+		f.admitted("c1", "a", key, first)
+		before := f.member("c1").replica.State()
+		for _, cred := range []*seal.Credential{nil, {Chain: first.Chain, Key: key}} {
+			again, err := choirv1.NewEnrolmentClient(f.connect("c1", cred)).Enrol(f.ctx(),
+				enrolment(token, "a", key))
+			if err != nil {
+				t.Fatal(err)
+			}
+			f.admitted("c1", "a", key, again)
+		}
+		_, err = f.enrolAt("c1", enrolment(token, "b", key))
+		f.refused(t, err, codes.PermissionDenied, "enrol: token refused: it was used by node a")
+		if after := f.member("c1").replica.State(); len(after.Nodes) != 1 ||
+			after.Roster != before.Roster || after.Log.Size() != before.Log.Size() {
+			t.Errorf("nodes %v, roster %d, was %d, %d records, were %d", after.Nodes, after.Roster,
+				before.Roster, after.Log.Size(), before.Log.Size())
+		}
+	})
 }
 
 // A used token that comes back with another key is refused and is an incident with both keys,
 // recorded once. The node that used it stays.
 func TestUsedTokenIsAnIncident(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	token, key := f.token(time.Hour), newKey(t)
-	reply, err := f.enrolAt("c1", enrolment(token, "a", key))
-	if err != nil {
-		t.Fatal(err)
-	}
-	thief := newKey(t)
-	for _, name := range []string{"a", "b", "b"} {
-		_, err := f.enrolAt("c1", enrolment(token, name, thief))
-		f.refused(t, err, codes.PermissionDenied,
-			"enrol: token refused: it was used by node a with another key")
-	}
-	s := f.member("c1").replica.State()
-	found := reused(t, s)
-	if len(found) != 1 || found[0].Node != "a" ||
-		!bytes.Equal(found[0].First, key.Public().(ed25519.PublicKey)) ||
-		!bytes.Equal(found[0].Second, thief.Public().(ed25519.PublicKey)) {
-		t.Errorf("incidents %+v", found)
-	}
-	if n := s.Nodes["a"]; len(s.Nodes) != 1 || !bytes.Equal(n.Key, key.Public().(ed25519.PublicKey)) {
-		t.Errorf("nodes %v", s.Nodes)
-	}
-	f.admitted("c1", "a", key, reply)
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		token, key := f.token(time.Hour), newKey(t)
+		reply, err := f.enrolAt("c1", enrolment(token, "a", key))
+		if err != nil {
+			t.Fatal(err)
+		}
+		thief := newKey(t)
+		for _, name := range []string{"a", "b", "b"} {
+			_, err := f.enrolAt("c1", enrolment(token, name, thief))
+			f.refused(t, err, codes.PermissionDenied,
+				"enrol: token refused: it was used by node a with another key")
+		}
+		s := f.member("c1").replica.State()
+		found := reused(t, s)
+		if len(found) != 1 || found[0].Node != "a" ||
+			!bytes.Equal(found[0].First, key.Public().(ed25519.PublicKey)) ||
+			!bytes.Equal(found[0].Second, thief.Public().(ed25519.PublicKey)) {
+			t.Errorf("incidents %+v", found)
+		}
+		if n := s.Nodes["a"]; len(s.Nodes) != 1 || !bytes.Equal(n.Key, key.Public().(ed25519.PublicKey)) {
+			t.Errorf("nodes %v", s.Nodes)
+		}
+		f.admitted("c1", "a", key, reply)
+	})
 }
 
 // A follower enrols as the leader does, a token made elsewhere a moment ago included, also when the
 // leader dies. Every coordinator lets the node in.
 func TestEnrolAtAFollower(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 3, nil, Observer{})
-	leader := f.leader()
-	follower := f.other(leader)
-	for _, name := range []string{"a", "b"} {
-		token, key := f.token(time.Hour), newKey(t)
-		if name == "b" {
-			f.wait(follower, "the token",
-				func(s *state.State) bool { _, ok := s.Tokens[token.ID]; return ok })
-			f.kill(leader)
-		}
-		reply, err := f.enrolAt(follower, enrolment(token, name, key))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, v := range f.voters {
-			if f.member(v.Name) == nil {
-				continue
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 3)
+		leader := f.leader()
+		follower := f.other(leader)
+		for _, name := range []string{"a", "b"} {
+			token, key := f.token(time.Hour), newKey(t)
+			if name == "b" {
+				f.wait(follower, "the token",
+					func(s *state.State) bool { _, ok := s.Tokens[token.ID]; return ok })
+				f.kill(leader)
 			}
-			f.wait(v.Name, name+" enrolled", func(s *state.State) bool { _, ok := s.Nodes[name]; return ok })
-			f.admitted(v.Name, name, key, reply)
+			reply, err := f.enrolAt(follower, enrolment(token, name, key))
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, v := range f.voters {
+				if f.member(v.Name) == nil {
+					continue
+				}
+				f.wait(v.Name, name+" enrolled",
+					func(s *state.State) bool { _, ok := s.Nodes[name]; return ok })
+				f.admitted(v.Name, name, key, reply)
+			}
 		}
-	}
+	})
 }
 
 // One token, many keys at once, at all coordinators: one key gets in.
 func TestOneTokenOneKey(t *testing.T) {
-	f := startFederation(t, 3, nil, Observer{})
-	token := f.token(time.Hour)
-	for _, v := range f.voters {
-		f.wait(v.Name, "the token", func(s *state.State) bool { _, ok := s.Tokens[token.ID]; return ok })
-	}
-	var mu sync.Mutex
-	var in []string
-	var enrolling sync.WaitGroup
-	for i := range 9 {
-		name, key, at := fmt.Sprintf("n%d", i), newKey(t), f.voters[i%3].Name
-		enrolling.Go(func() {
-			_, err := f.enrolAt(at, enrolment(token, name, key))
-			if err != nil {
-				f.refused(t, err, codes.PermissionDenied, "with another key")
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			in = append(in, name)
-		})
-	}
-	enrolling.Wait()
-	s := f.member(f.leader()).replica.State()
-	if _, ok := s.Nodes[append(in, "")[0]]; len(in) != 1 || len(s.Nodes) != 1 || !ok {
-		t.Errorf("%v got in; nodes %v", in, s.Nodes)
-	}
-	if found := reused(t, s); len(found) != 1 {
-		t.Errorf("%d incidents, want 1", len(found))
-	}
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 3)
+		token := f.token(time.Hour)
+		for _, v := range f.voters {
+			f.wait(v.Name, "the token", func(s *state.State) bool { _, ok := s.Tokens[token.ID]; return ok })
+		}
+		var mu sync.Mutex
+		var in []string
+		var enrolling sync.WaitGroup
+		for i := range 9 {
+			name, key, at := fmt.Sprintf("n%d", i), newKey(t), f.voters[i%3].Name
+			enrolling.Go(func() {
+				_, err := f.enrolAt(at, enrolment(token, name, key))
+				if err != nil {
+					f.refused(t, err, codes.PermissionDenied, "with another key")
+					return
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				in = append(in, name)
+			})
+		}
+		enrolling.Wait()
+		s := f.member(f.leader()).replica.State()
+		if _, ok := s.Nodes[append(in, "")[0]]; len(in) != 1 || len(s.Nodes) != 1 || !ok {
+			t.Errorf("%v got in; nodes %v", in, s.Nodes)
+		}
+		if found := reused(t, s); len(found) != 1 {
+			t.Errorf("%d incidents, want 1", len(found))
+		}
+	})
 }
 
 // A fleet that is switched on at once, behind one address, joins with one token.
 func TestFleetJoinsAtOnce(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 3, nil, Observer{})
-	f.wait("c1", "protocol 2", func(s *state.State) bool { return s.Speaks() >= 2 })
-	const fleet = 60
-	reply, err := f.operators().CreateToken(f.ctx(),
-		&choirv1.CreateTokenRequest{LifetimeMs: 60_000, Uses: fleet})
-	if err != nil || reply.Uses != fleet {
-		t.Fatal(reply, err)
-	}
-	token, err := seal.ParseToken(reply.Token)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var all sync.WaitGroup
-	for i := range fleet + 1 {
-		client, request := choirv1.NewEnrolmentClient(f.connect(fmt.Sprint("c", 1+i%3), nil)),
-			enrolment(token, fmt.Sprint("till-", i), newKey(t))
-		all.Go(func() {
-			_, err := client.Enrol(f.ctx(), request)
-			for status.Code(err) == codes.ResourceExhausted { // as nodes do, which wait a little
-				_, err = client.Enrol(f.ctx(), request)
-			}
-			if err != nil && status.Code(err) != codes.PermissionDenied {
-				t.Errorf("till-%d: %v", i, err)
-			}
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 3)
+		f.wait("c1", "protocol 2", func(s *state.State) bool { return s.Speaks() >= 2 })
+		const fleet = 60
+		reply, err := f.operators().CreateToken(f.ctx(),
+			&choirv1.CreateTokenRequest{LifetimeMs: 60_000, Uses: fleet})
+		if err != nil || reply.Uses != fleet {
+			t.Fatal(reply, err)
+		}
+		token, err := seal.ParseToken(reply.Token)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var all sync.WaitGroup
+		for i := range fleet + 1 {
+			client, request := choirv1.NewEnrolmentClient(f.connect(fmt.Sprint("c", 1+i%3), nil)),
+				enrolment(token, fmt.Sprint("till-", i), newKey(t))
+			all.Go(func() {
+				_, err := client.Enrol(f.ctx(), request)
+				for status.Code(err) == codes.ResourceExhausted { // as nodes do, which wait a little
+					_, err = client.Enrol(f.ctx(), request)
+				}
+				if err != nil && status.Code(err) != codes.PermissionDenied {
+					t.Errorf("till-%d: %v", i, err)
+				}
+			})
+		}
+		all.Wait()
+		f.wait("c1", "the fleet", func(s *state.State) bool {
+			return len(s.Nodes) == fleet &&
+				s.Tokens[token.ID].Admitted == fleet
 		})
-	}
-	all.Wait()
-	f.wait("c1", "the fleet", func(s *state.State) bool {
-		return len(s.Nodes) == fleet &&
-			s.Tokens[token.ID].Admitted == fleet
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
@@ -20,7 +21,6 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/pause"
 	"choir.example/internal/rpc"
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/slow"
@@ -36,22 +36,45 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// testFederation is real coordinators on loopback and nodes that send what a test hands them, right
-// or wrong.
+// testFederation is real coordinators, with TLS, raft and directories, and nodes that send what a
+// test hands them, right or wrong.
 type testFederation struct {
 	t        testing.TB
+	network  network
 	dir      string
 	root     *seal.Root
 	voters   []cluster.Voter
 	operator *seal.Credential
-	clock    func() time.Time
-	ahead    atomic.Int64 // nanoseconds by which the coordinators are ahead of it
-	tune     func(*Config)
-	observe  Observer
-	memory   *fixture.Network // nil on loopback
+	ahead    atomic.Int64 // nanoseconds by which the coordinators' clocks are ahead
 
 	mu      sync.Mutex // guards the fields below
 	running map[string]*testMember
+}
+
+// network is where a federation's coordinators listen and are called.
+type network interface {
+	NewAddress() string
+	Listen(address string) (net.Listener, error)
+	Dial(ctx context.Context, address string) (net.Conn, error)
+}
+
+// inMemory is the network of a test inside synctest.Test. Outside, it panics.
+func inMemory(t testing.TB) network {
+	synctest.Wait()
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // the timers of raft and gossip run out
+	return &fixture.Network{}
+}
+
+// loopback is the network of the few tests that need real sockets or real time. Each says why.
+type loopback struct{ t testing.TB }
+
+// NewAddress avoids the kernel's own ports, which it could give away during a restart.
+func (l loopback) NewAddress() string { return freeport.Address(l.t) }
+
+func (loopback) Listen(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+
+func (loopback) Dial(ctx context.Context, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
 type testMember struct {
@@ -103,31 +126,54 @@ func algorithmJob(t testing.TB, rounds uint64, s fedavg.Settings) *choirv1.JobSp
 	}
 }
 
-// startFederation starts n coordinators and waits until they have founded the federation.
-func startFederation(t testing.TB, n int, tune func(*Config), observe Observer) *testFederation {
+// startFederation starts n coordinators in virtual time, and waits until they have founded the
+// federation. Call it inside synctest.Test. Each tune may change a coordinator before it starts.
+func startFederation(t testing.TB, n int, tune ...func(*Config, *Deps)) *testFederation {
 	t.Helper()
-	return startOn(t, nil, n, tune, observe)
+	return newFederation(t, inMemory(t)).found(n, tune...)
 }
 
-// startInMemory is startFederation without sockets, for tests inside synctest.Test.
-func startInMemory(t testing.TB, n int) *testFederation {
-	t.Helper()
-	t.Cleanup(func() { time.Sleep(time.Minute) }) // virtual; timers of raft and gossip run out
-	return startOn(t, &fixture.Network{}, n, nil, Observer{})
+// observed has the coordinators tell an observer.
+func observed(o Observer) func(*Config, *Deps) {
+	return func(_ *Config, deps *Deps) { deps.Observe = o }
 }
 
-func startOn(
-	t testing.TB, memory *fixture.Network, n int, tune func(*Config), observe Observer,
-) *testFederation {
+// newFederation makes a root and an operator. The coordinators that run later stop with the test.
+func newFederation(t testing.TB, on network) *testFederation {
 	t.Helper()
-	slow.Test(t)
 	root, err := seal.NewRoot("test", time.Now(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &testFederation{t: t, dir: t.TempDir(), root: root, clock: time.Now, tune: tune,
-		observe: observe, memory: memory, running: map[string]*testMember{}}
+	f := &testFederation{t: t, network: on, dir: t.TempDir(), root: root,
+		running: map[string]*testMember{}}
 	f.operator = f.certify(seal.RoleOperator, "operator")
+	t.Cleanup(f.stop)
+	return f
+}
+
+// found runs n founding voters, and waits until each knows the epoch keys of all.
+func (f *testFederation) found(n int, tune ...func(*Config, *Deps)) *testFederation {
+	f.t.Helper()
+	slow.Test(f.t)
+	for _, m := range f.founders(n) {
+		for _, change := range tune {
+			change(&m.cfg, &m.deps)
+		}
+		f.run(m)
+	}
+	for _, v := range f.voters {
+		f.wait(v.Name, "founded, with all epoch keys", func(s *state.State) bool {
+			return s.Cluster != "" && !slices.ContainsFunc(s.Coordinators,
+				func(c state.Coordinator) bool { return c.Epoch.Recipient == "" })
+		})
+	}
+	return f
+}
+
+// founders prepares the voters c1, c2, …, which listen but do not run yet.
+func (f *testFederation) founders(n int) []*testMember {
+	f.t.Helper()
 	var members []*testMember
 	for i := range n {
 		m := f.prepare(fmt.Sprintf("c%d", i+1))
@@ -137,16 +183,8 @@ func startOn(
 	}
 	for _, m := range members {
 		m.cfg.Voters = f.voters
-		f.run(m)
 	}
-	t.Cleanup(f.stop)
-	for _, m := range members {
-		f.wait(m.cfg.Name, "founded, with all epoch keys", func(s *state.State) bool {
-			return s.Cluster != "" && !slices.ContainsFunc(s.Coordinators,
-				func(c state.Coordinator) bool { return c.Epoch.Recipient == "" })
-		})
-	}
-	return f
+	return members
 }
 
 func (f *testFederation) certify(role seal.Role, name string) *seal.Credential {
@@ -203,42 +241,30 @@ func (f *testFederation) prepare(name string) *testMember {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	address := freeport.Address(f.t) // the kernel could give one of its own away during a restart
-	l, err := f.open(address)
+	cfg, deps := f.configure(name)
+	cfg.Cluster = "test"
+	deps.Listener = f.open(cfg.Address)
+	deps.Root, deps.Credential = f.root.Certificate(), f.certify(seal.RoleCoordinator, name)
+	deps.Issuer = &seal.Issuer{Certificate: issuer, Key: key}
+	return &testMember{cfg: cfg, deps: deps}
+}
+
+// configure gives a coordinator a directory and an address, but no identity yet.
+func (f *testFederation) configure(name string) (Config, Deps) {
+	cfg := DefaultConfig()
+	cfg.Name, cfg.Dir, cfg.Address = name, filepath.Join(f.dir, name), f.network.NewAddress()
+	cfg.Heartbeat = fixture.SteadyHeartbeat
+	return cfg, Deps{Log: fixture.Quiet(), Dial: f.network.Dial, Rand: rand.Reader,
+		Now: func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) }}
+}
+
+func (f *testFederation) open(address string) net.Listener {
+	f.t.Helper()
+	l, err := f.network.Listen(address)
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	cfg := DefaultConfig()
-	cfg.Name, cfg.Cluster, cfg.Dir, cfg.Address = name, "test", filepath.Join(f.dir, name),
-		address
-	cfg.Heartbeat = fixture.SteadyHeartbeat
-	if f.tune != nil {
-		f.tune(&cfg)
-	}
-	return &testMember{cfg: cfg, deps: Deps{
-		Log: fixture.Quiet(), Listener: l, Dial: f.dial,
-		Now: func() time.Time { return f.clock().Add(time.Duration(f.ahead.Load())) }, Rand: rand.Reader,
-		Root: f.root.Certificate(), Credential: f.certify(seal.RoleCoordinator, name),
-		Issuer: &seal.Issuer{Certificate: issuer, Key: key}, Observe: f.observe,
-	}}
-}
-
-func (f *testFederation) open(address string) (net.Listener, error) {
-	if f.memory != nil {
-		return f.memory.Listen(address)
-	}
-	return net.Listen("tcp", address)
-}
-
-func (f *testFederation) dial(ctx context.Context, address string) (net.Conn, error) {
-	if f.memory != nil {
-		return f.memory.Dial(ctx, address)
-	}
-	return dialTCP(ctx, address)
-}
-
-func dialTCP(ctx context.Context, address string) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, "tcp", address)
+	return l
 }
 
 func (f *testFederation) run(m *testMember) {
@@ -254,6 +280,9 @@ func (f *testFederation) run(m *testMember) {
 	f.running[m.cfg.Name] = m
 	f.mu.Unlock()
 	go func() { m.done <- c.Run(ctx) }()
+	if _, virtual := f.network.(*fixture.Network); virtual {
+		synctest.Wait() // its replica is open before the test reads it
+	}
 }
 
 // kill makes a coordinator vanish. The member it returns can be run again.
@@ -271,11 +300,7 @@ func (f *testFederation) kill(name string) *testMember {
 func (f *testFederation) restart(m *testMember) {
 	f.t.Helper()
 	<-m.done
-	l, err := f.open(m.cfg.Address)
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	m.deps.Listener = l
+	m.deps.Listener = f.open(m.cfg.Address)
 	f.run(&testMember{cfg: m.cfg, deps: m.deps})
 }
 
@@ -290,6 +315,7 @@ func (f *testFederation) stop() {
 			f.t.Errorf("%s: %v", name, err)
 		}
 	}
+	clear(f.running)
 }
 
 func (f *testFederation) member(name string) *testMember {
@@ -318,17 +344,15 @@ func (f *testFederation) leader() string {
 	return name
 }
 
+// eventually checks cond until it holds, ever less often: virtual time is free, but looking is not.
 func (f *testFederation) eventually(what string, cond func() bool) {
 	f.t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	end := time.After(30 * time.Second)
-	for !cond() {
-		select {
-		case <-tick.C:
-		case <-end:
+	end := time.Now().Add(30 * time.Second)
+	for gap := time.Millisecond; !cond(); gap = min(2*gap, 32*time.Millisecond) {
+		if time.Now().After(end) {
 			f.t.Fatalf("not within 30 s: %s", what)
 		}
+		time.Sleep(gap)
 	}
 }
 
@@ -377,7 +401,7 @@ func (f *testFederation) connect(name string, cred *seal.Credential) *grpc.Clien
 		}
 	}
 	conn, err := grpc.NewClient("passthrough:///"+address, append(rpc.Client(),
-		grpc.WithContextDialer(f.dial),
+		grpc.WithContextDialer(f.network.Dial),
 		grpc.WithTransportCredentials(credentials.NewTLS(seal.ClientTLS(cred, f.root.Certificate(),
 			time.Now, cluster.ProtoGRPC, nil))))...)
 	if err != nil {
@@ -498,16 +522,19 @@ func (n *testNode) at(coordinator string) choirv1.NodesClient {
 	return choirv1.NewNodesClient(n.f.connect(coordinator, n.cred))
 }
 
+// pollPause follows a poll without a task. A coordinator answers at once while the node lacks a
+// release, and virtual time stands still as long as anybody works.
+const pollPause = 50 * time.Millisecond
+
 // poll waits for the node's next task.
 func (n *testNode) poll(coordinator string) *choirv1.Task {
 	n.f.t.Helper()
-	patience, cancel := context.WithTimeout(n.f.t.Context(), 30*time.Second)
-	defer cancel()
-	for {
-		reply, err := n.at(coordinator).Poll(n.f.ctx(),
+	patience := time.Now().Add(30 * time.Second)
+	for client := n.at(coordinator); ; time.Sleep(pollPause) {
+		reply, err := client.Poll(n.f.ctx(),
 			&choirv1.PollRequest{Roster: 1, Done: n.done, WaitMs: 20_000, Protocol: n.speaks})
-		if status.Code(err) == codes.Unavailable && patience.Err() == nil { // an election is under way
-			pause.For(patience, 50*time.Millisecond)
+		if status.Code(err) == codes.Unavailable && time.Now().Before(patience) {
+			client = n.at(coordinator) // an election is under way, or a restart
 			continue
 		}
 		if err != nil {
@@ -585,7 +612,7 @@ func (n *testNode) answer(coordinator string, t *choirv1.Task, q int32) audit.Re
 }
 
 // heard repeats a call while it is unavailable: a coordinator that knows of no leader says "send to
-// another", and on a busy machine an election may come at any time.
+// another", and an election may be under way.
 func heard[T any](t testing.TB, what string, call func() (T, error)) (out T) {
 	t.Helper()
 	var err error

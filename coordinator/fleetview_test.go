@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/state"
@@ -69,30 +70,32 @@ func reportOfOnly(models ...string) *choirv1.NodeReport {
 // What a node tells one coordinator, operators read at another.
 func TestReportsReachOperators(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 3, nil, Observer{})
-	node, began := f.enrol("a", "b")[0], time.Now().Add(-time.Second)
-	if _, err := node.at("c1").Poll(f.ctx(), &choirv1.PollRequest{Roster: 1, WaitMs: 1,
-		Protocol: protocol.Current,
-		Report:   &choirv1.NodeReport{Version: "v7.7", Trouble: "<no roster>"}}); err != nil {
-		t.Fatal(err)
-	}
-	var nodes []*choirv1.NodeStatus
-	operators := f.operatorsAt("c2")
-	f.eventually("c2 has the report", func() bool {
-		reply, err := operators.ListNodes(f.ctx(), &choirv1.ListNodesRequest{})
-		nodes = reply.GetNodes()
-		return err == nil && nodes[0].Report.GetVersion() == "v7.7"
-	})
-	if a := nodes[0]; a.LastContactMs < began.UnixMilli() ||
-		a.CertificateExpiresMs <= a.LastContactMs || nodes[1].Report != nil {
-		t.Errorf("nodes: %v", nodes)
-	}
-	_, page := f.ask(f.browser("c2", f.operator), http.MethodGet, "/nodes")
-	for _, want := range []string{"v7.7", "cannot take releases: &lt;no roster&gt;", "no report"} {
-		if !strings.Contains(page, want) {
-			t.Errorf("the console lacks %q: %s", want, page)
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 3)
+		node, began := f.enrol("a", "b")[0], time.Now().Add(-time.Second)
+		if _, err := node.at("c1").Poll(f.ctx(), &choirv1.PollRequest{Roster: 1, WaitMs: 1,
+			Protocol: protocol.Current,
+			Report:   &choirv1.NodeReport{Version: "v7.7", Trouble: "<no roster>"}}); err != nil {
+			t.Fatal(err)
 		}
-	}
+		var nodes []*choirv1.NodeStatus
+		operators := f.operatorsAt("c2")
+		f.eventually("c2 has the report", func() bool {
+			reply, err := operators.ListNodes(f.ctx(), &choirv1.ListNodesRequest{})
+			nodes = reply.GetNodes()
+			return err == nil && nodes[0].Report.GetVersion() == "v7.7"
+		})
+		if a := nodes[0]; a.LastContactMs < began.UnixMilli() ||
+			a.CertificateExpiresMs <= a.LastContactMs || nodes[1].Report != nil {
+			t.Errorf("nodes: %v", nodes)
+		}
+		_, page := f.ask(f.browser("c2", f.operator), http.MethodGet, "/nodes")
+		for _, want := range []string{"v7.7", "cannot take releases: &lt;no roster&gt;", "no report"} {
+			if !strings.Contains(page, want) {
+				t.Errorf("the console lacks %q: %s", want, page)
+			}
+		}
+	})
 }
 
 // motleyFleet has 5,000 nodes that all report something else. Node i was heard i minutes ago, and

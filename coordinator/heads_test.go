@@ -15,7 +15,7 @@ import (
 // Each coordinator proves that its head extends the one that a node got from another.
 func TestCoordinatorsProveEachOthersHeads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := startInMemory(t, 3)
+		f := startFederation(t, 3)
 		n := f.enrol("n1")[0]
 		prove := func(at string, newest bool, sizes ...uint64) (audit.Head, []*choirv1.LogPrefix, error) {
 			reply, err := choirv1.NewHeadsClient(f.connect(at, n.cred)).Prove(f.ctx(),

@@ -2,45 +2,32 @@ package coordinator
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/slow"
 	"choir.example/privacy/seal"
 )
 
-// diskConfig is a coordinator whose identity lies on disk.
-func diskConfig(t testing.TB, dir, name string) (Config, Deps) {
-	cfg := DefaultConfig()
-	cfg.Name, cfg.Dir, cfg.Address, cfg.Heartbeat = name, filepath.Join(dir, name),
-		freeport.Address(t), fixture.SteadyHeartbeat
-	return cfg, Deps{Log: fixture.Quiet(), Now: time.Now, Rand: rand.Reader}
-}
-
+// founded returns a founder's directory. It has no listener and no dialer, so a coordinator that
+// runs on it uses real sockets, as a deployed one does.
 func founded(t testing.TB) (*seal.Root, Config, Deps) {
 	t.Helper()
-	root, err := seal.NewRoot("test", time.Now(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cfg, deps := diskConfig(t, t.TempDir(), "c1")
-	cfg.Cluster = "test"
-	if err := Found(cfg, deps, root); err != nil {
-		t.Fatal(err)
-	}
-	return root, cfg, deps
+	f := newFederation(t, loopback{t})
+	cfg, deps := f.bootstrap()
+	deps.Dial = nil
+	return f.root, cfg, deps
 }
 
 // A directory that Found has furnished is a coordinator: run twice in a row it stays the same one.
+// It runs in real time, as the coordinator opens and frees a real port by itself.
 func TestFoundedCoordinatorRuns(t *testing.T) {
 	t.Parallel()
 	_, cfg, deps := founded(t)
@@ -142,38 +129,34 @@ func TestIdentityIsSealed(t *testing.T) {
 func TestLostRaftLogIsRefused(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
-	root, cfg, deps := founded(t)
-	log, id := filepath.Join(cfg.Dir, cluster.LogFile), filepath.Join(cfg.Dir, identityFile)
-	if err := os.Rename(log, log+".away"); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := New(cfg, deps); err == nil || !strings.Contains(err.Error(), "is missing") ||
-		!strings.Contains(err.Error(), "join again") {
-		t.Errorf("without its log: %v", err)
-	}
-	if err := errors.Join(os.Rename(log+".away", log), os.Remove(id)); err != nil {
-		t.Fatal(err)
-	}
-	if err := Found(cfg, deps, root); err != nil {
-		t.Error("founded again after an interruption:", err)
-	}
-	c, err := New(cfg, deps)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error, 1)
-	go func() { done <- c.Run(ctx) }()
-	_, err = c.replica.Wait(fixture.Within(t, 20*time.Second),
-		func(s *state.State) bool { return s.Cluster == "test" })
-	cancel()
-	if err := errors.Join(err, <-done, os.Remove(id)); err != nil {
-		t.Fatal(err)
-	}
-	if err := Found(cfg, deps, root); err == nil ||
-		!strings.Contains(err.Error(), "identity is missing") {
-		t.Errorf("founded on a log that was used: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := newFederation(t, inMemory(t))
+		cfg, deps := f.bootstrap()
+		log, id := filepath.Join(cfg.Dir, cluster.LogFile), filepath.Join(cfg.Dir, identityFile)
+		if err := os.Rename(log, log+".away"); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := New(cfg, deps); err == nil || !strings.Contains(err.Error(), "is missing") ||
+			!strings.Contains(err.Error(), "join again") {
+			t.Errorf("without its log: %v", err)
+		}
+		if err := errors.Join(os.Rename(log+".away", log), os.Remove(id)); err != nil {
+			t.Fatal(err)
+		}
+		if err := Found(cfg, deps, f.root); err != nil {
+			t.Error("founded again after an interruption:", err)
+		}
+		f.start(cfg, deps)
+		f.wait("c1", "founded", func(s *state.State) bool { return s.Cluster == "test" })
+		f.stop()
+		if err := os.Remove(id); err != nil {
+			t.Fatal(err)
+		}
+		if err := Found(cfg, deps, f.root); err == nil ||
+			!strings.Contains(err.Error(), "identity is missing") {
+			t.Errorf("founded on a log that was used: %v", err)
+		}
+	})
 }
 
 // A coordinator whose data key is gone makes no other beside what the lost one sealed, and says

@@ -1,15 +1,19 @@
 package coordinator
 
 import (
+	"context"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 
+	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/slow"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -47,9 +51,24 @@ func (f *testFederation) released() state.Release {
 // readyz is whether a coordinator says that it is ready, and why not.
 func readyz(m *testMember) string { return healthPage(m, "/readyz") }
 
-// healthPage is a page of a coordinator's health listener.
+// healthPage is a page that a coordinator serves on its health listener, here one in memory.
 func healthPage(m *testMember, path string) string {
-	reply, err := http.Get("http://" + m.cfg.Health + path)
+	var memory fixture.Network
+	address := memory.NewAddress()
+	l, err := memory.Listen(address)
+	if err != nil {
+		return err.Error()
+	}
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	serving.Go(func() { m.serveHealth(ctx, l) })
+	client := http.Client{Transport: &http.Transport{
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			return memory.Dial(ctx, address)
+		}}}
+	reply, err := client.Get("http://" + address + path)
 	if err != nil {
 		return err.Error()
 	}
@@ -62,23 +81,25 @@ func healthPage(m *testMember, path string) string {
 // is ready. No release is lost with them.
 func TestReleaseOutlivesEveryDisk(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 3, func(c *Config) { c.Health = freeport.Address(t) }, Observer{})
-	rel := f.released()
-	for range 2 {
-		for _, v := range f.voters {
-			m := f.kill(v.Name)
-			if err := os.RemoveAll(filepath.Join(m.cfg.Dir, "blobs")); err != nil {
-				t.Fatal(err)
-			}
-			f.restart(m)
-			f.eventually(v.Name+" is ready", func() bool { return readyz(f.member(v.Name)) == "ok\n" })
-			for _, x := range rel.Variants {
-				if _, err := f.member(v.Name).blobs.Local(x.Blob); x.Published && err != nil {
-					t.Fatalf("%s is ready without %s of the release: %v", v.Name, x.Name, err)
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 3)
+		rel := f.released()
+		for range 2 {
+			for _, v := range f.voters {
+				m := f.kill(v.Name)
+				if err := os.RemoveAll(filepath.Join(m.cfg.Dir, "blobs")); err != nil {
+					t.Fatal(err)
+				}
+				f.restart(m)
+				f.eventually(v.Name+" is ready", func() bool { return readyz(f.member(v.Name)) == "ok\n" })
+				for _, x := range rel.Variants {
+					if _, err := f.member(v.Name).blobs.Local(x.Blob); x.Published && err != nil {
+						t.Fatalf("%s is ready without %s of the release: %v", v.Name, x.Name, err)
+					}
 				}
 			}
 		}
-	}
+	})
 }
 
 // A blob that is deleted under a running coordinator is missed at once and fetched again. One that
@@ -86,47 +107,49 @@ func TestReleaseOutlivesEveryDisk(t *testing.T) {
 func TestReadinessNamesWhatIsLost(t *testing.T) {
 	slow.Proof(t)
 	t.Parallel()
-	f := startFederation(t, 2, nil, Observer{})
-	rel := f.released()
-	gone := rel.Variants[0].Blob
-	for _, v := range f.voters {
-		f.eventually(v.Name+" is ready", func() bool { return f.member(v.Name).ready() == nil })
-	}
-	c1, c2 := f.member("c1"), f.member("c2")
-	body, err := c1.blobs.Local(gone)
-	if err != nil {
-		t.Fatal(err)
-	}
-	remove := func(c *testMember) {
-		t.Helper()
-		c.blobs.DropCache()
-		if err := os.Remove(c.blobs.Path(gone)); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 2)
+		rel := f.released()
+		gone := rel.Variants[0].Blob
+		for _, v := range f.voters {
+			f.eventually(v.Name+" is ready", func() bool { return f.member(v.Name).ready() == nil })
+		}
+		c1, c2 := f.member("c1"), f.member("c2")
+		body, err := c1.blobs.Local(gone)
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	remove(c1)
-	f.eventually("c1 has fetched it again",
-		func() bool { return c1.ready() == nil && c1.blobs.Has(gone) })
+		remove := func(c *testMember) {
+			t.Helper()
+			c.blobs.DropCache()
+			if err := os.Remove(c.blobs.Path(gone)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		remove(c1)
+		f.eventually("c1 has fetched it again",
+			func() bool { return c1.ready() == nil && c1.blobs.Has(gone) })
 
-	done, err := c1.blobs.Acquire(t.Context(), gone) // c1 is kept from fetching while both lose it
-	if err != nil {
-		t.Fatal(err)
-	}
-	remove(c1)
-	if err := c1.ready(); err == nil || !strings.Contains(err.Error(), "release 1 of toy") {
-		t.Errorf("at once: %v", err)
-	}
-	remove(c2)
-	done()
-	for _, c := range []*testMember{c1, c2} {
-		f.eventually("the loss is named", func() bool {
-			err := c.ready()
-			return err != nil && strings.Contains(err.Error(), "release 1 of toy (float32, blob ") &&
-				strings.Contains(err.Error(), "no coordinator that answers has it")
-		})
-	}
-	if _, err := c2.blobs.Put(body); err != nil { // from a backup of the directory
-		t.Fatal(err)
-	}
-	f.eventually("both have it again", func() bool { return c1.ready() == nil && c2.ready() == nil })
+		done, err := c1.blobs.Acquire(t.Context(), gone) // c1 is kept from fetching while both lose it
+		if err != nil {
+			t.Fatal(err)
+		}
+		remove(c1)
+		if err := c1.ready(); err == nil || !strings.Contains(err.Error(), "release 1 of toy") {
+			t.Errorf("at once: %v", err)
+		}
+		remove(c2)
+		done()
+		for _, c := range []*testMember{c1, c2} {
+			f.eventually("the loss is named", func() bool {
+				err := c.ready()
+				return err != nil && strings.Contains(err.Error(), "release 1 of toy (float32, blob ") &&
+					strings.Contains(err.Error(), "no coordinator that answers has it")
+			})
+		}
+		if _, err := c2.blobs.Put(body); err != nil { // from a backup of the directory
+			t.Fatal(err)
+		}
+		f.eventually("both have it again", func() bool { return c1.ready() == nil && c2.ready() == nil })
+	})
 }

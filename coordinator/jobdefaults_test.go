@@ -3,6 +3,7 @@ package coordinator
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
@@ -12,33 +13,35 @@ import (
 // A node counts as older by its last poll, also after a restart. One that never polled does not.
 func TestStatusNamesOlderNodes(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	nodes := f.enrol("current", "old", "silent")
-	poll := func(n *testNode, speaks uint32) {
-		heard(t, "poll", func() (*choirv1.PollReply, error) {
-			return n.at("c1").Poll(f.ctx(), &choirv1.PollRequest{Roster: 1, Protocol: speaks})
-		})
-	}
-	check := func(want ...string) {
-		t.Helper()
-		got := heard(t, "status", func() (*choirv1.StatusReply, error) {
-			return f.operators().GetStatus(f.ctx(), &choirv1.StatusRequest{OlderNodes: true})
-		})
-		if !slices.Equal(got.OlderNodes, want) || int(got.OlderCount) != len(want) ||
-			got.Protocol != protocol.Current {
-			t.Errorf("%v, want older nodes %v", got, want)
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		nodes := f.enrol("current", "old", "silent")
+		poll := func(n *testNode, speaks uint32) {
+			heard(t, "poll", func() (*choirv1.PollReply, error) {
+				return n.at("c1").Poll(f.ctx(), &choirv1.PollRequest{Roster: 1, Protocol: speaks})
+			})
 		}
-	}
-	check()
-	poll(nodes[0], protocol.Current)
-	poll(nodes[1], protocol.V2)
-	check("old")
-	if err := f.member("c1").presence.Save(); err != nil {
-		t.Fatal(err)
-	}
-	f.restart(f.kill("c1"))
-	f.wait("c1", "the log", func(s *state.State) bool { return len(s.Nodes) == 3 })
-	check("old")
-	poll(nodes[1], protocol.Current)
-	check()
+		check := func(want ...string) {
+			t.Helper()
+			got := heard(t, "status", func() (*choirv1.StatusReply, error) {
+				return f.operators().GetStatus(f.ctx(), &choirv1.StatusRequest{OlderNodes: true})
+			})
+			if !slices.Equal(got.OlderNodes, want) || int(got.OlderCount) != len(want) ||
+				got.Protocol != protocol.Current {
+				t.Errorf("%v, want older nodes %v", got, want)
+			}
+		}
+		check()
+		poll(nodes[0], protocol.Current)
+		poll(nodes[1], protocol.V2)
+		check("old")
+		if err := f.member("c1").presence.Save(); err != nil {
+			t.Fatal(err)
+		}
+		f.restart(f.kill("c1"))
+		f.wait("c1", "the log", func(s *state.State) bool { return len(s.Nodes) == 3 })
+		check("old")
+		poll(nodes[1], protocol.Current)
+		check()
+	})
 }

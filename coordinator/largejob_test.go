@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/canon/blob"
@@ -16,33 +17,36 @@ import (
 // Only a job that no log entry holds has its schema in a blob. That blob is live, also after the
 // job's end, so it is kept, repaired and backed up.
 func TestLargeSchemaIsALiveBlob(t *testing.T) {
-	f := startFederation(t, 1, nil, Observer{})
-	m := f.member("c1")
-	f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
-	for name, size := range map[string]int{"small": 63 << 10, "large": 64 << 10} {
-		spec := testJob(t, 1)
-		schema, err := data.ParseSchema(spec.Schema)
-		if err != nil {
-			t.Fatal(err)
-		}
-		schema.Ignore = []string{strings.Repeat("x", size-len(spec.Schema))}
-		spec.Name, spec.Schema = name, schema.Encode()
-		f.submit(spec)
-		s, ended := state.New(), *m.replica.State().Jobs[name]
-		ended.State, s.Jobs[name] = state.JobFinished, &ended
-		id, logged := state.Digest(blob.ID(spec.Schema)), ended.MustSpec()
-		got := []bool{m.blobs.Has(id), slices.Contains(liveBlobs(s), id), public(s, id),
-			logged.Protocol == protocol.V3, !bytes.Equal(logged.Schema, spec.Schema)}
-		if slices.Contains(got, name == "small") {
-			t.Errorf("%s: stored, live, public, needs protocol 3, outlined: %v", name, got)
-		}
-		logged.Name = "again"
-		if name == "large" {
-			_, err := m.submit(t.Context(), &choirv1.SubmitJobRequest{Spec: logged},
-				func() error { return nil })
-			if err == nil || !strings.Contains(err.Error(), "want the schema itself") {
-				t.Errorf("an outline was submitted: %v", err)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		m := f.member("c1")
+		f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
+		for name, size := range map[string]int{"small": 63 << 10, "large": 64 << 10} {
+			spec := testJob(t, 1)
+			schema, err := data.ParseSchema(spec.Schema)
+			if err != nil {
+				t.Fatal(err)
+			}
+			schema.Ignore = []string{strings.Repeat("x", size-len(spec.Schema))}
+			spec.Name, spec.Schema = name, schema.Encode()
+			f.submit(spec)
+			s, ended := state.New(), *m.replica.State().Jobs[name]
+			ended.State, s.Jobs[name] = state.JobFinished, &ended
+			id, logged := state.Digest(blob.ID(spec.Schema)), ended.MustSpec()
+			got := []bool{m.blobs.Has(id), slices.Contains(liveBlobs(s), id), public(s, id),
+				logged.Protocol == protocol.V3, !bytes.Equal(logged.Schema, spec.Schema)}
+			if slices.Contains(got, name == "small") {
+				t.Errorf("%s: stored, live, public, needs protocol 3, outlined: %v", name, got)
+			}
+			logged.Name = "again"
+			if name == "large" {
+				_, err := m.submit(t.Context(), &choirv1.SubmitJobRequest{Spec: logged},
+					func() error { return nil })
+				if err == nil || !strings.Contains(err.Error(), "want the schema itself") {
+					t.Errorf("an outline was submitted: %v", err)
+				}
 			}
 		}
-	}
+	})
 }

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/state"
@@ -227,13 +226,12 @@ func TestGuardRestoreSkipsUsedRounds(t *testing.T) {
 		f.finished()
 		old := f.kill("c1")
 		<-old.done
-		cfg, deps := diskConfig(t, f.dir, "new")
+		cfg, deps := f.configure("new")
 		cfg.Address = old.cfg.Address
 		if _, err := Restore(cfg, deps, f.root, bytes.NewReader(file), 0); err != nil {
 			t.Fatal(err)
 		}
-		deps.Dial = f.dial
-		deps.Listener, _ = f.memory.Listen(cfg.Address)
+		deps.Listener = f.open(cfg.Address)
 		f.voters[0].Name = "new"
 		f.run(&testMember{cfg: cfg, deps: deps})
 		time.Sleep(time.Second)
@@ -392,7 +390,6 @@ func TestMaskedRoundsOutliveTheirLeaders(t *testing.T) {
 			}
 			f.restart(old)
 			time.Sleep(time.Second)
-			synctest.Wait() // its replica is open before the test reads it
 		}
 		j := f.finished()
 		for round := range uint64(6) {

@@ -168,20 +168,16 @@ func TestHaltEndsAWaitingRound(t *testing.T) {
 
 // expect tells the nodes, before they start, of a coordinator that the result lets join.
 func (f *maskedFleet) expect(name string) (join func()) {
-	cfg, deps := diskConfig(f.t, f.dir, name)
-	deps.Dial = f.dial
+	cfg, deps := f.configure(name)
 	f.voters = append(f.voters, cluster.Voter{Name: name, Address: cfg.Address})
 	return func() {
 		token, joined := f.joinToken(), make(chan error, 1)
 		go func() { joined <- Join(f.t.Context(), cfg, deps, token) }()
 		f.approve(name)
-		err := <-joined
-		if err == nil {
-			deps.Listener, err = f.open(cfg.Address)
-		}
-		if err != nil {
+		if err := <-joined; err != nil {
 			f.t.Fatal(err)
 		}
+		deps.Listener = f.open(cfg.Address)
 		f.run(&testMember{cfg: cfg, deps: deps})
 		f.voting(name)
 	}

@@ -88,7 +88,7 @@ var (
 func withMaskedFleet(t *testing.T, coordinators, nodes int, test func(*testing.T, *maskedFleet)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := &maskedFleet{testFederation: startInMemory(t, coordinators),
+		f := &maskedFleet{testFederation: startFederation(t, coordinators),
 			held: map[sentBy]*encoding.Held{}, ended: map[sentBy]string{}}
 		f.wait(f.leader(), "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 		var names []string
@@ -227,7 +227,7 @@ func (n *maskedNode) hangUp() {
 func (n *maskedNode) call(ctx context.Context, do func(*grpc.ClientConn) error) error {
 	for _, v := range n.f.voters[len(n.conns):] {
 		conn, err := grpc.NewClient("passthrough:///"+v.Address, append(rpc.Client(),
-			grpc.WithContextDialer(n.line.Over(n.f.dial)),
+			grpc.WithContextDialer(n.line.Over(n.f.network.Dial)),
 			grpc.WithTransportCredentials(credentials.NewTLS(seal.ClientTLS(n.cred,
 				n.f.root.Certificate(), time.Now, cluster.ProtoGRPC, nil))))...)
 		if err != nil {

@@ -20,13 +20,13 @@ func (f *testFederation) withMemory(name, size string) {
 	m := f.kill(name)
 	m.cfg.Memory = size
 	f.restart(m)
-	synctest.Wait()
 	f.leader()
 }
 
 func TestJobTooLargeIsRefused(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := startInMemory(t, 1)
+		f := startFederation(t, 1)
 		f.withMemory("c1", "1GiB")
 		median := algorithmJob(t, 1, fedavg.Settings{Robust: fedavg.RobustSettings{Rule: "median"},
 			Architecture: model.Architecture{Name: "mlp", Hidden: []int{1000, 1000}}})
@@ -63,8 +63,9 @@ func TestJobTooLargeIsRefused(t *testing.T) {
 // A coordinator that comes back with too little memory ends the job with the figures, also in an
 // open round. With more memory the job continues.
 func TestJobTooLargeAfterARestart(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := startInMemory(t, 1)
+		f := startFederation(t, 1)
 		f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 		nodes := f.enrol("n1")
 		f.submit(testJob(t, 1, 1000, 1000))
@@ -88,8 +89,9 @@ func TestJobTooLargeAfterARestart(t *testing.T) {
 
 // A follower that is too small for a job sends its updates elsewhere.
 func TestSmallFollowerTakesNoUpdates(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := startInMemory(t, 3)
+		f := startFederation(t, 3)
 		small := "c1"
 		if f.leader() == small {
 			small = "c2"

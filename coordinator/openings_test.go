@@ -2,35 +2,40 @@ package coordinator
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 // A task says how much of its round's time is left, so that a node that comes late trains no longer
 // than the round waits. A new leader starts the time anew.
 func TestTaskSaysWhatTimeIsLeft(t *testing.T) {
-	f, nodes, tasks := trained(t, 1, Observer{}, "n1", "n2")
-	late, first, m := nodes[1], tasks[0], f.member("c1")
-	late.done = nil // it has not been given its task yet
-	spec := first.Job
-	f.eventually("the opening is seen",
-		func() bool { return !m.rounds.Openings.Of(first.Key).At.IsZero() })
-	const day = 10 * time.Minute
-	for _, c := range []struct {
-		gone      time.Duration
-		low, most uint64
-	}{
-		{0, spec.DurationMs / 2, spec.DurationMs},
-		{time.Duration(spec.DurationMs) * time.Millisecond / 2, 1, spec.DurationMs / 2},
-		{day, 1, 1},
-	} {
-		f.ahead.Store(int64(c.gone))
-		if got := late.look("c1").Task.RemainingMs; got < c.low || got > c.most {
-			t.Errorf("after %v of %d ms: %d ms are left, want %d to %d", c.gone, spec.DurationMs, got, c.low,
-				c.most)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, nodes, tasks := trained(t, 1, Observer{}, "n1", "n2")
+		late, first, m := nodes[1], tasks[0], f.member("c1")
+		late.done = nil // it has not been given its task yet
+		spec := first.Job
+		f.eventually("the opening is seen",
+			func() bool { return !m.rounds.Openings.Of(first.Key).At.IsZero() })
+		const day = 10 * time.Minute
+		for _, c := range []struct {
+			gone      time.Duration
+			low, most uint64
+		}{
+			{0, spec.DurationMs / 2, spec.DurationMs},
+			{time.Duration(spec.DurationMs) * time.Millisecond / 2, 1, spec.DurationMs / 2},
+			{day, 1, 1},
+		} {
+			f.ahead.Store(int64(c.gone))
+			if got := late.look("c1").Task.RemainingMs; got < c.low || got > c.most {
+				t.Errorf("after %v of %d ms: %d ms are left, want %d to %d",
+					c.gone, spec.DurationMs, got, c.low,
+					c.most)
+			}
 		}
-	}
-	m.rounds.Openings.Note(first.Key, m.deps.Now().Add(-day), m.replica.Term()-1)
-	if got := late.look("c1").Task.RemainingMs; got != spec.DurationMs {
-		t.Errorf("under another leader %d ms are left, want all %d", got, spec.DurationMs)
-	}
+		m.rounds.Openings.Note(first.Key, m.deps.Now().Add(-day), m.replica.Term()-1)
+		if got := late.look("c1").Task.RemainingMs; got != spec.DurationMs {
+			t.Errorf("under another leader %d ms are left, want all %d", got, spec.DurationMs)
+		}
+	})
 }

@@ -40,7 +40,7 @@ func (f *testFederation) checkBundle() {
 // proposes commands of its own gets neither an order nor a confirmation past the others.
 func TestOrdersWithALyingCoordinator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := startInMemory(t, 3)
+		f := startFederation(t, 3)
 		f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 		rel, nodes, liar := f.released(), f.enrol("b", "c", "d", "e", "f", "g"), f.member("c2")
 		ada, gone := f.certify(seal.RoleOperator, "ada"), f.certify(seal.RoleOperator, "ada")
@@ -99,7 +99,7 @@ func TestOrdersWithALyingCoordinator(t *testing.T) {
 // A job that arrives at a recalled model again ends there.
 func TestRecalledModelIsNotTrainedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := startInMemory(t, 1)
+		f := startFederation(t, 1)
 		f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 		node, ada := f.enrol("a")[0], f.certify(seal.RoleOperator, "ada")
 		train := func(name string, rounds int) *state.State {
@@ -145,7 +145,7 @@ func TestRecallMovesOlderNodes(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := startInMemory(t, 1)
+				f := startFederation(t, 1)
 				f.releaseFor(c.protocols)
 				var nodes []*testNode
 				for i, speaks := range c.speaks {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
@@ -80,72 +81,75 @@ func TestListsHavePages(t *testing.T) {
 // others.
 func TestWatchersGetWhatIsNew(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	n := f.enrol("a")[0]
-	spec := testJob(t, 12)
-	f.submit(spec)
-	watch, err := f.operators().WatchJob(f.ctx(),
-		&choirv1.GetJobRequest{Name: "job", Last: 2, Changes: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	whole, err := jobwatch.Open(f.ctx(), f.operators(), "job")
-	if err != nil {
-		t.Fatal(err)
-	}
-	worked := make(chan struct{})
-	go func() {
-		defer close(worked)
-		n.work("c1", func() bool { return f.member("c1").replica.State().Jobs["job"].Ended() })
-	}()
-	sent, over := 0, map[string]bool{}
-	for {
-		j, err := watch.Recv()
-		if errors.Is(err, io.EOF) {
-			break
-		}
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		n := f.enrol("a")[0]
+		spec := testJob(t, 12)
+		f.submit(spec)
+		watch, err := f.operators().WatchJob(f.ctx(),
+			&choirv1.GetJobRequest{Name: "job", Last: 2, Changes: true})
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, r := range j.Rounds {
-			sent++
-			if key := fmt.Sprint(r.Round, r.Attempt); over[key] {
-				t.Errorf("round %d was sent after it had closed", r.Round)
-			} else {
-				over[key] = r.State == state.PhaseClosed
+		whole, err := jobwatch.Open(f.ctx(), f.operators(), "job")
+		if err != nil {
+			t.Fatal(err)
+		}
+		worked := make(chan struct{})
+		go func() {
+			defer close(worked)
+			n.work("c1", func() bool { return f.member("c1").replica.State().Jobs["job"].Ended() })
+		}()
+		sent, over := 0, map[string]bool{}
+		for {
+			j, err := watch.Recv()
+			if errors.Is(err, io.EOF) {
+				break
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, r := range j.Rounds {
+				sent++
+				if key := fmt.Sprint(r.Round, r.Attempt); over[key] {
+					t.Errorf("round %d was sent after it had closed", r.Round)
+				} else {
+					over[key] = r.State == state.PhaseClosed
+				}
 			}
 		}
-	}
-	<-worked
-	var last *choirv1.JobStatus
-	for {
-		j, err := whole.Recv()
-		if errors.Is(err, io.EOF) {
-			break
+		<-worked
+		var last *choirv1.JobStatus
+		for {
+			j, err := whole.Recv()
+			if errors.Is(err, io.EOF) {
+				break
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			last = j
 		}
-		if err != nil {
-			t.Fatal(err)
+		want := f.jobStatus("job")
+		if len(want.Rounds) < 13 || len(over) != len(want.Rounds) || sent > 5*len(want.Rounds) {
+			t.Errorf("%d attempts of %d, sent %d times", len(over), len(want.Rounds), sent)
 		}
-		last = j
-	}
-	want := f.jobStatus("job")
-	if len(want.Rounds) < 13 || len(over) != len(want.Rounds) || sent > 5*len(want.Rounds) {
-		t.Errorf("%d attempts of %d, sent %d times", len(over), len(want.Rounds), sent)
-	}
-	same := func(a, b *choirv1.RoundStatus) bool { // but for models deleted meanwhile
-		return a.Round == b.Round && a.Attempt == b.Attempt && a.State == b.State &&
-			proto.Equal(a.Evaluation, b.Evaluation)
-	}
-	if last.Earlier != 0 || !slices.EqualFunc(last.Rounds, want.Rounds, same) {
-		t.Errorf("whoever put the changes together has %d attempts of %d, or others", len(last.Rounds),
-			len(want.Rounds))
-	}
-	part, err := f.operators().GetJob(f.ctx(), &choirv1.GetJobRequest{Name: "job", Last: 3, Before: 5})
-	if err != nil || part.Earlier != 2 || !slices.EqualFunc(part.Rounds, want.Rounds[2:5], same) {
-		t.Errorf("attempts 2 to 4: %v, %v", part, err)
-	}
-	if ten, err := jobwatch.Get(f.ctx(), f.operators(), "job", 10); err != nil ||
-		int(ten.Earlier) != len(want.Rounds)-10 || len(ten.Rounds) != 10 {
-		t.Errorf("the latest 10: %d after %d, %v", len(ten.GetRounds()), ten.GetEarlier(), err)
-	}
+		same := func(a, b *choirv1.RoundStatus) bool { // but for models deleted meanwhile
+			return a.Round == b.Round && a.Attempt == b.Attempt && a.State == b.State &&
+				proto.Equal(a.Evaluation, b.Evaluation)
+		}
+		if last.Earlier != 0 || !slices.EqualFunc(last.Rounds, want.Rounds, same) {
+			t.Errorf("whoever put the changes together has %d attempts of %d, or others", len(last.Rounds),
+				len(want.Rounds))
+		}
+		part, err := f.operators().GetJob(f.ctx(),
+			&choirv1.GetJobRequest{Name: "job", Last: 3, Before: 5})
+		if err != nil || part.Earlier != 2 || !slices.EqualFunc(part.Rounds, want.Rounds[2:5], same) {
+			t.Errorf("attempts 2 to 4: %v, %v", part, err)
+		}
+		if ten, err := jobwatch.Get(f.ctx(), f.operators(), "job", 10); err != nil ||
+			int(ten.Earlier) != len(want.Rounds)-10 || len(ten.Rounds) != 10 {
+			t.Errorf("the latest 10: %d after %d, %v", len(ten.GetRounds()), ten.GetEarlier(), err)
+		}
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
@@ -88,40 +89,42 @@ func TestPublicRows(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := startFederation(t, 3, nil, Observer{})
-			nodes := f.enrol("a", "b", "c")
-			spec := algorithmJob(t, 2, c.settings)
-			if _, err := f.operators().SubmitJob(f.ctx(),
-				&choirv1.SubmitJobRequest{Spec: spec, Public: []byte(publicCSV)}); err != nil {
-				t.Fatal(err)
-			}
-			f.statistics(nodes)
-			for round := uint64(1); round <= 2; round++ {
-				tasks := f.tasks(nodes)
-				if round == 2 {
-					f.kill(f.leader())
-				}
-				leader := f.leader()
-				var sent []fedavg.Named
-				for i, n := range nodes {
-					p := n.payload(tasks[i], int32(100_000*(i-1)-50_000)) // one of them points elsewhere
-					sent = append(sent,
-						fedavg.Named{Node: n.name, Update: &fedavg.Update{Vectors: p.Vectors, Weight: p.Weight}})
-					n.deliver(leader, tasks[i], p)
-				}
-				r := f.round(leader, round, state.PhaseClosed)
-				settings, err := jobspec.Settings(spec)
-				if err != nil {
+			synctest.Test(t, func(t *testing.T) {
+				f := startFederation(t, 3)
+				nodes := f.enrol("a", "b", "c")
+				spec := algorithmJob(t, 2, c.settings)
+				if _, err := f.operators().SubmitJob(f.ctx(),
+					&choirv1.SubmitJobRequest{Spec: spec, Public: []byte(publicCSV)}); err != nil {
 					t.Fatal(err)
 				}
-				want := f.by(*settings, spec, r, rows, c.root, sent)
-				if got := f.params(leader, r.Next); !slices.Equal(got, want) {
-					t.Errorf("round %d: %v, want %v", round, got, want)
+				f.statistics(nodes)
+				for round := uint64(1); round <= 2; round++ {
+					tasks := f.tasks(nodes)
+					if round == 2 {
+						f.kill(f.leader())
+					}
+					leader := f.leader()
+					var sent []fedavg.Named
+					for i, n := range nodes {
+						p := n.payload(tasks[i], int32(100_000*(i-1)-50_000)) // one of them points elsewhere
+						sent = append(sent,
+							fedavg.Named{Node: n.name, Update: &fedavg.Update{Vectors: p.Vectors, Weight: p.Weight}})
+						n.deliver(leader, tasks[i], p)
+					}
+					r := f.round(leader, round, state.PhaseClosed)
+					settings, err := jobspec.Settings(spec)
+					if err != nil {
+						t.Fatal(err)
+					}
+					want := f.by(*settings, spec, r, rows, c.root, sent)
+					if got := f.params(leader, r.Next); !slices.Equal(got, want) {
+						t.Errorf("round %d: %v, want %v", round, got, want)
+					}
+					if slices.Equal(want, f.params(leader, r.Model)) {
+						t.Errorf("round %d moves nothing", round)
+					}
 				}
-				if slices.Equal(want, f.params(leader, r.Model)) {
-					t.Errorf("round %d moves nothing", round)
-				}
-			}
+			})
 		})
 	}
 }
@@ -129,24 +132,26 @@ func TestPublicRows(t *testing.T) {
 // Public rows that cannot be, or that nothing looks at, are refused before the job begins.
 func TestPublicRowsThatAreRefused(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	trust := fedavg.Settings{Robust: fedavg.RobustSettings{Rule: "fltrust"}}
-	six := trust
-	six.Robust.Root = 6
-	for _, c := range []struct {
-		settings  fedavg.Settings
-		csv, want string
-	}{
-		{fedavg.Settings{}, publicCSV, "neither the strategy nor the rule looks at public rows"},
-		{trust, "x,y\n", "public: no rows"},
-		{trust, "x,y\n0.5,true\nmany,true\n", `public:3: column x: "many" is not a number`},
-		{six, publicCSV, "root is 6, and public has 5 rows"},
-		{trust, "", "name a file of rows as public"},
-	} {
-		_, err := f.operators().SubmitJob(f.ctx(),
-			&choirv1.SubmitJobRequest{Spec: algorithmJob(t, 1, c.settings), Public: []byte(c.csv)})
-		if status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%v, want %s", err, c.want)
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		trust := fedavg.Settings{Robust: fedavg.RobustSettings{Rule: "fltrust"}}
+		six := trust
+		six.Robust.Root = 6
+		for _, c := range []struct {
+			settings  fedavg.Settings
+			csv, want string
+		}{
+			{fedavg.Settings{}, publicCSV, "neither the strategy nor the rule looks at public rows"},
+			{trust, "x,y\n", "public: no rows"},
+			{trust, "x,y\n0.5,true\nmany,true\n", `public:3: column x: "many" is not a number`},
+			{six, publicCSV, "root is 6, and public has 5 rows"},
+			{trust, "", "name a file of rows as public"},
+		} {
+			_, err := f.operators().SubmitJob(f.ctx(),
+				&choirv1.SubmitJobRequest{Spec: algorithmJob(t, 1, c.settings), Public: []byte(c.csv)})
+			if status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), c.want) {
+				t.Errorf("%v, want %s", err, c.want)
+			}
 		}
-	}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/state"
@@ -55,158 +56,162 @@ func (n *testNode) outcome(coordinator string, r audit.Receipt) *choirv1.Outcome
 func TestFederationIsRestored(t *testing.T) {
 	slow.Proof(t)
 	t.Parallel()
-	f := startOnDisk(t)
-	f.join("c2")
-	f.join("c3")
-	f.agreed()
-	nodes := f.enrol("a", "b")
-	f.rotate(false)
-	f.takenOver("c1", "c2", "c3")
-	f.submit(testJob(t, 5))
-	f.statistics(nodes)
-	answer := func(tasks []*choirv1.Task) (receipts []audit.Receipt) {
-		for i, task := range tasks {
-			receipts = append(receipts, nodes[i].answer(f.leader(), task, 1))
-		}
-		return receipts
-	}
-	answer(f.tasks(nodes))
-	kept := answer(f.tasks(nodes))
-	open := f.tasks(nodes)
-	file := f.backup()
-	opened, lost := answer(open), answer(f.tasks(nodes))
-
-	var gone []*testMember
-	for _, name := range []string{"c1", "c2", "c3"} {
-		gone = append(gone, f.kill(name))
-	}
-	if err := <-gone[2].done; err != nil {
-		t.Log(err)
-	}
-	cfg, deps := diskConfig(t, f.dir, "new")
-	cfg.Address = gone[2].cfg.Address
-	r, err := Restore(cfg, deps, f.root, bytes.NewReader(file), 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !r.Known || r.Number != 1 || strings.Join(r.Lost, " ") != "c1 c2 c3" {
-		t.Errorf("%+v", r)
-	}
-	f.voters = nil
-	f.start(cfg, deps)
-	answers := func() {
-		t.Helper()
-		f.eventually("the new coordinator leads",
-			func() bool { return f.member("new").upToDate.ready() == nil })
-		for i, n := range nodes {
-			if got := n.receipt(n.outcome("new", kept[i])); got != kept[i] {
-				t.Errorf("receipt from before the backup: %+v, was %+v", got, kept[i])
+	synctest.Test(t, func(t *testing.T) {
+		f := startOnDisk(t)
+		f.join("c2")
+		f.join("c3")
+		f.agreed()
+		nodes := f.enrol("a", "b")
+		f.rotate(false)
+		f.takenOver("c1", "c2", "c3")
+		f.submit(testJob(t, 5))
+		f.statistics(nodes)
+		answer := func(tasks []*choirv1.Task) (receipts []audit.Receipt) {
+			for i, task := range tasks {
+				receipts = append(receipts, nodes[i].answer(f.leader(), task, 1))
 			}
-			for why, update := range map[string]audit.Receipt{"abandoned: lost in restore 1": opened[i],
-				"lost in restore 1": lost[i]} {
-				said := n.outcome("new", update).GetRefusal()
-				if said == nil {
-					t.Fatalf("want %s, but the update is not refused", why)
+			return receipts
+		}
+		answer(f.tasks(nodes))
+		kept := answer(f.tasks(nodes))
+		open := f.tasks(nodes)
+		file := f.backup()
+		opened, lost := answer(open), answer(f.tasks(nodes))
+
+		var gone []*testMember
+		for _, name := range []string{"c1", "c2", "c3"} {
+			gone = append(gone, f.kill(name))
+		}
+		if err := <-gone[2].done; err != nil {
+			t.Log(err)
+		}
+		cfg, deps := f.configure("new")
+		cfg.Address = gone[2].cfg.Address
+		r, err := Restore(cfg, deps, f.root, bytes.NewReader(file), 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !r.Known || r.Number != 1 || strings.Join(r.Lost, " ") != "c1 c2 c3" {
+			t.Errorf("%+v", r)
+		}
+		f.voters = nil
+		f.start(cfg, deps)
+		answers := func() {
+			t.Helper()
+			f.eventually("the new coordinator leads",
+				func() bool { return f.member("new").upToDate.ready() == nil })
+			for i, n := range nodes {
+				if got := n.receipt(n.outcome("new", kept[i])); got != kept[i] {
+					t.Errorf("receipt from before the backup: %+v, was %+v", got, kept[i])
 				}
-				refusal, err := audit.DecodeRefusal(said.Body)
-				if err != nil || refusal.Reason != why || refusal.Update != update.Update {
-					t.Errorf("%+v, %v, want %s", refusal, err, why)
-				}
-				who, err := seal.VerifyChain(said.Chain, f.root.Certificate(), time.Now())
-				if err != nil ||
-					!seal.Verify(who.Key, audit.DomainRefusal, said.Body, said.Signatures[0].Signature) {
-					t.Errorf("the refusal is not signed by a coordinator: %+v, %v", who, err)
+				for why, update := range map[string]audit.Receipt{"abandoned: lost in restore 1": opened[i],
+					"lost in restore 1": lost[i]} {
+					said := n.outcome("new", update).GetRefusal()
+					if said == nil {
+						t.Fatalf("want %s, but the update is not refused", why)
+					}
+					refusal, err := audit.DecodeRefusal(said.Body)
+					if err != nil || refusal.Reason != why || refusal.Update != update.Update {
+						t.Errorf("%+v, %v, want %s", refusal, err, why)
+					}
+					who, err := seal.VerifyChain(said.Chain, f.root.Certificate(), time.Now())
+					if err != nil ||
+						!seal.Verify(who.Key, audit.DomainRefusal, said.Body, said.Signatures[0].Signature) {
+						t.Errorf("the refusal is not signed by a coordinator: %+v, %v", who, err)
+					}
 				}
 			}
 		}
-	}
-	answers()
-	s := f.member("new").replica.State()
-	for _, r := range s.Jobs["job"].Kept() {
-		if !f.member("new").blobs.Has(r.Next) {
-			t.Errorf("the model of round %d is gone", r.Number)
+		answers()
+		s := f.member("new").replica.State()
+		for _, r := range s.Jobs["job"].Kept() {
+			if !f.member("new").blobs.Has(r.Next) {
+				t.Errorf("the model of round %d is gone", r.Number)
+			}
 		}
-	}
-	for i, task := range f.tasks(nodes) {
-		if task.Key.Round != 3 || uint64(task.Key.Attempt) != audit.NumbersAfter(1)+1 {
-			t.Errorf("the next task is %v", task.Key)
+		for i, task := range f.tasks(nodes) {
+			if task.Key.Round != 3 || uint64(task.Key.Attempt) != audit.NumbersAfter(1)+1 {
+				t.Errorf("the next task is %v", task.Key)
+			}
+			nodes[i].answer("new", task, 1)
 		}
-		nodes[i].answer("new", task, 1)
-	}
 
-	for _, m := range gone[:2] {
-		f.again(m)
-	}
-	for _, m := range gone[:2] {
-		if err := <-f.member(m.cfg.Name).done; !errors.Is(err, ErrRemoved) {
-			t.Errorf("%s, which the restore has put out: %v", m.cfg.Name, err)
+		for _, m := range gone[:2] {
+			f.again(m)
 		}
-		f.mu.Lock()
-		delete(f.running, m.cfg.Name)
-		f.mu.Unlock()
-	}
+		for _, m := range gone[:2] {
+			if err := <-f.member(m.cfg.Name).done; !errors.Is(err, ErrRemoved) {
+				t.Errorf("%s, which the restore has put out: %v", m.cfg.Name, err)
+			}
+			f.mu.Lock()
+			delete(f.running, m.cfg.Name)
+			f.mu.Unlock()
+		}
 
-	f.voters = f.voters[:1]
-	f.again(f.kill("new"))
-	answers()
-	if err := os.RemoveAll(gone[0].cfg.Dir); err != nil {
-		t.Fatal(err)
-	}
-	f.join("c1") // the name of a lost one is free
-	if r := audit.Verify(f.bundle(), f.root.Fingerprint(), time.Now()); !r.OK {
-		t.Errorf("%+v", r)
-	}
+		f.voters = f.voters[:1]
+		f.again(f.kill("new"))
+		answers()
+		if err := os.RemoveAll(gone[0].cfg.Dir); err != nil {
+			t.Fatal(err)
+		}
+		f.join("c1") // the name of a lost one is free
+		if r := audit.Verify(f.bundle(), f.root.Fingerprint(), time.Now()); !r.OK {
+			t.Errorf("%+v", r)
+		}
+	})
 }
 
 // A directory is a coordinator's after a restore, or as it was.
 func TestRestoreIsAllOrNothing(t *testing.T) {
 	t.Parallel()
-	f := startOnDisk(t)
-	f.agreed()
-	nodes := f.enrol("a")
-	f.submit(testJob(t, 2))
-	f.statistics(nodes)
-	f.round("c1", 0, state.PhaseClosed)
-	file := f.backup()
-	changed := bytes.Clone(file)
-	changed[len(changed)-1] ^= 1 // of a model
-	stranger, _, _ := founded(t)
-	cfg, deps := diskConfig(t, f.dir, "new")
-	for name, c := range map[string]struct {
-		root *seal.Root
-		file []byte
-		want error
-	}{
-		"no backup":        {f.root, []byte("choir backup 1\n, of a node's rows"), ErrBadBackup},
-		"empty":            {f.root, nil, ErrBadBackup},
-		"cut in the state": {f.root, file[:len(backupMagic)+100], ErrBadBackup},
-		"cut in a model":   {f.root, file[:len(file)-1], ErrBadBackup},
-		"a model changed":  {f.root, changed, ErrBadBackup},
-		"another root's":   {stranger, file, seal.ErrForeign},
-	} {
-		if _, err := Restore(cfg, deps, c.root, bytes.NewReader(c.file), 0); !errors.Is(err, c.want) {
-			t.Errorf("%s: %v, want %v", name, err, c.want)
+	synctest.Test(t, func(t *testing.T) {
+		f := startOnDisk(t)
+		f.agreed()
+		nodes := f.enrol("a")
+		f.submit(testJob(t, 2))
+		f.statistics(nodes)
+		f.round("c1", 0, state.PhaseClosed)
+		file := f.backup()
+		changed := bytes.Clone(file)
+		changed[len(changed)-1] ^= 1 // of a model
+		stranger := newFederation(t, f.network).root
+		cfg, deps := f.configure("new")
+		for name, c := range map[string]struct {
+			root *seal.Root
+			file []byte
+			want error
+		}{
+			"no backup":        {f.root, []byte("choir backup 1\n, of a node's rows"), ErrBadBackup},
+			"empty":            {f.root, nil, ErrBadBackup},
+			"cut in the state": {f.root, file[:len(backupMagic)+100], ErrBadBackup},
+			"cut in a model":   {f.root, file[:len(file)-1], ErrBadBackup},
+			"a model changed":  {f.root, changed, ErrBadBackup},
+			"another root's":   {stranger, file, seal.ErrForeign},
+		} {
+			if _, err := Restore(cfg, deps, c.root, bytes.NewReader(c.file), 0); !errors.Is(err, c.want) {
+				t.Errorf("%s: %v, want %v", name, err, c.want)
+			}
+			if err := unused(cfg.Dir); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
 		}
-		if err := unused(cfg.Dir); err != nil {
-			t.Errorf("%s: %v", name, err)
+		if _, err := Restore(cfg, deps, f.root, bytes.NewReader(file), audit.MaxRestores+1); err == nil {
+			t.Error("a number that is too high is taken")
 		}
-	}
-	if _, err := Restore(cfg, deps, f.root, bytes.NewReader(file), audit.MaxRestores+1); err == nil {
-		t.Error("a number that is too high is taken")
-	}
-	r, err := Restore(cfg, deps, f.root, bytes.NewReader(file), 7)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if r.Known || r.Number != 7 {
-		t.Errorf("at an address that no node knows: %+v", r)
-	}
-	if _, err := Restore(cfg, deps, f.root, bytes.NewReader(file), 8); !errors.Is(err, ErrUsed) {
-		t.Errorf("over a coordinator: %v", err)
-	}
-	if _, err := os.Stat(cfg.Dir + "/identity"); err != nil {
-		t.Errorf("and its files are gone: %v", err)
-	}
+		r, err := Restore(cfg, deps, f.root, bytes.NewReader(file), 7)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r.Known || r.Number != 7 {
+			t.Errorf("at an address that no node knows: %+v", r)
+		}
+		if _, err := Restore(cfg, deps, f.root, bytes.NewReader(file), 8); !errors.Is(err, ErrUsed) {
+			t.Errorf("over a coordinator: %v", err)
+		}
+		if _, err := os.Stat(cfg.Dir + "/identity"); err != nil {
+			t.Errorf("and its files are gone: %v", err)
+		}
+	})
 }
 
 // A model stays as long as a backup that holds it is written, however many rounds close meanwhile.

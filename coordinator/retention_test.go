@@ -3,6 +3,7 @@ package coordinator
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -15,63 +16,65 @@ import (
 // job goes on.
 func TestPastBlobsAreDeleted(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	f.agreed()
-	nodes := f.enrol("a", "b")
-	spec := testJob(t, 4)
-	spec.KeepModels = 1
-	f.submit(spec)
-	f.statistics(nodes)
-	train := func(rounds int) {
-		for range rounds {
-			for i, task := range f.tasks(nodes) {
-				nodes[i].answer("c1", task, 1)
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		f.agreed()
+		nodes := f.enrol("a", "b")
+		spec := testJob(t, 4)
+		spec.KeepModels = 1
+		f.submit(spec)
+		f.statistics(nodes)
+		train := func(rounds int) {
+			for range rounds {
+				for i, task := range f.tasks(nodes) {
+					nodes[i].answer("c1", task, 1)
+				}
 			}
 		}
-	}
-	train(3)
-	f.round("c1", 3, state.PhaseClosed)
-	m := f.member("c1")
-	count := func() (n int) {
-		if err := m.blobs.Each(func(state.Digest, time.Time) error { n++; return nil }); err != nil {
-			t.Fatal(err)
+		train(3)
+		f.round("c1", 3, state.PhaseClosed)
+		m := f.member("c1")
+		count := func() (n int) {
+			if err := m.blobs.Each(func(state.Digest, time.Time) error { n++; return nil }); err != nil {
+				t.Fatal(err)
+			}
+			return n
 		}
-		return n
-	}
-	sweep := func(after time.Duration) {
-		if _, err := m.upkeep.sweepBlobs(time.Now().Add(after)); err != nil {
-			t.Fatal(err)
+		sweep := func(after time.Duration) {
+			if _, err := m.upkeep.sweepBlobs(time.Now().Add(after)); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	before := count()
-	sweep(0)
-	if now := count(); now != before {
-		t.Errorf("%d of %d blobs are left at once, before anybody could name them again", now, before)
-	}
-	sweep(pastAfter + time.Second)
-	s := m.replica.State()
-	j := s.Jobs["job"]
-	for number, want := range map[uint64]bool{1: false, 2: false, 3: true} {
-		if has := m.blobs.Has(j.Closed(number).Next); has != want {
-			t.Errorf("the model of round %d is there: %v, want %v", number, has, want)
+		before := count()
+		sweep(0)
+		if now := count(); now != before {
+			t.Errorf("%d of %d blobs are left at once, before anybody could name them again", now, before)
 		}
-	}
-	for _, id := range liveBlobs(s) {
-		if !m.blobs.Has(id) {
-			t.Errorf("live blob %v is gone", id)
+		sweep(pastAfter + time.Second)
+		s := m.replica.State()
+		j := s.Jobs["job"]
+		for number, want := range map[uint64]bool{1: false, 2: false, 3: true} {
+			if has := m.blobs.Has(j.Closed(number).Next); has != want {
+				t.Errorf("the model of round %d is there: %v, want %v", number, has, want)
+			}
 		}
-	}
-	if now := count(); now >= before {
-		t.Errorf("%d blobs, there were %d", now, before)
-	}
-	deleted := slices.IndexFunc(f.jobStatus("job").Rounds,
-		func(r *choirv1.RoundStatus) bool { return r.Deleted })
-	if deleted != 1 { // after the statistics round
-		t.Errorf("round %d is said to be the first without a model", deleted)
-	}
-	train(2) // the last one, and the evaluation
-	f.wait("c1", "finished",
-		func(s *state.State) bool { return s.Jobs["job"].State == state.JobFinished })
+		for _, id := range liveBlobs(s) {
+			if !m.blobs.Has(id) {
+				t.Errorf("live blob %v is gone", id)
+			}
+		}
+		if now := count(); now >= before {
+			t.Errorf("%d blobs, there were %d", now, before)
+		}
+		deleted := slices.IndexFunc(f.jobStatus("job").Rounds,
+			func(r *choirv1.RoundStatus) bool { return r.Deleted })
+		if deleted != 1 { // after the statistics round
+			t.Errorf("round %d is said to be the first without a model", deleted)
+		}
+		train(2) // the last one, and the evaluation
+		f.wait("c1", "finished",
+			func(s *state.State) bool { return s.Jobs["job"].State == state.JobFinished })
+	})
 }
 
 // A job from before there was a retention keeps everything, until it is told otherwise.

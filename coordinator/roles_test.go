@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
@@ -145,7 +146,7 @@ func (f *testFederation) listen(name string, cred *seal.Credential) error {
 
 func (f *testFederation) shake(name, proto string, cred *seal.Credential, greeting string) error {
 	f.t.Helper()
-	conn, err := f.dial(f.ctx(), f.member(name).cfg.Address)
+	conn, err := f.network.Dial(f.ctx(), f.member(name).cfg.Address)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -259,37 +260,41 @@ func (f *testFederation) recertify(
 // gRPC.
 func TestRoleTableIsComplete(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	rows := slices.Collect(maps.Keys(mayConnect))
-	for _, r := range served(f.member("c1").Coordinator) {
-		rows = append(rows, r.full())
-		if want := r.may(); len(want) == 0 || !slices.Equal(calls[r.full()].roles, want) {
-			t.Errorf("%s may be called by %q, want %q", r.full(), calls[r.full()].roles, want)
-		}
-	}
-	services := choirv1.File_choir_v1_choir_proto.Services()
-	for i := range services.Len() {
-		methods := services.Get(i).Methods()
-		for k := range methods.Len() {
-			m := methods.Get(k)
-			if full := "/" + string(services.Get(i).FullName()) + "/" + string(m.Name()); !slices.Contains(rows, full) {
-				t.Errorf("%s is in the protocol, but nobody serves it", full)
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		rows := slices.Collect(maps.Keys(mayConnect))
+		for _, r := range served(f.member("c1").Coordinator) {
+			rows = append(rows, r.full())
+			if want := r.may(); len(want) == 0 || !slices.Equal(calls[r.full()].roles, want) {
+				t.Errorf("%s may be called by %q, want %q", r.full(), calls[r.full()].roles, want)
 			}
 		}
-	}
-	slices.Sort(rows)
-	if table := slices.Sorted(maps.Keys(calls)); !slices.Equal(table, rows) {
-		t.Errorf("the role table has the rows %q, want %q", table, rows)
-	}
+		services := choirv1.File_choir_v1_choir_proto.Services()
+		for i := range services.Len() {
+			methods := services.Get(i).Methods()
+			for k := range methods.Len() {
+				m := methods.Get(k)
+				full := "/" + string(services.Get(i).FullName()) + "/" + string(m.Name())
+				if !slices.Contains(rows, full) {
+					t.Errorf("%s is in the protocol, but nobody serves it", full)
+				}
+			}
+		}
+		slices.Sort(rows)
+		if table := slices.Sorted(maps.Keys(calls)); !slices.Equal(table, rows) {
+			t.Errorf("the role table has the rows %q, want %q", table, rows)
+		}
+	})
 }
 
 // Every row of the role table × every identity, over TLS, to a running coordinator.
 func TestRoles(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	welcome, strangers := f.people()
-	for _, p := range welcome {
-		t.Run(p.who, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		welcome, strangers := f.people()
+		for _, p := range welcome {
+			t.Log("caller:", p.who)
 			for proto, may := range mayConnect {
 				if err := f.knock("c1", proto, p.cred); (err == nil) != slices.Contains(may, p.role) {
 					t.Errorf("%s: %v", proto, err)
@@ -311,10 +316,9 @@ func TestRoles(t *testing.T) {
 					t.Errorf("%s is not refused as it should be: %v", r.full(), err)
 				}
 			}
-		})
-	}
-	for _, p := range strangers {
-		t.Run(p.who, func(t *testing.T) {
+		}
+		for _, p := range strangers {
+			t.Log("caller:", p.who)
 			for proto := range greetings {
 				if err := f.knock("c1", proto, p.cred); err == nil {
 					t.Errorf("%s: let in", proto)
@@ -326,8 +330,8 @@ func TestRoles(t *testing.T) {
 					t.Errorf("%s: %v", r.full(), err)
 				}
 			}
-		})
-	}
+		}
+	})
 }
 
 // A method or protocol that the table does not name is nobody's.
@@ -344,20 +348,22 @@ func TestNoRowNoRole(t *testing.T) {
 // A certificate that expires while its connection is open is worth nothing from then on.
 func TestExpiryOnAnOpenConnection(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	const life = 2 * time.Second
-	operator := choirv1.NewOperatorsClient(f.connect("c1",
-		f.certifyFor(seal.RoleOperator, "brief", time.Now(), life)))
-	if _, err := operator.GetStatus(f.ctx(), &choirv1.StatusRequest{}); err != nil {
-		t.Fatal(err)
-	}
-	var err error
-	f.eventually("the certificate has expired", func() bool {
-		_, err = operator.GetStatus(f.ctx(), &choirv1.StatusRequest{})
-		return err != nil
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		const life = 2 * time.Second
+		operator := choirv1.NewOperatorsClient(f.connect("c1",
+			f.certifyFor(seal.RoleOperator, "brief", time.Now(), life)))
+		if _, err := operator.GetStatus(f.ctx(), &choirv1.StatusRequest{}); err != nil {
+			t.Fatal(err)
+		}
+		var err error
+		f.eventually("the certificate has expired", func() bool {
+			_, err = operator.GetStatus(f.ctx(), &choirv1.StatusRequest{})
+			return err != nil
+		})
+		if status.Code(err) != codes.Unauthenticated ||
+			!strings.Contains(err.Error(), seal.ErrExpired.Error()) {
+			t.Fatal(err)
+		}
 	})
-	if status.Code(err) != codes.Unauthenticated ||
-		!strings.Contains(err.Error(), seal.ErrExpired.Error()) {
-		t.Fatal(err)
-	}
 }

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/freeport"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -40,37 +40,39 @@ func TestRotaReadsEachBlobOnceADay(t *testing.T) {
 // told of.
 func TestDamagedReleaseIsFoundAndRepaired(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 3, func(c *Config) { c.Health = freeport.Address(t) }, Observer{})
-	rel := f.released()
-	id := rel.Variants[0].Blob
-	f.eventually("c1 is ready", func() bool { return readyz(f.member("c1")) == "ok\n" })
-	m := f.kill("c1")
-	path := m.blobs.Path(id)
-	sealed, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	sealed[len(sealed)/2] ^= 1
-	if err := os.WriteFile(path, sealed, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	f.restart(m)
-	f.eventually("it is told of", func() bool {
-		body := readyz(f.member("c1"))
-		return strings.HasPrefix(body, "ok\n") && strings.Contains(body,
-			"has damaged since it started: 1,") && strings.Contains(body, "release 1 of toy (float32, ")
-	})
-	f.eventually("it is repaired", func() bool { // it is told of when it is found
-		_, err := f.member("c1").blobs.Local(id)
-		return err == nil
-	})
-	reply, err := f.operatorsAt("c2").GetStatus(f.ctx(), &choirv1.StatusRequest{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, r := range reply.Replicas {
-		if strings.Contains(r.Trouble, "release 1 of toy") != (r.Name == "c1") {
-			t.Errorf("%s: %q", r.Name, r.Trouble)
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 3)
+		rel := f.released()
+		id := rel.Variants[0].Blob
+		f.eventually("c1 is ready", func() bool { return readyz(f.member("c1")) == "ok\n" })
+		m := f.kill("c1")
+		path := m.blobs.Path(id)
+		sealed, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		sealed[len(sealed)/2] ^= 1
+		if err := os.WriteFile(path, sealed, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		f.restart(m)
+		f.eventually("it is told of", func() bool {
+			body := readyz(f.member("c1"))
+			return strings.HasPrefix(body, "ok\n") && strings.Contains(body,
+				"has damaged since it started: 1,") && strings.Contains(body, "release 1 of toy (float32, ")
+		})
+		f.eventually("it is repaired", func() bool { // it is told of when it is found
+			_, err := f.member("c1").blobs.Local(id)
+			return err == nil
+		})
+		reply, err := f.operatorsAt("c2").GetStatus(f.ctx(), &choirv1.StatusRequest{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range reply.Replicas {
+			if strings.Contains(r.Trouble, "release 1 of toy") != (r.Name == "c1") {
+				t.Errorf("%s: %q", r.Name, r.Trouble)
+			}
+		}
+	})
 }

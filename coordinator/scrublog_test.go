@@ -5,10 +5,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/freeport"
 
 	"go.etcd.io/bbolt"
 )
@@ -17,50 +18,53 @@ import (
 // replaced: it starts again, with the same state. Untouched, nothing is found.
 func TestDamagedLogIsRepaired(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 3, func(c *Config) { c.Health = freeport.Address(t) }, Observer{})
-	f.submit(testJob(t, 1))
-	m := f.member("c2")
-	f.eventually("c2 is ready", func() bool { return m.ready() == nil })
-	index := f.wait("c2", "the job is there",
-		func(s *state.State) bool { return s.Jobs["job"] != nil }).Index
-	for _, victim := range []uint64{0, 2, index} {
-		found := 0
-		if victim > 0 {
-			f.damageEntry(m, victim)
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 3)
+		f.submit(testJob(t, 1))
+		m := f.member("c2")
+		f.eventually("c2 is ready", func() bool { return m.ready() == nil })
+		index := f.wait("c2", "the job is there",
+			func(s *state.State) bool { return s.Jobs["job"] != nil }).Index
+		for _, victim := range []uint64{0, 2, index} {
+			found := 0
+			if victim > 0 {
+				f.damageEntry(m, victim)
+			}
+			if err := m.replica.Scrub(t.Context(), func(string) { found++ }); err != nil ||
+				(found == 1) != (victim > 0) {
+				t.Fatalf("entry %d of %d: %d found, %v", victim, index, found, err)
+			}
 		}
-		if err := m.replica.Scrub(t.Context(), func(string) { found++ }); err != nil ||
-			(found == 1) != (victim > 0) {
-			t.Fatalf("entry %d of %d: %d found, %v", victim, index, found, err)
+		newest, err := m.replica.Snapshots.Verify()
+		if err != nil || newest.Index < index {
+			t.Fatalf("the newest snapshot ends at %d of %d, %v", newest.Index, index, err)
 		}
-	}
-	newest, err := m.replica.Snapshots.Verify()
-	if err != nil || newest.Index < index {
-		t.Fatalf("the newest snapshot ends at %d of %d, %v", newest.Index, index, err)
-	}
-	file := filepath.Join(m.replica.Snapshots.Dir, newest.ID, "state.bin")
-	sealed, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	sealed[len(sealed)/2] ^= 1
-	if err := os.WriteFile(file, sealed, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := m.replica.Scrub(t.Context(), m.logDamaged); err != nil {
-		t.Fatal(err)
-	}
-	if body := readyz(m); !strings.Contains(body,
-		"parts of its log that its disk has damaged since it started: 1,") ||
-		!strings.Contains(body, newest.ID) {
-		t.Errorf("readyz says %s", body)
-	}
-	f.kill("c2")
-	f.restart(m)
-	f.wait("c2", "it knows the job",
-		func(s *state.State) bool { return s.Jobs["job"] != nil && s.Index >= index })
-	f.eventually("c2 is ready", func() bool { return readyz(f.member("c2")) == "ok\n" })
-	f.kill(f.other("c2")) // and votes, and has what the third lacks
-	f.newToken(f.operatorsAt("c2"))
+		file := filepath.Join(m.replica.Snapshots.Dir, newest.ID, "state.bin")
+		sealed, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sealed[len(sealed)/2] ^= 1
+		if err := os.WriteFile(file, sealed, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Millisecond) // a snapshot's name has the millisecond in which it was taken
+		if err := m.replica.Scrub(t.Context(), m.logDamaged); err != nil {
+			t.Fatal(err)
+		}
+		if body := readyz(m); !strings.Contains(body,
+			"parts of its log that its disk has damaged since it started: 1,") ||
+			!strings.Contains(body, newest.ID) {
+			t.Errorf("readyz says %s", body)
+		}
+		f.kill("c2")
+		f.restart(m)
+		f.wait("c2", "it knows the job",
+			func(s *state.State) bool { return s.Jobs["job"] != nil && s.Index >= index })
+		f.eventually("c2 is ready", func() bool { return readyz(f.member("c2")) == "ok\n" })
+		f.kill(f.other("c2")) // and votes, and has what the third lacks
+		f.newToken(f.operatorsAt("c2"))
+	})
 }
 
 // damageEntry flips a bit of an entry in raft's log.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/state"
@@ -60,46 +61,49 @@ func TestFormsAreFound(t *testing.T) {
 // What coordinators replicate, decrypted, holds no private key: not in an entry of the log, nor in
 // the state as a snapshot carries it, nor in a blob. Public keys are there.
 func TestNoPrivateKeyIsReplicated(t *testing.T) {
-	f := startFederation(t, 3, nil, Observer{})
-	nodes := f.enrol("n1", "n2")
-	token := f.token(time.Hour)
-	f.submit(testJob(t, 1))
-	f.finish(nodes)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 3)
+		nodes := f.enrol("n1", "n2")
+		token := f.token(time.Hour)
+		f.submit(testJob(t, 1))
+		f.finish(nodes)
 
-	secrets, public := map[string][]byte{"the secret of a token": token.Secret}, map[string][]byte{}
-	add := func(whose string, key ed25519.PrivateKey) {
-		secrets[whose+" key"], public[whose+" key"] = key.Seed(), key.Public().(ed25519.PublicKey)
-	}
-	for _, v := range f.voters {
-		m := f.member(v.Name)
-		add(v.Name+"'s", m.deps.Credential.Key)
-		secrets[v.Name+"'s issuing key"] = m.deps.Issuer.Key.Seed()
-		for _, k := range m.epochs.All() {
-			secrets[fmt.Sprintf("%s's epoch key %d", v.Name, k.Epoch)] = ageSecret(t, k.Encode())
+		secrets, public := map[string][]byte{"the secret of a token": token.Secret}, map[string][]byte{}
+		add := func(whose string, key ed25519.PrivateKey) {
+			secrets[whose+" key"], public[whose+" key"] = key.Seed(), key.Public().(ed25519.PublicKey)
 		}
-		unseal, err := os.ReadFile(filepath.Join(m.cfg.Dir, "keys", "unseal.key"))
-		if err != nil {
-			t.Fatal(err)
+		for _, v := range f.voters {
+			m := f.member(v.Name)
+			add(v.Name+"'s", m.deps.Credential.Key)
+			secrets[v.Name+"'s issuing key"] = m.deps.Issuer.Key.Seed()
+			for _, k := range m.epochs.All() {
+				secrets[fmt.Sprintf("%s's epoch key %d", v.Name, k.Epoch)] = ageSecret(t, k.Encode())
+			}
+			unseal, err := os.ReadFile(filepath.Join(m.cfg.Dir, "keys", "unseal.key"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			secrets[v.Name+"'s unsealing key"] = ageSecret(t, unseal)
 		}
-		secrets[v.Name+"'s unsealing key"] = ageSecret(t, unseal)
-	}
-	for _, n := range nodes {
-		add(n.name+"'s", n.cred.Key)
-	}
-	for _, v := range f.voters {
-		for where, b := range replicated(t, f.member(v.Name)) {
-			for whose, key := range secrets {
-				if holds(b, key) {
-					t.Errorf("%s of %s holds %s", where, v.Name, whose)
+		for _, n := range nodes {
+			add(n.name+"'s", n.cred.Key)
+		}
+		for _, v := range f.voters {
+			for where, b := range replicated(t, f.member(v.Name)) {
+				for whose, key := range secrets {
+					if holds(b, key) {
+						t.Errorf("%s of %s holds %s", where, v.Name, whose)
+					}
+				}
+				for whose, key := range public {
+					if where != "blobs" && !holds(b, key) {
+						t.Errorf("%s of %s does not hold the public half of %s", where, v.Name, whose)
+					}
 				}
 			}
-			for whose, key := range public {
-				if where != "blobs" && !holds(b, key) {
-					t.Errorf("%s of %s does not hold the public half of %s", where, v.Name, whose)
-				}
-			}
 		}
-	}
+	})
 }
 
 // ageSecret is the secret key in a text that ends with it.

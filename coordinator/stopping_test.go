@@ -28,10 +28,10 @@ func TestStopWhileAMachineIsGone(t *testing.T) {
 }
 
 func stopWhileAMachineIsGone(t *testing.T, role string) {
-	f := startInMemory(t, 3)
+	f := startFederation(t, 3)
 	first := f.leader()
 	name := f.other(first)
-	m, hole := f.kill(name), &fixture.Blackhole{Dial: f.dial}
+	m, hole := f.kill(name), &fixture.Blackhole{Dial: f.network.Dial}
 	hole.Heal()
 	m.deps.Dial = hole.Open
 	f.restart(m)
@@ -65,25 +65,27 @@ func stopWhileAMachineIsGone(t *testing.T, role string) {
 // A coordinator that meets an entry of a newer version ends, and says so.
 func TestNewerCommandEndsTheCoordinator(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, nil, Observer{})
-	m := f.member("c1")
-	c := &choirv1.Command{Body: &choirv1.Command_AnnounceEpoch{AnnounceEpoch: &choirv1.AnnounceEpoch{
-		Key: &choirv1.EpochKey{Coordinator: "c1", Epoch: 1, Recipient: "age1"},
-	}}}
-	c.ProtoReflect().SetUnknown(protowire.AppendVarint(
-		protowire.AppendTag(nil, 1<<15, protowire.VarintType), 1))
-	newer, err := state.Encode(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	f.mu.Lock()
-	delete(f.running, "c1")
-	f.mu.Unlock()
-	if err := m.replica.Raft.Apply(newer, time.Second).Error(); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-m.done; !errors.Is(err, state.ErrNewer) ||
-		!strings.Contains(err.Error(), "run coordinator c1: ") {
-		t.Errorf("it ended with %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		m := f.member("c1")
+		c := &choirv1.Command{Body: &choirv1.Command_AnnounceEpoch{AnnounceEpoch: &choirv1.AnnounceEpoch{
+			Key: &choirv1.EpochKey{Coordinator: "c1", Epoch: 1, Recipient: "age1"},
+		}}}
+		c.ProtoReflect().SetUnknown(protowire.AppendVarint(
+			protowire.AppendTag(nil, 1<<15, protowire.VarintType), 1))
+		newer, err := state.Encode(c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.mu.Lock()
+		delete(f.running, "c1")
+		f.mu.Unlock()
+		if err := m.replica.Raft.Apply(newer, time.Second).Error(); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-m.done; !errors.Is(err, state.ErrNewer) ||
+			!strings.Contains(err.Error(), "run coordinator c1: ") {
+			t.Errorf("it ended with %v", err)
+		}
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
@@ -39,9 +40,9 @@ type streamed struct {
 }
 
 func startStreamed(t *testing.T, nodes int, s fedavg.Settings) *streamed {
-	f := &streamed{testFederation: startFederation(t, 1, func(c *Config) {
+	f := &streamed{testFederation: startFederation(t, 1, func(c *Config, _ *Deps) {
 		c.BatchUpdates, c.BatchDelay = 64, 10*time.Second
-	}, Observer{})}
+	})}
 	m := f.member("c1")
 	m.rounds.SetMemory(1)
 	f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
@@ -155,48 +156,51 @@ var lastByteFaults = map[string]func(*testing.T, *attack){
 // batch is added up. The round's sum is that of the good updates, in whichever form their batches
 // were stored.
 func TestFailureAtTheLastByte(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]fedavg.Compression{"dense": {}, "sparse": {Sparse: true},
 		"packed": {Bits: 5}, "coded": {Codec: fedavg.CodecAdaptive}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := fedavg.Settings{Architecture: model.Architecture{Name: "mlp", Hidden: []int{256, 300}},
-				Compression: c}
-			if c.Bits == 0 { // on a coarse grid one coordinate cannot pass a norm that the others keep
-				s.Privacy.Clip = 3
-			}
-			f := startStreamed(t, 6, s)
-			var good []*attack
-			for i := range f.nodes {
-				good = append(good, f.update(i, 3))
-				good[i].pack(t)
-			}
-			errs := f.together(func() {
-				for text, spoil := range lastByteFaults {
-					if text == "norm exceeds the clip norm" && f.shape.ClipSquared == 0 {
-						continue
+			synctest.Test(t, func(t *testing.T) {
+				s := fedavg.Settings{Architecture: model.Architecture{Name: "mlp", Hidden: []int{256, 300}},
+					Compression: c}
+				if c.Bits == 0 { // on a coarse grid one coordinate cannot pass a norm that the others keep
+					s.Privacy.Clip = 3
+				}
+				f := startStreamed(t, 6, s)
+				var good []*attack
+				for i := range f.nodes {
+					good = append(good, f.update(i, 3))
+					good[i].pack(t)
+				}
+				errs := f.together(func() {
+					for text, spoil := range lastByteFaults {
+						if text == "norm exceeds the clip norm" && f.shape.ClipSquared == 0 {
+							continue
+						}
+						a := f.update(1, 3)
+						spoil(t, a)
+						f.refused(t, a.send(f.ctx()), codes.InvalidArgument, text)
 					}
-					a := f.update(1, 3)
-					spoil(t, a)
-					f.refused(t, a.send(f.ctx()), codes.InvalidArgument, text)
+				}, good[0])
+				for _, cut := range []bool{false, true} {
+					for _, err := range f.together(func() { f.damage(good[3].envelope, cut) }, good[2:4]...) {
+						f.refused(t, err, codes.Unavailable, "send again")
+					}
 				}
-			}, good[0])
-			for _, cut := range []bool{false, true} {
-				for _, err := range f.together(func() { f.damage(good[3].envelope, cut) }, good[2:4]...) {
-					f.refused(t, err, codes.Unavailable, "send again")
+				if r := f.round("c1", 1, state.PhaseOpen); r.Count != 1 {
+					t.Errorf("%d updates count, want the first alone", r.Count)
 				}
-			}
-			if r := f.round("c1", 1, state.PhaseOpen); r.Count != 1 {
-				t.Errorf("%d updates count, want the first alone", r.Count)
-			}
-			errs = append(errs, f.together(func() {}, good[1:5]...)...)
-			if errs = append(errs, good[5].send(f.ctx())); slices.ContainsFunc(errs,
-				func(err error) bool { return status.Code(err) != codes.OK }) {
-				t.Fatal(errs)
-			}
-			f.closesWith(good)
-			if r := f.round("c1", 1, state.PhaseClosed); r.Refused != 1 {
-				t.Errorf("%d nodes are blamed, want one", r.Refused)
-			}
+				errs = append(errs, f.together(func() {}, good[1:5]...)...)
+				if errs = append(errs, good[5].send(f.ctx())); slices.ContainsFunc(errs,
+					func(err error) bool { return status.Code(err) != codes.OK }) {
+					t.Fatal(errs)
+				}
+				f.closesWith(good)
+				if r := f.round("c1", 1, state.PhaseClosed); r.Refused != 1 {
+					t.Errorf("%d nodes are blamed, want one", r.Refused)
+				}
+			})
 		})
 	}
 }
@@ -219,36 +223,39 @@ func (f *streamed) damage(envelope []byte, cut bool) {
 	f.t.Error("the envelope is not in the spool")
 }
 
-// Updates that wait for their batch hold no memory.
+// Updates that wait for their batch hold no memory. The test measures the heap of the process, so
+// it runs alone.
 func TestMemoryDoesNotFollowUploaders(t *testing.T) {
-	f := startStreamed(t, 2+16+1, fedavg.Settings{
-		Architecture: model.Architecture{Name: "mlp", Hidden: []int{1000, 500}}})
-	var all []*attack
-	for i := range f.nodes {
-		all = append(all, f.update(i, fedavg.MaxQ))
-		all[i].pack(t)
-	}
-	live := func(updates []*attack) (bytes int64) {
-		for _, err := range f.together(func() {
-			var m runtime.MemStats
-			runtime.GC()
-			runtime.GC() // the second empties the pools
-			runtime.ReadMemStats(&m)
-			bytes = int64(m.HeapAlloc)
-		}, updates...) {
-			if err != nil {
-				t.Fatal(err)
-			}
+	synctest.Test(t, func(t *testing.T) {
+		f := startStreamed(t, 2+16+1, fedavg.Settings{
+			Architecture: model.Architecture{Name: "mlp", Hidden: []int{1000, 500}}})
+		var all []*attack
+		for i := range f.nodes {
+			all = append(all, f.update(i, fedavg.MaxQ))
+			all[i].pack(t)
 		}
-		return bytes
-	}
-	live(all[:1]) // from now on there is a sum
-	few, many, one := live(all[1:3]), live(all[3:]), int64(len(all[0].envelope))
-	t.Logf("heap with 2 updates of %d bytes: %d; with 16: %d", one, few, many)
-	if many-few > 2*one {
-		t.Error("14 more updates take more memory than two are large")
-	}
-	f.closesWith(all)
+		live := func(updates []*attack) (bytes int64) {
+			for _, err := range f.together(func() {
+				var m runtime.MemStats
+				runtime.GC()
+				runtime.GC() // the second empties the pools
+				runtime.ReadMemStats(&m)
+				bytes = int64(m.HeapAlloc)
+			}, updates...) {
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			return bytes
+		}
+		live(all[:1]) // from now on there is a sum
+		few, many, one := live(all[1:3]), live(all[3:]), int64(len(all[0].envelope))
+		t.Logf("heap with 2 updates of %d bytes: %d; with 16: %d", one, few, many)
+		if many-few > 2*one {
+			t.Error("14 more updates take more memory than two are large")
+		}
+		f.closesWith(all)
+	})
 }
 
 // Masked updates take the same way. One is damaged in the spool after it was verified, and its node

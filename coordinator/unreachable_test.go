@@ -3,20 +3,16 @@ package coordinator
 import (
 	"bufio"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"choir.example/coordinator/internal/cluster"
 	"choir.example/internal/testutil/slow"
-	"choir.example/privacy/seal"
-
-	"google.golang.org/grpc/test/bufconn"
 )
 
 // callFault is what happens to the connections that one coordinator opens to another.
@@ -49,41 +45,20 @@ func (c faultyConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// virtualCluster runs coordinators over connections in memory. faults has a callFault by the names
-// of caller and callee.
-func virtualCluster(t *testing.T, n int, faults *sync.Map) *testFederation {
-	root, err := seal.NewRoot("test", time.Now(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	f := &testFederation{t: t, dir: t.TempDir(), root: root, clock: time.Now,
-		running: map[string]*testMember{}}
-	at := map[string]*testMember{}
-	for i := range n {
-		m := f.prepare(fmt.Sprint("c", i+1))
-		_ = m.deps.Listener.Close()
-		m.cfg.Address, m.deps.Listener = fmt.Sprint("127.0.0.1:", i+1), bufconn.Listen(1<<20)
-		m.deps.Dial = func(ctx context.Context, address string) (net.Conn, error) {
-			conn, err := at[address].deps.Listener.(*bufconn.Listener).DialContext(ctx)
+// startFaulty starts an idle federation. faults has a callFault by the names of caller and callee.
+func startFaulty(t *testing.T, n int, faults *sync.Map) *testFederation {
+	f := newFederation(t, inMemory(t))
+	f.found(n, func(cfg *Config, deps *Deps) {
+		deps.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			conn, err := f.network.Dial(ctx, address)
+			callee := slices.IndexFunc(f.voters, func(v Voter) bool { return v.Address == address })
 			return faultyConn{conn, func() any {
-				fault, _ := faults.Load([2]string{m.cfg.Name, at[address].cfg.Name})
+				fault, _ := faults.Load([2]string{cfg.Name, f.voters[callee].Name})
 				return fault
 			}, bufio.NewReaderSize(conn, 64<<10)}, err
 		}
-		at[m.cfg.Address] = m
-		f.voters = append(f.voters,
-			cluster.Voter{Name: m.cfg.Name, Address: m.cfg.Address, Chain: m.deps.Credential.Chain})
-	}
-	for _, m := range at {
-		m.cfg.Voters = f.voters
-		f.run(m)
-	}
-	t.Cleanup(func() {
-		f.stop()
-		time.Sleep(time.Minute) // for the timers of gossip and raft
 	})
 	time.Sleep(10 * time.Second)
-	synctest.Wait() // orders the test's reads after what the coordinators wrote at their start
 	return f
 }
 
@@ -107,7 +82,7 @@ func TestLeaderThatCannotBeCalled(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				var faults sync.Map
-				f := virtualCluster(t, c.voters, &faults)
+				f := startFaulty(t, c.voters, &faults)
 				old := f.member(f.leader())
 				term, last := old.replica.Term(), old.replica.Raft.LastIndex()
 				cutOff := old.handover.followers()[:c.faulty]
@@ -142,7 +117,7 @@ func TestReadsAreConfirmedOnFullDisks(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := virtualCluster(t, 3, &sync.Map{})
+		f := startFaulty(t, 3, &sync.Map{})
 		for _, v := range f.voters {
 			f.member(v.Name).replica.RaftLog.ReadOnly.Store(true)
 		}

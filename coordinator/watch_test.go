@@ -6,9 +6,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/freeport"
 )
 
 // syncBuffer is a log that is written while it is read.
@@ -33,30 +33,32 @@ func (b *syncBuffer) String() string {
 // a restart.
 func TestOldRoundsAreNoNews(t *testing.T) {
 	t.Parallel()
-	f := startFederation(t, 1, func(c *Config) { c.Health = freeport.Address(t) }, Observer{})
-	f.released()
-	counts := func(kind string) bool {
-		return strings.Contains(healthPage(f.member("c1"), "/metrics"),
-			`choir_coordinator_rounds_total{end="closed",kind="`+kind+`"} 1`)
-	}
-	f.eventually("the round is counted", func() bool { return counts("train") })
-	m := f.kill("c1")
-	log := &syncBuffer{}
-	m.deps.Log = slog.New(slog.NewTextHandler(log, nil))
-	f.restart(m)
-	f.wait("c1", "the log is read",
-		func(s *state.State) bool { return s.Jobs["job"] != nil && s.Jobs["job"].Ended() })
-	f.eventually("c1 is up to date", func() bool { return f.member("c1").upToDate.start() != nil })
-	spec := testJob(t, 1)
-	spec.Name, spec.WaitMs = "again", 1000 // node a does not come
-	f.submit(spec)
-	node := f.enrol("b")[0]
-	task := node.poll("c1")
-	node.deliver("c1", task, node.payload(task, 1000))
-	f.eventually("the new round is logged",
-		func() bool { return strings.Contains(log.String(), "round is closed") })
-	if counts("train") || !counts("statistics") ||
-		strings.Count(log.String(), "round is closed") != 1 {
-		t.Errorf("%s\nthe log says\n%s", healthPage(f.member("c1"), "/metrics"), log)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		f.released()
+		counts := func(kind string) bool {
+			return strings.Contains(healthPage(f.member("c1"), "/metrics"),
+				`choir_coordinator_rounds_total{end="closed",kind="`+kind+`"} 1`)
+		}
+		f.eventually("the round is counted", func() bool { return counts("train") })
+		m := f.kill("c1")
+		log := &syncBuffer{}
+		m.deps.Log = slog.New(slog.NewTextHandler(log, nil))
+		f.restart(m)
+		f.wait("c1", "the log is read",
+			func(s *state.State) bool { return s.Jobs["job"] != nil && s.Jobs["job"].Ended() })
+		f.eventually("c1 is up to date", func() bool { return f.member("c1").upToDate.start() != nil })
+		spec := testJob(t, 1)
+		spec.Name, spec.WaitMs = "again", 1000 // node a does not come
+		f.submit(spec)
+		node := f.enrol("b")[0]
+		task := node.poll("c1")
+		node.deliver("c1", task, node.payload(task, 1000))
+		f.eventually("the new round is logged",
+			func() bool { return strings.Contains(log.String(), "round is closed") })
+		if counts("train") || !counts("statistics") ||
+			strings.Count(log.String(), "round is closed") != 1 {
+			t.Errorf("%s\nthe log says\n%s", healthPage(f.member("c1"), "/metrics"), log)
+		}
+	})
 }

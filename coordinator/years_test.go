@@ -40,7 +40,7 @@ const inYears = "CHOIR_TEST_YEARS"
 
 // A coordinator that has seen 100,000 rounds of 1,000 jobs with 10,000 nodes is ready within 10
 // seconds of its start, writes snapshots of less than 100 MB, and never takes more than 700 MB of
-// memory. With fewer rounds it takes less: 100 MB, and 6 for each thousand.
+// memory. With fewer rounds it takes less: 100 MB, and 6 for each thousand. The time is real.
 func TestYears(t *testing.T) {
 	slow.Proof(t)
 	if at := os.Getenv(inYears); at != "" {
@@ -167,7 +167,8 @@ func recordsOf(job string, r *state.Round) []audit.Record {
 // snapshot, and measures.
 func liveOn(t *testing.T, at string) {
 	dir, address, _ := strings.Cut(at, " ")
-	cfg, deps := diskConfig(t, filepath.Dir(dir), filepath.Base(dir))
+	cfg, deps := newFederation(t, loopback{t}).configure(filepath.Base(dir))
+	cfg.Dir = dir
 	cfg.Cluster, cfg.Address, cfg.Health = "test", address, freeport.Address(t)
 	start := time.Now()
 	c, err := New(cfg, deps)
