@@ -1,0 +1,241 @@
+package coordinator
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"sync"
+	"testing"
+	"time"
+
+	"choir.example/coordinator/internal/fixture"
+	"choir.example/coordinator/internal/rounds"
+	"choir.example/coordinator/state"
+	"choir.example/fedavg"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// testNode is an enrolled node without a mind of its own.
+type testNode struct {
+	f    *testFederation
+	name string
+	cred *seal.Credential
+	rows []data.Row
+	done *choirv1.RoundKey
+
+	blind  bool   // it has no validation examples
+	speaks uint32 // protocol version; 0: it names none, as older ones do
+}
+
+func enrolment(token *seal.Token, name string, key ed25519.PrivateKey) *choirv1.EnrolRequest {
+	return &choirv1.EnrolRequest{
+		TokenId: token.ID, TokenSecret: token.Secret, Name: name,
+		PublicKey: key.Public().(ed25519.PublicKey),
+		Proof:     seal.ProveEnrolment(key, token.ID, name),
+	}
+}
+
+// enrol makes nodes with two rows each.
+func (f *testFederation) enrol(names ...string) []*testNode {
+	f.t.Helper()
+	var out []*testNode
+	for i, name := range names {
+		key, err := seal.NewKey(rand.Reader)
+		if err != nil {
+			f.t.Fatal(err)
+		}
+		reply, err := choirv1.NewEnrolmentClient(f.connect(f.leader(), nil)).Enrol(f.ctx(),
+			enrolment(f.token(time.Hour), name, key))
+		if err != nil {
+			f.t.Fatal(err)
+		}
+		out = append(out, &testNode{f: f, name: name,
+			cred: &seal.Credential{Chain: reply.Chain, Key: key},
+			rows: []data.Row{{0.25, 0}, {0.5 + float64(i%4)/10, 1}}, done: &choirv1.RoundKey{}})
+	}
+	for _, v := range f.voters {
+		if f.member(v.Name) != nil {
+			f.wait(v.Name, "nodes enrolled", func(s *state.State) bool { return len(s.Nodes) >= len(out) })
+		}
+	}
+	return out
+}
+
+// enrolWith makes one node by a token.
+func (f *testFederation) enrolWith(text, name string) *testNode {
+	f.t.Helper()
+	token, err := seal.ParseToken(text)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	key, err := seal.NewKey(rand.Reader)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	reply, err := choirv1.NewEnrolmentClient(f.connect(f.leader(), nil)).Enrol(f.ctx(),
+		enrolment(token, name, key))
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return &testNode{f: f, name: name, cred: &seal.Credential{Chain: reply.Chain, Key: key},
+		rows: []data.Row{{0.25, 0}, {0.5, 1}}, done: &choirv1.RoundKey{}}
+}
+
+func (n *testNode) at(coordinator string) choirv1.NodesClient {
+	return choirv1.NewNodesClient(n.f.connect(coordinator, n.cred))
+}
+
+// pollPause follows a poll without a task. A coordinator answers at once while the node lacks a
+// release, and virtual time stands still as long as anybody works.
+const pollPause = 50 * time.Millisecond
+
+// poll waits for the node's next task.
+func (n *testNode) poll(coordinator string) *choirv1.Task {
+	n.f.t.Helper()
+	patience := time.Now().Add(30 * time.Second)
+	for client := n.at(coordinator); ; time.Sleep(pollPause) {
+		reply, err := client.Poll(n.f.ctx(),
+			&choirv1.PollRequest{Roster: 1, Done: n.done, WaitMs: 20_000, Protocol: n.speaks})
+		if status.Code(err) == codes.Unavailable && time.Now().Before(patience) {
+			client = n.at(coordinator) // an election is under way, or a restart
+			continue
+		}
+		if err != nil {
+			n.f.t.Fatalf("%s polls: %v", n.name, err)
+		}
+		if reply.Task != nil {
+			n.done = reply.Task.Key
+			return reply.Task
+		}
+	}
+}
+
+// payload is an honest update for a task: the delta is q everywhere.
+func (n *testNode) payload(t *choirv1.Task, q int32) *fedavg.Payload {
+	n.f.t.Helper()
+	p := &fedavg.Payload{Header: fedavg.Header{Cluster: t.Cluster, Job: t.Key.Job, Round: t.Key.Round,
+		Attempt: t.Key.Attempt, Node: n.name}}
+	copy(p.Plan[:], t.Plan)
+	copy(p.Model[:], t.Model)
+	p.Weight = int64(len(n.rows))
+	evaluation := model.Evaluation{Examples: 2, Correct: 1, Loss: 2 << 20,
+		Positives: make([]int64, model.Bins), Negatives: make([]int64, model.Bins)}
+	evaluation.Positives[600], evaluation.Negatives[400] = 1, 1
+	if n.blind {
+		evaluation = model.Evaluation{}
+	}
+	switch t.Kind {
+	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
+		p.Scalars = data.Collect(testSchema(n.f.t), n.rows)
+	case choirv1.RoundKind_ROUND_KIND_TRAIN:
+		plan, err := rounds.ParseJob(t.Job, &rounds.Config{})
+		if err != nil {
+			n.f.t.Fatal(err)
+		}
+		v := make([]int32, plan.Network.Size())
+		for i := range v {
+			v[i] = q
+		}
+		p.Vectors = [][]int32{v}
+		p.Evaluations = []model.Evaluation{evaluation}
+	case choirv1.RoundKind_ROUND_KIND_EVALUATE:
+		for range t.Candidates {
+			p.Evaluations = append(p.Evaluations, evaluation)
+		}
+	}
+	return p
+}
+
+// sealed signs and seals a payload to the task's epoch keys.
+func (n *testNode) sealed(t *choirv1.Task, p *fedavg.Payload) (envelope []byte, digest [32]byte) {
+	n.f.t.Helper()
+	var to []string
+	for _, k := range t.Keys {
+		to = append(to, k.Recipient)
+	}
+	envelope, digest, err := seal.SealUpdate(p.Encode(), n.cred.Key, to)
+	if err != nil {
+		n.f.t.Fatal(err)
+	}
+	return envelope, digest
+}
+
+// upload sends an envelope and returns the outcome.
+func (n *testNode) upload(
+	ctx context.Context, coordinator string, key *choirv1.RoundKey, envelope []byte, digest [32]byte,
+) (*choirv1.Outcome, error) {
+	return uploadTo(ctx, n.at(coordinator),
+		&choirv1.UploadHeader{Key: key, Update: digest[:], Size: uint64(len(envelope))}, envelope)
+}
+
+// answer does a task honestly.
+func (n *testNode) answer(coordinator string, t *choirv1.Task, q int32) audit.Receipt {
+	n.f.t.Helper()
+	return n.deliver(coordinator, t, n.payload(t, q))
+}
+
+// heard repeats a call while it is unavailable: a coordinator that knows of no leader says "send to
+// another", and an election may be under way.
+func heard[T any](t testing.TB, what string, call func() (T, error)) (out T) {
+	t.Helper()
+	var err error
+	fixture.Eventually(t, what, func() bool {
+		out, err = call()
+		return status.Code(err) != codes.Unavailable
+	})
+	if err != nil {
+		t.Fatalf("%s: %v", what, err)
+	}
+	return out
+}
+
+// deliver sends a payload until it is heard, the same bytes each time.
+func (n *testNode) deliver(coordinator string, t *choirv1.Task, p *fedavg.Payload) audit.Receipt {
+	n.f.t.Helper()
+	envelope, digest := n.sealed(t, p)
+	return n.receipt(heard(n.f.t, n.name+" uploads", func() (*choirv1.Outcome, error) {
+		return n.upload(n.f.ctx(), coordinator, t.Key, envelope, digest)
+	}))
+}
+
+func (n *testNode) receipt(out *choirv1.Outcome) audit.Receipt {
+	n.f.t.Helper()
+	if out.GetReceipt() == nil {
+		n.f.t.Fatalf("%s got no receipt but %v", n.name, out)
+	}
+	r, err := audit.DecodeReceipt(out.GetReceipt().Body)
+	if err != nil {
+		n.f.t.Fatal(err)
+	}
+	return r
+}
+
+// tasks polls for all nodes at once: a round opens when enough of them have been heard.
+func (f *testFederation) tasks(nodes []*testNode) []*choirv1.Task {
+	f.t.Helper()
+	leader := f.leader()
+	out := make([]*choirv1.Task, len(nodes))
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		wg.Go(func() { out[i] = n.poll(leader) })
+	}
+	wg.Wait()
+	return out
+}
+
+// statistics takes all nodes through round 0.
+func (f *testFederation) statistics(nodes []*testNode) {
+	f.t.Helper()
+	var wg sync.WaitGroup
+	for _, n := range nodes {
+		wg.Go(func() { n.answer(f.leader(), n.poll(f.leader()), 0) })
+	}
+	wg.Wait()
+}
