@@ -6,7 +6,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/capability"
-	"choir.example/internal/job/defaults"
+	"choir.example/internal/job"
 	"choir.example/internal/job/stopping"
 	"choir.example/internal/mechanism"
 	"choir.example/internal/setting"
@@ -59,7 +59,7 @@ func (x *Experiment) comparingKey() string {
 	switch {
 	case x.StopEarly.Patience > 0:
 		return "stop_early"
-	case x.Release == defaults.ReleaseBest:
+	case x.Release == job.ReleaseBest:
 		return "release"
 	}
 	return ""
@@ -161,7 +161,7 @@ func (t *trial) release(ctx context.Context) error {
 		return nil
 	}
 	chosen := v.Curve[len(v.Curve)-1]
-	if t.x.Release == defaults.ReleaseBest && v.Best.Round > 0 {
+	if t.x.Release == job.ReleaseBest && v.Best.Round > 0 {
 		best, err := t.validate(ctx, v.Best.Round, v.Models.Best, r.Rounds+1)
 		if err != nil {
 			return err
@@ -187,7 +187,7 @@ func (t *trial) release(ctx context.Context) error {
 
 // checkComparison refuses invalid values of stop_early and release.
 func (x *Experiment) checkComparison() error {
-	if x.Release != "" && x.Release != defaults.ReleaseLast && x.Release != defaults.ReleaseBest {
+	if x.Release != "" && x.Release != job.ReleaseLast && x.Release != job.ReleaseBest {
 		return setting.Errorf("release", " is %.40q, want last or best", x.Release)
 	}
 	return setting.Within("stop_early.patience", float64(x.StopEarly.Patience), 0, maxRounds)

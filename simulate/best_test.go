@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/defaults"
+	"choir.example/internal/job"
 	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
@@ -93,7 +93,7 @@ func TestExperimentGetsTheDefaultsOfAJob(t *testing.T) {
 		t.Fatal(err)
 	}
 	set, _ := cfg.Loader.Load(x.Data, cfg.Seed)
-	d := defaults.For(set.Schema, fedavg.Settings{})
+	d := job.Defaults().Complete(job.Basis{Schema: set.Schema})
 	if !reflect.DeepEqual(*x.settings(), d.Settings) ||
 		x.Rounds != int(d.Rounds) || x.Release != "best" || x.StopEarly != (StopEarly{2, .001}) {
 		t.Fatalf("%+v, want %+v", x, d)

@@ -2,7 +2,7 @@ package simulate
 
 import (
 	"choir.example/fedavg"
-	"choir.example/internal/job/defaults"
+	"choir.example/internal/job"
 	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/simulate/attack"
@@ -12,7 +12,7 @@ import (
 
 // Experiment describes a federation to simulate: the data, who holds it, and how the nodes learn.
 // It is plain data, as experiment files write it. The zero value of a field stands for its usual
-// value. The sections of the algorithm are those of a job file.
+// value. A key that job files have, too, means the same in both.
 type Experiment struct {
 	Name string `json:"name" yaml:"name"`
 	// where the settings come from, such as a paper
@@ -88,11 +88,7 @@ type EvaluationSettings struct {
 
 // settings returns the sections of the algorithm.
 func (x *Experiment) settings() *fedavg.Settings {
-	return new(defaults.WithOptimiser(fedavg.Settings{
-		Architecture: x.Architecture, Local: x.Local,
-		Strategy: x.Strategy, Robust: x.Robust, Compression: x.Compression, Privacy: x.Privacy,
-		Head: x.Head, Inputs: x.Inputs, ForTrainer: x.Settings,
-	}))
+	return new(job.WithOptimiser(job.FromExperiment(x).Settings))
 }
 
 // maxRounds bounds a run; more is probably a typing error.

@@ -4,10 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"choir.example/fedavg"
-	"choir.example/internal/job/defaults"
-	"choir.example/internal/job/stopping"
-	"choir.example/internal/setting"
+	"choir.example/internal/job"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -38,38 +35,24 @@ func (x *Experiment) followsSchema() bool {
 
 // resolve writes the defaults into the trial's experiment. One that needs none stays as it is,
 // because snapshots and directories of runs identify it by its keys.
-func (t *trial) resolve() error {
+func (t *trial) resolve() (err error) {
 	x := t.x
-	gain, err := defaults.MinGain(x.StopEarly.MinGain)
-	if err != nil {
-		return err
-	}
 	var schema *data.Schema
 	if x.followsSchema() {
 		schema = t.data.Schema
 	}
-	p := defaults.Plan{Settings: *x.settings(), Rounds: uint64(x.Rounds), Release: x.Release,
-		Stop: stopping.Rule{Patience: uint32(x.StopEarly.Patience), MinGain: gain}}.Complete(schema)
-	if p.Stop.MinGain > 0 && p.Stop.Patience == 0 {
-		return setting.Errorf("stop_early.min_gain", " needs stop_early.patience")
+	d := job.FromExperiment(x).Complete(job.Basis{Schema: schema})
+	if t.stop, err = d.StopEarly.Rule(); err != nil {
+		return err
 	}
-	x.Architecture.LeafRows = p.Architecture.LeafRows
-	if schema != nil {
-		x.setSettings(&p.Settings)
+	x.Architecture.LeafRows = d.Architecture.LeafRows
+	stopsByDefault := x.StopEarly.MinGain == 0 && t.stop.MinGain > 0
+	if schema != nil || stopsByDefault {
+		d.StopEarly = job.StopEarlyOf(t.stop) // rounded as in a job
+		d.ToExperiment(x)
 	}
-	if schema != nil || p.Stop.MinGain != gain {
-		x.Rounds, x.Release = int(p.Rounds), p.Release
-		x.StopEarly = StopEarly{int(p.Stop.Patience), float64(p.Stop.MinGain) / 1e6}
-	}
-	t.stop = p.Stop
 	if x.Rounds > 0 {
 		t.rounds = x.Rounds
 	}
 	return nil
-}
-
-// setSettings is the reverse of settings.
-func (x *Experiment) setSettings(s *fedavg.Settings) {
-	x.Architecture, x.Local, x.Strategy, x.Robust = s.Architecture, s.Local, s.Strategy, s.Robust
-	x.Compression, x.Privacy, x.Head, x.Inputs = s.Compression, s.Privacy, s.Head, s.Inputs
 }

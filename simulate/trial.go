@@ -12,7 +12,7 @@ import (
 	"choir.example/internal/canon/seeds"
 	"choir.example/internal/capability"
 	"choir.example/internal/family"
-	"choir.example/internal/job/defaults"
+	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/stopping"
 	"choir.example/internal/setting"
@@ -24,7 +24,7 @@ import (
 )
 
 // UsualRounds is the number of rounds if an experiment does not set one.
-const UsualRounds = defaults.FixedRounds
+const UsualRounds = job.FixedRounds
 
 // trial is a run of an experiment with one seed.
 type trial struct {
@@ -69,7 +69,7 @@ type trial struct {
 // blankTrial returns a trial that has read and checked nothing.
 func blankTrial(x Experiment, cfg RunConfig) *trial {
 	t := &trial{x: &x, cfg: cfg, data: x.Own.Data,
-		rounds: cmp.Or(x.Rounds, int(defaults.Rounds(x.Privacy)))}
+		rounds: cmp.Or(x.Rounds, int(job.DefaultRounds(x.Privacy)))}
 	if t.cfg.Stage == nil {
 		t.cfg.Stage = func(string) {}
 	}

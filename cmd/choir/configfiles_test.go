@@ -16,6 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/fedavg"
+	"choir.example/internal/job"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/simulate"
@@ -25,7 +26,7 @@ import (
 
 // every configuration file that the program reads, by its struct.
 var configFiles = map[string]any{
-	"coordinator": coordinatorfile.File{}, "node": localnode.File{}, "job": jobfile.File{},
+	"coordinator": coordinatorfile.File{}, "node": localnode.File{}, "job": job.Description{},
 	"schema":  data.Schema{},
 	"column":  data.Column{},
 	"context": client.ContextFile{}, "node.yaml": localnode.ContextFile{},

@@ -16,10 +16,10 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/coordinatorfile"
-	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/fedavg"
+	"choir.example/internal/job"
 	"choir.example/model"
 )
 
@@ -39,7 +39,7 @@ The files are YAML. An unknown key is an error. Paths are relative to the file. 
 func TestReference(t *testing.T) {
 	r := &reference{T: t, sections: map[reflect.Type]string{}, packages: map[string][]*ast.File{}}
 	r.page.WriteString(referenceHead)
-	r.section("## Job", "", "Read by `choir job submit FILE`.", reflect.ValueOf(jobfile.Defaults()))
+	r.section("## Job", "", "Read by `choir job submit FILE`.", reflect.ValueOf(job.Defaults()))
 	node, coordinator := daemonDefaults(t)
 	r.section("## Node", "", "Read by `choir node --config FILE`.", reflect.ValueOf(node))
 	r.section("## Coordinator", "", "Read by `choir coordinator --config FILE`.",

@@ -6,9 +6,9 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 
+	"choir.example/internal/setting"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -22,10 +22,6 @@ const (
 
 // MaxUses is the maximum number of nodes that one token admits.
 const MaxUses = 100_000
-
-// namePattern matches valid names of nodes, coordinators, jobs and models. They are safe in file
-// names and URLs.
-var namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
 
 // Maximum lengths of stored texts. A hybrid ML-KEM-768 recipient has about 2,000 characters.
 const (
@@ -42,12 +38,7 @@ func CheckName(kind, name string) error {
 }
 
 // Fit is CheckName without the kind in the error.
-func Fit(name string) error {
-	if !namePattern.MatchString(name) {
-		return fmt.Errorf("%q: want 1 to 63 of a-z, 0-9, '.', '_' and '-', starting with a letter or digit", name)
-	}
-	return nil
-}
+func Fit(name string) error { return setting.CheckName(name) }
 
 // genesis founds the federation. It can happen only once.
 func (t *transition) genesis(c *choirv1.Genesis) error {

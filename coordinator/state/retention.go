@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -21,7 +22,7 @@ func (t *transition) modelsToKeep(spec *choirv1.JobSpec) uint32 {
 	if t.Speaks() < protocol.V2 {
 		return 0
 	}
-	return cmp.Or(spec.KeepModels, KeepRounds)
+	return cmp.Or(spec.KeepModels, jobspec.DefaultKeepModels)
 }
 
 // setKeep changes how many past models a job keeps. A larger number does not bring deleted models

@@ -159,6 +159,9 @@ func Stop(spec *choirv1.JobSpec) stopping.Rule {
 	return stopping.Rule{Patience: spec.Patience, MinGain: spec.MinGainPpm}
 }
 
+// DefaultKeepModels is the number of past models that a job keeps if JobSpec.keep_models is 0.
+const DefaultKeepModels = 8
+
 // ReleaseBest is the value of JobSpec.release for a job that releases its best round's model.
 const ReleaseBest = "best"
 

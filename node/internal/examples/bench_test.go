@@ -5,8 +5,7 @@ import (
 	"io"
 	"testing"
 
-	"choir.example/fedavg"
-	"choir.example/internal/job/defaults"
+	"choir.example/internal/job"
 	"choir.example/model/data"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -23,7 +22,7 @@ func BenchmarkRound(b *testing.B) {
 	table := storetest.Open(b, b.TempDir())
 	check(b, table.SetSchema(schema))
 	storetest.Import(b, table, store.Train, csv.String())
-	l := lessonOf(b, table, defaults.For(schema, fedavg.Settings{}).Settings)
+	l := lessonOf(b, table, job.Defaults().Complete(job.Basis{Schema: schema}).Settings)
 	for name, room := range map[string]int64{"features": plenty, "rows": 24 << 20,
 		"stream": 15 << 20} {
 		p := poolOf(room)

@@ -5,7 +5,6 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/format"
-	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/traffic"
 	"choir.example/internal/protocol"
@@ -46,7 +45,7 @@ func (s *Submission) withCodec() (_ jobspec.Job, ok bool) {
 	coded := s.source
 	coded.file.Privacy = settings.Privacy // its noise is planned already
 	coded.file.Compression.Codec = fedavg.CodecAdaptive
-	spec, err := coded.resolve(defaults.Plan.Complete)
+	spec, err := coded.resolve()
 	if err != nil {
 		return jobspec.Job{}, false
 	}

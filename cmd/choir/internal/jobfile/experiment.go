@@ -13,19 +13,19 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/fedavg"
+	"choir.example/internal/job"
 	"choir.example/internal/setting"
 	"choir.example/simulate"
 )
 
-// A job can be submitted from an experiment's file. The sections of the algorithm are taken as they
-// are, and of the others what a federation has as well. Data, partition and evaluation are for
-// simulations only.
+// A job can be submitted from an experiment's file. The keys that both have are taken as they are.
+// Seeds, cohort and a part of fleet have other names in a job. Data, partition and evaluation are
+// for simulations only.
 
 // experimentKey returns the unknown key in the error if experiments have it, and "" otherwise.
 func experimentKey(err error) string {
-	if key := unknownTopKey(err); slices.Contains(yamlfile.Keys(reflect.TypeFor[simulate.Experiment]()),
-		key) {
+	key := unknownTopKey(err)
+	if slices.Contains(yamlfile.Keys(reflect.TypeFor[simulate.Experiment]()), key) {
 		return key
 	}
 	return ""
@@ -33,9 +33,12 @@ func experimentKey(err error) string {
 
 // readExperimentJob reads a job from an experiment's file, after it was refused as a job's file
 // because of key. It prints which sections it left out.
-func readExperimentJob(path, key string, refused error, talk io.Writer) (j File, err error) {
+func readExperimentJob(
+	path, key string, refused error, talk io.Writer,
+) (j job.Description, err error) {
 	x, err := experimentfile.ReadFile(path)
-	if other := unknownTopKey(err); slices.Contains(yamlfile.Keys(reflect.TypeFor[File]()), other) {
+	other := unknownTopKey(err)
+	if slices.Contains(yamlfile.Keys(reflect.TypeFor[job.Description]()), other) {
 		return j, cli.WithHint(refused,
 			fmt.Sprintf("%s is a key of experiments, and %s is a key of jobs", key, other))
 	}
@@ -57,18 +60,13 @@ func readExperimentJob(path, key string, refused error, talk io.Writer) (j File,
 }
 
 // experimentToJob turns an experiment into a job.
-func experimentToJob(x *simulate.Experiment) (File, error) {
-	j := Defaults()
-	j.Name, j.Schema = x.Name, x.Data.Schema
-	j.Settings = fedavg.Settings{Architecture: x.Architecture, Local: x.Local, Strategy: x.Strategy,
-		Robust: x.Robust, Compression: x.Compression, Privacy: x.Privacy, Head: x.Head, Inputs: x.Inputs,
-		ForTrainer: x.Settings}
+func experimentToJob(x *simulate.Experiment) (job.Description, error) {
+	j := job.FromExperiment(x)
+	j.Schema = x.Data.Schema
 	if err := cmp.Or(setting.Within("rounds", float64(x.Rounds), 0, 1e6),
 		setting.Within("stop_early.patience", float64(x.StopEarly.Patience), 0, 1e6)); err != nil {
 		return j, err
 	}
-	j.Rounds, j.Release = uint64(x.Rounds), x.Release
-	j.StopEarly = stopEarly{uint32(x.StopEarly.Patience), x.StopEarly.MinGain}
 	if len(x.Seeds) > 0 {
 		j.Seed = x.Seeds[0]
 	}
@@ -109,7 +107,8 @@ func withExperimentKeys(err error) error {
 		return err
 	}
 	return cli.WithHint(err,
-		"in an experiment goal is called cohort.nodes, minimum_cohort fleet.least (default 2), and over_selection_percent fleet.over_selection")
+		"in an experiment goal is called cohort.nodes, minimum_cohort fleet.least (default 2), "+
+			"and over_selection_percent fleet.over_selection")
 }
 
 // simulationSections names the sections of an experiment that a job cannot have.

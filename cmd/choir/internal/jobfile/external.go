@@ -6,26 +6,22 @@ import (
 	"io"
 
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/job/defaults"
+	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// ownData describes the examples of trainers that have their own. choir sees none of them, and
-// takes their sums for those of classes.
-func ownData() *choirv1.Examples { return &choirv1.Examples{Input: []uint32{1}, Outputs: 2} }
-
 // readExternal replaces an external architecture by what coordinators need to know of it, and
 // returns the model's file without its frozen tensors. There is no file for other architectures,
 // nor for a job that starts from a release.
-func (s *source) readExternal(j *File, talk io.Writer) ([]byte, error) {
+func (s *source) readExternal(j *job.Description, talk io.Writer) ([]byte, error) {
 	path, schema := s.path, s.schema
 	if j.Architecture.Name != model.ExternalName {
 		return nil, nil
 	}
-	input, outputs := []int{1}, int(ownData().Outputs)
+	input, outputs := []int{1}, int(job.OwnData().Outputs)
 	if schema != nil {
 		input, outputs = schema.Input(), schema.Classes()
 	}
@@ -46,7 +42,7 @@ func (s *source) readExternal(j *File, talk io.Writer) ([]byte, error) {
 }
 
 // decideImport gives an external model variants if choir can run it, and otherwise says why not.
-func (s *source) decideImport(j *File, m model.Model, talk io.Writer) {
+func (s *source) decideImport(j *job.Description, m model.Model, talk io.Writer) {
 	if s.schema == nil || j.Publish == jobspec.PublishNone {
 		return
 	}
@@ -87,6 +83,6 @@ func (s *Submission) fitImport(ctx context.Context, to Federation, talk io.Write
 		return err
 	}
 	s.withoutImport(talk, why)
-	s.Spec, err = s.resolve(defaults.Plan.Complete)
+	s.Spec, err = s.resolve()
 	return err
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/python"
@@ -20,21 +21,21 @@ func TestSharedStatisticsNeedAPlainMean(t *testing.T) {
 choir.serve({"a": [1], "n.running_mean": [0, 0], "n.running_var": [1, 1], "w": [1],
              "x/moving_variance:0": [1]})`)
 	for i, c := range []struct {
-		change  func(*File)
+		change  func(*job.Description)
 		apart   bool
 		refused string
 	}{
-		{func(*File) {}, false, ""},
-		{func(j *File) { j.Privacy.Clip, j.Compression.Bits = 9, 16 }, false, ""},
-		{func(j *File) { j.Strategy.Name = "fedadam" }, true, ""},
-		{func(j *File) { j.Strategy.ServerRate = .5 }, true, ""},
-		{func(j *File) { j.Compression.Range = .1 }, true, ""},
-		{func(j *File) { j.Compression.Bits = 8 }, true, ""},
-		{func(j *File) { j.Privacy.Clip, j.Strategy.Name = 1, "fedavgm" }, false, "privacy: clip"},
-		{func(j *File) { j.Strategy.Name = "fedbuff" }, false, "strategy: name"},
+		{func(*job.Description) {}, false, ""},
+		{func(j *job.Description) { j.Privacy.Clip, j.Compression.Bits = 9, 16 }, false, ""},
+		{func(j *job.Description) { j.Strategy.Name = "fedadam" }, true, ""},
+		{func(j *job.Description) { j.Strategy.ServerRate = .5 }, true, ""},
+		{func(j *job.Description) { j.Compression.Range = .1 }, true, ""},
+		{func(j *job.Description) { j.Compression.Bits = 8 }, true, ""},
+		{func(j *job.Description) { j.Privacy.Clip, j.Strategy.Name = 1, "fedavgm" }, false, "privacy: clip"},
+		{func(j *job.Description) { j.Strategy.Name = "fedbuff" }, false, "strategy: name"},
 	} {
 		for _, personal := range [][]string{nil, {"*.running_*", "x*"}} {
-			j := &File{}
+			j := &job.Description{}
 			j.Architecture = model.Architecture{Name: "external", Model: start, Personal: personal}
 			c.change(j)
 			_, err := (&source{path: "job.yaml"}).readExternal(j, io.Discard)

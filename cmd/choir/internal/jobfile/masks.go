@@ -5,34 +5,10 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/format"
-	"choir.example/internal/job/defaults"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/mechanism"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
-
-// fitCohort gives a masked job the cohort that its groups need, unless the file names the keys. A
-// goal that is hardly more than a group gets a quarter more invitations, because every node that
-// declines would cost an attempt.
-func (s *source) fitCohort(j *File) {
-	m := mechanism.MasksOf(j.Privacy)
-	if !m.On {
-		return
-	}
-	if !s.names("minimum_cohort", j.MinimumCohort != Defaults().MinimumCohort) {
-		j.MinimumCohort = uint32(m.LeastSum())
-	}
-	least := uint64(max(j.MinimumCohort, mechanism.LeastGroup))
-	invited, goal := least+(least+3)/4, uint64(j.Goal)
-	if goal >= least && goal < invited && !s.names("over_selection_percent", j.OverSelection > 0) {
-		j.OverSelection = uint32(100 * (invited - goal) / goal)
-	}
-}
-
-// names reports whether the file has a key. An experiment's file has other keys, so there it counts
-// whether the value differs from the default.
-func (s *source) names(key string, differs bool) bool { return differs || s.lines[key] > 0 }
 
 // MasksNote says that the job could be masked and is not, or what its masks cost if they make
 // updates much larger. It is empty otherwise, and for a file that says updates: plain.
@@ -55,7 +31,7 @@ func (s *Submission) couldBeMasked() bool {
 	masked := s.source
 	masked.file.Privacy = settings.Privacy // its noise is planned already
 	masked.file.Privacy.Updates = fedavg.UpdatesMasked
-	_, err = masked.resolve(defaults.Plan.Complete)
+	_, err = masked.resolve()
 	return err == nil
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/coordinator/state"
+	"choir.example/internal/job"
 	"choir.example/internal/mechanism"
 	"choir.example/internal/protocol"
 	"choir.example/model"
@@ -41,11 +42,13 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	if file, err = p.Model.Encode(); err != nil {
 		return nil, nil, err
 	}
-	j, network := Defaults(), p.Model.Network.Spec()
+	j, network := job.Defaults(), p.Model.Network.Spec()
 	j.Model, j.Rounds, j.Canary, j.Prune = p.Name, 0, p.Canary, p.Prune
 	j.Student, j.StudentEpochs = p.Student, cmp.Or(p.StudentEpochs, j.StudentEpochs)
 	j.Architecture = model.Architecture{Layers: network.Layers, Loss: network.Loss}
-	j.Inputs = omitDefault(p.Model.Schema.Inputs(), data.InputsStandard)
+	if inputs := p.Model.Schema.Inputs(); inputs != data.InputsStandard {
+		j.Inputs = inputs
+	}
 	j.Unseen, j.Alert, j.Unsure = p.Model.Unseen, p.Model.Alert, p.Model.Unsure
 	req = &choirv1.SubmitJobRequest{FitDuration: true}
 	masks := "" // part of the name, so that a plain push that waits can be made again
@@ -67,16 +70,14 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	}
 	j.Name = fmt.Sprintf("push-%.6x", sha256.Sum256(fmt.Appendf(file, "%q %d %s%s%s", p.Name, p.Prune,
 		req.Validation, masks, p.studentTerms(req.Public))))
-	if req.Spec, err = j.spec(); err != nil {
+	if req.Spec, err = j.Spec(p.Model.Schema); err != nil {
 		return nil, nil, err
 	}
-	req.Spec.Schema = p.Model.Schema.Encode()
-	err = j.variants.into(req.Spec, p.Model.Schema)
 	req.Spec.Protocol = max(req.Spec.Protocol, state.SpecNeeds(req.Spec))
 	if req.Spec.Protocol == protocol.V1 {
 		req.Spec.Protocol = 0
 	}
-	return req, file, err
+	return req, file, nil
 }
 
 // studentTerms is the part of a job's name that tells students apart; empty for the usual one.

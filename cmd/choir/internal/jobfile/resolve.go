@@ -11,38 +11,25 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/coordinator/state"
-	"choir.example/fedavg"
-	"choir.example/internal/job/defaults"
+	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/job/stopping"
-	"choir.example/internal/mechanism"
 	"choir.example/internal/protocol"
 	"choir.example/internal/setting"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// completion fills in what a plan leaves out, by the defaults of one protocol version.
-type completion func(defaults.Plan, *data.Schema) defaults.Plan
+// resolve returns the checked specification of the file, with the newest defaults.
+func (s *source) resolve() (*choirv1.JobSpec, error) { return s.resolveFor(protocol.Current) }
 
-// resolve returns the checked specification of the file, with defaults.
-func (s *source) resolve(complete completion) (*choirv1.JobSpec, error) {
-	j, err := s.completed(complete)
+// resolveFor is resolve with the defaults of a protocol version.
+func (s *source) resolveFor(version uint32) (*choirv1.JobSpec, error) {
+	basis := job.Basis{Schema: s.schema, Start: s.start, Lines: s.lines,
+		Earlier: version < protocol.V3}
+	spec, err := s.file.Complete(basis).Spec(s.schema)
 	if err != nil {
 		return nil, yamlfile.Locate(s.path, err)
 	}
-	spec, err := j.spec()
-	if err != nil {
-		return nil, yamlfile.Locate(s.path, err)
-	}
-	if s.schema == nil {
-		spec.Examples = ownData()
-	} else {
-		spec.Schema, spec.Imported = s.schema.Encode(), s.imported
-	}
-	if err := j.variants.into(spec, s.schema); err != nil {
-		return nil, yamlfile.Locate(s.path, err)
-	}
+	spec.Imported = s.imported
 	if n := state.SpecNeeds(spec); n > protocol.V1 { // older nodes cannot read it
 		spec.Protocol = max(spec.Protocol, n)
 	}
@@ -55,38 +42,8 @@ func (s *source) resolve(complete completion) (*choirv1.JobSpec, error) {
 	return spec, nil
 }
 
-// completed returns the file with defaults. A key that the file sets to 0 stays so.
-func (s *source) completed(complete completion) (File, error) {
-	j := s.file
-	if j.Start != "" && s.start == nil && defaults.Unnamed(j.Architecture) {
-		j.Architecture.Frozen = nil // until Fit knows the release's layers
-	}
-	gain, err := defaults.MinGain(j.StopEarly.MinGain)
-	p := defaults.Plan{Settings: j.Settings, Rounds: j.Rounds, Release: j.Release, Start: s.start,
-		Stop: stopping.Rule{Patience: j.StopEarly.Patience, MinGain: gain}, Recurs: j.Every != 0}
-	p = complete(p, s.schema)
-	j.Settings = p.Settings
-	if s.lines["rounds"] == 0 {
-		j.Rounds = p.Rounds
-		if s.lines["stop_early.patience"] == 0 {
-			j.StopEarly.Patience = p.Stop.Patience
-		}
-		if s.lines["stop_early.min_gain"] == 0 && j.StopEarly.Patience > 0 {
-			j.StopEarly.MinGain = float64(p.Stop.MinGain) / 1e6
-		}
-		if j.Publish != jobspec.PublishNone {
-			j.Release = p.Release
-		}
-	}
-	if most := j.family().Rounds; most > 0 {
-		j.Rounds = min(j.Rounds, most)
-	}
-	s.fitCohort(&j)
-	return j, cmp.Or(err, mechanism.CheckMasks(j.Privacy)) // before a cohort that follows from them
-}
-
-// Named returns the job's settings and rounds as far as its file names them.
-func (s *source) Named() (fedavg.Settings, uint64) { return s.file.Settings, s.file.Rounds }
+// Named returns the job as its file names it, without the defaults that follow from the schema.
+func (s *source) Named() job.Description { return s.file }
 
 // Federation tells what a job's defaults depend on besides its schema.
 type Federation interface {
@@ -134,20 +91,20 @@ func (s *Submission) inherit(ctx context.Context, from Federation) (uint64, erro
 	if err != nil {
 		return 0, cli.WithHint(fmt.Errorf("start: %w", err), "upgrade this program")
 	}
-	s.Spec, err = s.resolve(defaults.Plan.Complete)
+	s.Spec, err = s.resolve()
 	return rel.Version, err
 }
 
 // fitProtocol falls back on the earlier defaults if the federation needs them and they suffice.
 func (s *Submission) fitProtocol(ctx context.Context, to Federation, talk io.Writer) error {
-	if !defaults.Apply(&s.file.Settings) || s.Spec.Protocol < protocol.V3 {
+	if !s.file.HasDefaultSettings() || s.Spec.Protocol < protocol.V3 {
 		return nil
 	}
 	why, err := s.whyOlder(ctx, to)
 	if why == "" || err != nil {
 		return err
 	}
-	older, err := s.resolve(defaults.Plan.CompleteAsBefore)
+	older, err := s.resolveFor(protocol.V2)
 	if err != nil || older.Protocol >= protocol.V3 {
 		if s.file.Protocol < protocol.V3 {
 			fmt.Fprintf(talk, "choir: the job needs protocol %d, but %s\n", protocol.V3, why)

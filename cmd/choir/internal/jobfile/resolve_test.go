@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/defaults"
+	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/model"
@@ -73,26 +73,26 @@ func TestLengthOfAJob(t *testing.T) {
 	}
 	current := federation{protocol: protocol.Current}
 	s, settings, _ := submitted(t, "", current)
-	d := defaults.For(s.schema, fedavg.Settings{})
+	d := job.Defaults().Complete(job.Basis{Schema: s.schema})
 	if !reflect.DeepEqual(settings.Architecture, d.Architecture) || settings.Inputs != d.Inputs {
 		t.Errorf("the job records %+v, want %+v", settings, d.Settings)
 	}
 	const private = "privacy: {protect: example, epsilon: 3, sample_rate: 0.1}\n"
-	fixed := defaults.For(s.schema, fedavg.Settings{Privacy: fedavg.Privacy{Protect: "example"}})
+	fixed := job.DefaultRounds(fedavg.Privacy{Protect: "example"})
 	for keys, want := range map[string]length{
-		"":                                         {d.Rounds, 0, d.Patience, 1000, "best"},
-		"goal: 5\ncanary: 10%\n":                   {d.Rounds, 0, d.Patience, 1000, "best"},
-		"every: 24h\n":                             {d.Rounds, d.Rounds, d.Patience, 1000, "best"},
-		"release: last\n":                          {d.Rounds, 0, d.Patience, 1000, ""},
-		"publish: none\n":                          {d.Rounds, 0, d.Patience, 1000, ""},
-		"robust: {rule: median}\n":                 {d.Rounds, 0, d.Patience, 1000, ""},
+		"":                                         {d.Rounds, 0, d.StopEarly.Patience, 1000, "best"},
+		"goal: 5\ncanary: 10%\n":                   {d.Rounds, 0, d.StopEarly.Patience, 1000, "best"},
+		"every: 24h\n":                             {d.Rounds, d.Rounds, d.StopEarly.Patience, 1000, "best"},
+		"release: last\n":                          {d.Rounds, 0, d.StopEarly.Patience, 1000, ""},
+		"publish: none\n":                          {d.Rounds, 0, d.StopEarly.Patience, 1000, ""},
+		"robust: {rule: median}\n":                 {d.Rounds, 0, d.StopEarly.Patience, 1000, ""},
 		"stop_early: {patience: 3}\n":              {d.Rounds, 0, 3, 1000, "best"},
 		"stop_early: {patience: 0}\n":              {d.Rounds, 0, 0, 0, "best"},
-		"stop_early: {min_gain: 0}\n":              {d.Rounds, 0, d.Patience, 0, "best"},
+		"stop_early: {min_gain: 0}\n":              {d.Rounds, 0, d.StopEarly.Patience, 0, "best"},
 		"rounds: 2\ncompression: {sparse: TRUE}\n": {2, 0, 0, 0, ""},
 		"rounds: 7\n":                              {7, 0, 0, 0, ""},
 		"start: j\nrounds: 0\n":                    {},
-		private:                                    {fixed.Rounds, 0, 0, 0, ""},
+		private:                                    {fixed, 0, 0, 0, ""},
 		"architecture: {name: mlp}\n":              {20, 0, 0, 0, ""},
 		"strategy: {name: fedavg}\n":               {20, 0, 0, 0, ""},
 		"local: {epochs: 2}\nstop_early: {patience: 2, min_gain: 0.01}\n": {

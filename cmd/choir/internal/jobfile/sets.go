@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/errkind"
+	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/setting"
 	"choir.example/model/data"
@@ -47,8 +48,8 @@ func roomForSets(schema []byte) int {
 }
 
 // readSets reads the public sets that the file at path names.
-func (j *File) readSets(
-	path string, schema *data.Schema, req *choirv1.SubmitJobRequest,
+func readSets(
+	j *job.Description, path string, schema *data.Schema, req *choirv1.SubmitJobRequest,
 ) (err error) {
 	format, how, err := j.Read.How()
 	if err != nil {

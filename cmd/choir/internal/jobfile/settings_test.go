@@ -8,11 +8,12 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 )
 
-func readSettings(t *testing.T, text string) (j File, err error) {
+func readSettings(t *testing.T, text string) (j job.Description, err error) {
 	path := filepath.Join(t.TempDir(), "job.yaml")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)

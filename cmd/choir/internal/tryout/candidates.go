@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/defaults"
+	"choir.example/internal/job"
 	"choir.example/internal/job/traffic"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -16,9 +16,9 @@ import (
 
 // candidate is a model to try.
 type candidate struct {
-	name     string
-	settings fedavg.Settings // all others are the defaults
-	keys     string          // the same settings, as lines of a job file
+	name string
+	job  job.Description // the keys that it names
+	keys string          // the same keys, as lines of a job file
 }
 
 // candidates returns the models that suit a data set, the default one first.
@@ -26,20 +26,20 @@ func candidates(d *dataset.Dataset) []candidate {
 	if d.LabelKind() == data.ID {
 		return recommenders(d)
 	}
-	all := []candidate{{name: "network"}}
+	all := []candidate{{name: "network", job: job.Defaults()}}
 	if d.Schema.Image == nil && slices.ContainsFunc(d.Schema.FeatureColumns(), splittable) {
-		all = append(all, candidate{"trees",
-			fedavg.Settings{Architecture: model.Architecture{Name: "trees"}},
-			"architecture: {name: trees}\n"})
+		trees := candidate{"trees", job.Defaults(), "architecture: {name: trees}\n"}
+		trees.job.Architecture.Name = model.TreesName
+		all = append(all, trees)
 	}
 	return all
 }
 
 // compress gives a candidate the adaptive codec if job submit would suggest it.
 func (c *candidate) compress(schema *data.Schema) {
-	settings := defaults.Plan{Settings: c.settings}.Complete(schema).Settings
+	settings := c.job.Complete(job.Basis{Schema: schema}).Settings
 	if traffic.RowsWantCodec(&settings, schema) {
-		c.settings.Compression.Codec = fedavg.CodecAdaptive
+		c.job.Compression.Codec = fedavg.CodecAdaptive
 		c.keys += "compression: {codec: adaptive}\n"
 	}
 }
@@ -58,9 +58,9 @@ func recommenders(d *dataset.Dataset) (all []candidate) {
 		}
 	}
 	for _, kind := range []string{model.RecommendNeural, model.RecommendCounts} {
-		c := candidate{name: kind, keys: "recommend: " + kind + "\n"}
-		c.settings.Recommend = kind
-		if c.settings.Repeats = again > 0 && 10*again >= len(d.ValidationHas); c.settings.Repeats {
+		c := candidate{name: kind, job: job.Defaults(), keys: "recommend: " + kind + "\n"}
+		c.job.Recommend = kind
+		if c.job.Repeats = again > 0 && 10*again >= len(d.ValidationHas); c.job.Repeats {
 			c.keys += "repeats: true\n"
 		}
 		all = append(all, c)

@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"sync"
 
-	"choir.example/internal/job/defaults"
+	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -76,17 +76,14 @@ var oneNode = partition.Settings{Nodes: 1}
 
 // newTrial gives the candidate the defaults of a job, and makes its features.
 func newTrial(c Config, f *fleet, one candidate) (*trial, error) {
-	p := defaults.Plan{Settings: one.settings}.Complete(f.data.Schema)
-	view, err := jobspec.View(&p.Settings, f.data.Schema)
+	d := one.job.Complete(job.Basis{Schema: f.data.Schema})
+	view, err := jobspec.View(&d.Settings, f.data.Schema)
 	if err != nil {
 		return nil, err
 	}
 	t := &trial{Config: c, name: one.name, experiment: simulate.Experiment{Name: "try",
-		Architecture: p.Architecture, Inputs: p.Inputs, Local: p.Local, Strategy: p.Strategy,
-		Compression: p.Compression, Head: p.Head, Rounds: int(p.Rounds), Release: p.Release,
-		StopEarly: simulate.StopEarly{Patience: int(p.Stop.Patience),
-			MinGain: float64(p.Stop.MinGain) / 1e6},
-		Evaluation: simulate.EvaluationSettings{Every: int(p.Rounds)}}}
+		Evaluation: simulate.EvaluationSettings{Every: int(d.Rounds)}}}
+	d.ToExperiment(&t.experiment)
 	for _, n := range f.nodes {
 		if len(n.test) > 0 {
 			t.nodes = append(t.nodes, n)

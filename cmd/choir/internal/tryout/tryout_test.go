@@ -107,7 +107,7 @@ func TestRepeatsAreOfferedIfCustomersBuyAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range candidates(f.data) {
-		if !c.settings.Repeats || !strings.Contains(c.keys, "repeats: true") {
+		if !c.job.Repeats || !strings.Contains(c.keys, "repeats: true") {
 			t.Errorf("%+v", c)
 		}
 	}
@@ -179,8 +179,8 @@ func TestLargeModelsGetTheCodec(t *testing.T) {
 		c := candidate{name: "network"}
 		c.compress(schema)
 		if got := strings.Contains(c.keys, "codec: adaptive"); got != want ||
-			(c.settings.Compression.Codec != "") != want {
-			t.Errorf("%d buckets: keys %q, %+v", buckets, c.keys, c.settings.Compression)
+			(c.job.Compression.Codec != "") != want {
+			t.Errorf("%d buckets: keys %q, %+v", buckets, c.keys, c.job.Compression)
 		}
 	}
 }

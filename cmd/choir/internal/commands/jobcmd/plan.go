@@ -6,28 +6,28 @@ import (
 
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/fedavg"
-	"choir.example/internal/job/defaults"
+	"choir.example/internal/job"
+	"choir.example/internal/job/stopping"
 	choirv1 "choir.example/proto/choir/v1"
-	"choir.example/simulate"
 )
 
 // planView is how a job trains, with its defaults, in the keys of a job's file.
 type planView struct {
 	fedavg.Settings
-	Rounds    uint64             `json:"rounds" yaml:"rounds"` // number of the last round
-	StopEarly simulate.StopEarly `json:"stop_early,omitzero" yaml:"stop_early"`
-	Release   string             `json:"release,omitempty" yaml:"release"`
+	Rounds    uint64        `json:"rounds" yaml:"rounds"` // number of the last round
+	StopEarly job.StopEarly `json:"stop_early,omitzero" yaml:"stop_early"`
+	Release   string        `json:"release,omitempty" yaml:"release"`
 }
 
 // newPlanView returns nil if the status has no settings that this program can read.
 func newPlanView(s *choirv1.JobStatus) *planView {
-	p := &planView{Rounds: s.LastRound, StopEarly: simulate.StopEarly{Patience: int(s.Patience),
-		MinGain: float64(s.MinGainPpm) / 1e6}}
+	p := &planView{Rounds: s.LastRound,
+		StopEarly: job.StopEarlyOf(stopping.Rule{Patience: s.Patience, MinGain: s.MinGainPpm})}
 	if json.Unmarshal(s.Algorithm, &p.Settings) != nil {
 		return nil
 	}
 	if s.ReleasesBest {
-		p.Release = defaults.ReleaseBest
+		p.Release = job.ReleaseBest
 	}
 	return p
 }

@@ -6,8 +6,8 @@ import (
 	"os"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/internal/job"
 	"choir.example/model"
 )
 
@@ -61,7 +61,7 @@ func (c *pushCommand) model(ctx context.Context, t *cli.Terminal) (*model.Model,
 		return nil, cli.WithHint(fmt.Errorf("%s does not say which columns the model reads", c.File),
 			"name a release with the same architecture and schema, such as --like purchase")
 	}
-	ref, err := jobfile.ParseRelease(c.Like)
+	ref, err := job.ParseRelease(c.Like)
 	if err != nil {
 		return nil, cli.Usage("--like "+err.Error(), "")
 	}

@@ -15,7 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/fedavg"
-	"choir.example/internal/job/defaults"
+	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/simulate"
@@ -87,39 +87,38 @@ func (c *planCommand) Run(ctx context.Context, t *cli.Terminal) error {
 func (c *planCommand) experimentOfJob(
 	cfg simulate.RunConfig, talk io.Writer,
 ) (x simulate.Experiment, err error) {
-	job, err := jobfile.Read(c.Job, jobfile.Overrides{}, io.Discard)
+	file, err := jobfile.Read(c.Job, jobfile.Overrides{}, io.Discard)
 	if err != nil {
 		return x, err
 	}
-	s, err := jobspec.Settings(job.Spec)
+	d, err := job.FromSpec(file.Spec)
 	if err != nil {
 		return x, err
 	}
-	rounds, window := job.Spec.Rounds, s.Privacy.Window
-	named, n := job.Named()
-	if defaults.Apply(&named) && named.Recommend == "" {
-		s, rounds = &named, n // defaults differ with and without privacy
+	named := file.Named()
+	if named.HasDefaultSettings() && named.Recommend == "" {
+		d.Settings, d.Rounds = named.Settings, named.Rounds // defaults differ with and without privacy
 	}
-	x = simulate.Experiment{Name: job.Spec.Name, Rounds: int(rounds), Head: s.Head, Inputs: s.Inputs,
-		Architecture: s.Architecture, Local: s.Local, Strategy: named.Strategy, Robust: s.Robust,
-		Compression: s.Compression, Privacy: s.Privacy}
-	x.Privacy.Window = window
-	if window > 0 {
-		x.Rounds = int(jobspec.RoundsOfRow(job.Spec))
+	d.Strategy = named.Strategy
+	d.StopEarly, d.Release = job.StopEarly{}, "" // private runs evaluate nothing
+	d.ToExperiment(&x)
+	if d.Window != "" {
+		x.Privacy.Window = jobspec.Declare(file.Spec).Privacy.Window
+		x.Rounds = int(jobspec.RoundsOfRow(file.Spec))
 		if x.Local.Optimiser == (model.Optimiser{}) { // the job's default suits only its own epsilon
 			x.Local.LearningRate = named.Local.LearningRate
 		}
 		fmt.Fprintf(talk, "choir: note: %s\nchoir: note: simulating the %d rounds that read one row, "+
-			"with the data as one window; the noise is that of each run\n", job.WindowNote(), x.Rounds)
+			"with the data as one window; the noise is that of each run\n", file.WindowNote(), x.Rounds)
 	}
-	x.Cohort.Nodes = int(job.Spec.Goal)
+	x.Cohort.Nodes = int(file.Spec.Goal)
 	if c.Data != "" {
-		x.Data.Schema = job.SchemaFile
+		x.Data.Schema = file.SchemaFile
 		return x, nil
 	}
 	for _, x.Data.Name = range []string{"shoppers", "shop"} {
 		d, err := cfg.Loader.Load(x.Data, cfg.Seed)
-		if err != nil || bytes.Equal(d.Schema.Encode(), job.Spec.Schema) {
+		if err != nil || bytes.Equal(d.Schema.Encode(), file.Spec.Schema) {
 			return x, err
 		}
 	}

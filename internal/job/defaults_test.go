@@ -1,4 +1,4 @@
-package defaults
+package job
 
 import (
 	"math"
@@ -32,6 +32,11 @@ func schemaOf(columns ...data.Column) *data.Schema {
 	last := &columns[len(columns)-1]
 	last.Required = true
 	return &data.Schema{Name: "s", Unit: "row", Label: last.Name, Columns: columns}
+}
+
+// withDefaults returns the complete job that names only some settings.
+func withDefaults(s *data.Schema, named fedavg.Settings) Description {
+	return Description{Settings: named}.Complete(Basis{Schema: s})
 }
 
 func parse(s *data.Schema, settings fedavg.Settings) (j jobspec.Job, err error) {
@@ -72,7 +77,7 @@ func TestEverySchemaGetsAJob(t *testing.T) {
 		{schemaOf(text, yes), private, "text"},
 		{schemaOf(text, user, number, yes), private, "wide-deep"},
 	} {
-		d := For(c.schema, c.named)
+		d := withDefaults(c.schema, c.named)
 		j, err := parse(c.schema, d.Settings)
 		if err != nil || d.Architecture.Name != c.want {
 			t.Errorf("%s: %s, want %s: %v", c.schema.Encode(), d.Architecture.Name, c.want, err)
@@ -95,7 +100,7 @@ func TestStartKeepsTheOptimiserOfItsEmbeddings(t *testing.T) {
 		"":     {{Name: "wide-deep"}},
 	} {
 		for _, a := range starts {
-			p := Plan{Start: &fedavg.Settings{Architecture: a}}.Complete(s)
+			p := Description{}.Complete(Basis{Schema: s, Start: &fedavg.Settings{Architecture: a}})
 			if got := p.Local.Optimiser.Kind; got != want {
 				t.Errorf("from %+v: optimiser %q, want %q", a, got, want)
 			}
@@ -120,7 +125,7 @@ func TestFirstModelAnswersTheBaseRate(t *testing.T) {
 		size := number
 		size.Name = "size"
 		s := schemaOf(size, text, user, c.label)
-		j, err := parse(s, For(s, fedavg.Settings{Head: model.Head{Quantiles: c.quantiles}}).Settings)
+		j, err := parse(s, withDefaults(s, fedavg.Settings{Head: model.Head{Quantiles: c.quantiles}}).Settings)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -183,9 +188,10 @@ func TestImportedNetworksTakeGentleSteps(t *testing.T) {
 		{imported, table, fedavg.Settings{Strategy: fedavg.StrategySettings{Name: "scaffold"}},
 			local{LearningRate: .03, Clip: 1}},
 		{imported, table, fedavg.Settings{Local: local{LearningRate: .5}}, local{LearningRate: .5}},
-		{own, table, fedavg.Settings{}, For(table, fedavg.Settings{}).Local},
+		{own, table, fedavg.Settings{}, withDefaults(table, fedavg.Settings{}).Local},
 	} {
-		if got := (Plan{Settings: c.named, Start: c.start}).Complete(c.schema).Local; got != c.want {
+		got := Description{Settings: c.named}.Complete(Basis{Schema: c.schema, Start: c.start}).Local
+		if got != c.want {
 			t.Errorf("case %d: %+v, want %+v", i, got, c.want)
 		}
 	}

@@ -1,4 +1,4 @@
-package defaults
+package job
 
 import (
 	"cmp"
@@ -27,25 +27,16 @@ func isImported(s *fedavg.Settings) bool {
 	return len(layers) > 0 && (s.Inputs == data.InputsRaw || isFrozenScale(layers[0]))
 }
 
-// completeImported is Complete for a plan that starts from an imported network.
-func (p Plan) completeImported(schema *data.Schema) Plan {
-	length := Job{Rounds: Rounds(p.Privacy)}
-	if Apply(&p.Settings) {
-		length = For(schema, p.Settings)
+// fineTuning chooses the steps of a job that starts from an imported network, unless it names a
+// learning rate.
+func fineTuning(schema *data.Schema, s fedavg.Settings) fedavg.Settings {
+	if s.Local.LearningRate != 0 {
+		return s
 	}
-	p.inherit()
-	rate := tableRate
-	if schema.Image != nil || !mechanism.Of(p.Privacy).Part.Has(capability.ExactMetrics) {
+	rate := tableRate // of Adam
+	if schema.Image != nil || !mechanism.Of(s.Privacy).Part.Has(capability.ExactMetrics) {
 		rate = smallRate
 	}
-	if p.Local.LearningRate == 0 {
-		p.Settings = fineTuning(p.Settings, rate)
-	}
-	return p.withLength(length.Rounds, length.Patience)
-}
-
-// fineTuning chooses the steps for settings without a learning rate. rate is that of Adam.
-func fineTuning(s fedavg.Settings, rate float64) fedavg.Settings {
 	l := &s.Local
 	switch kind := l.Optimiser.Kind; {
 	case !mechanism.Of(s.Privacy).Part.Has(capability.OwnSteps): // the server takes them, one a round

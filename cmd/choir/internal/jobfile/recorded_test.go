@@ -1,0 +1,48 @@
+package jobfile
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"testing"
+
+	"choir.example/fedavg"
+	"choir.example/model"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// Officers approve a job by the digest of its specification. These are the digests that the release
+// of protocol 3 gave. Only a deliberate change of the defaults may change them.
+func TestJobFilesKeepTheirSpecifications(t *testing.T) {
+	current, older := federation{protocol: 3}, federation{protocol: 2}
+	withRelease := federation{protocol: 3, release: &fedavg.Settings{Inputs: "piecewise",
+		Architecture: model.Architecture{Name: "wide-deep"}}}
+	for i, c := range []struct {
+		want string
+		to   federation
+		keys string
+	}{
+		{"887ee78f8b9a", current, ""},
+		{"7abbe64053a7", older, ""},
+		{"050eaadb1eaa", current, sections},
+		{"ce7b18d88365", current, "architecture: {name: trees}\nstop_early: {min_gain: 0}"},
+		{"cb5abdcdae8c", current, "stop_early: {patience: 0}\npublish: none"},
+		{"f3ef89a82f4b", current, "privacy: {updates: masked, hide_among: 5}\ngoal: 7"},
+		{"79afe9e20ed8", current, "privacy: {updates: masked, hide_among: 5}\ngoal: 7\nover_selection_percent: 0"},
+		{"3f18ce7c294a", withRelease, "start: j\nevery: 24h\ncanary: 10%"},
+		{"d120132f10b0", withRelease, "start: j@2\nrounds: 0"},
+		{"d16a118bde05", current, "model: m\nweight_cap: 7\nminimum_cohort: 3\nminimum_examples: 4\n" +
+			"goal: 5\nover_selection_percent: 6\nwhere: a in [1, 2] and b = c\nduration: 1m\n" +
+			"wait: 2s\nmax_attempts: 9\nseed: 11\nbudget_rounds: 12\npurpose: why\nprotocol: 3\n" +
+			"present_percent: 13\nseen: 3h\nkeep_models: 14\nrelease: last"},
+		{"370877ea29fd", current, "unseen: refuse\nalert: 0.5\ngate_int8: 0.1\nprune: 50%\n" +
+			"gate_pruned: 0.2\ngate_student: 0.3\nstudent: {name: mlp, hidden: [3]}\n" +
+			"student_rows: 5\nstudent_temperature: 3\nstudent_epochs: 2\nstudent_rate: 0.1"},
+	} {
+		s, _, _ := submitted(t, c.keys, c.to)
+		b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s.Spec)
+		if got := fmt.Sprintf("%.6x", sha256.Sum256(b)); err != nil || got != c.want {
+			t.Errorf("case %d: digest %s, want %s: %v\n%v", i, got, c.want, err, s.Spec)
+		}
+	}
+}

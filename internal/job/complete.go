@@ -1,0 +1,150 @@
+package job
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+
+	"choir.example/fedavg"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
+	"choir.example/internal/mechanism"
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+// Basis is what a job's defaults depend on besides its keys.
+type Basis struct {
+	Schema *data.Schema // nil if examples are not rows
+	// settings of the release that the job starts from; nil if there is none, or it is not known yet
+	Start *fedavg.Settings
+	// line of each key that the job's file names, so that a key that it sets to 0 stays 0; may be nil
+	Lines map[string]int
+	// choose the defaults of protocol 2, which older nodes can train
+	Earlier bool
+}
+
+func (b Basis) names(key string) bool { return b.Lines[key] > 0 }
+
+// Complete fills in the keys whose defaults depend on the basis or on other keys. They are ordinary
+// keys, which the job then records, so a change of these rules changes no stored job.
+// docs/reference/defaults.md gives the reasons and the figures.
+func (d Description) Complete(b Basis) Description {
+	if d.Start != "" && b.Start == nil && isUnnamed(d.Architecture) {
+		d.Architecture.Frozen = nil // until the release's layers are known
+	}
+	l := d.completeSettings(b)
+	if d.Rounds == 0 && !b.names("rounds") {
+		d.completeLength(b, l)
+	}
+	if most := d.FamilyPart().Rounds; most > 0 {
+		d.Rounds = min(d.Rounds, most)
+	}
+	d.completeCohort(b)
+	return d
+}
+
+// FamilyPart returns what the job's model family needs and offers.
+func (d *Description) FamilyPart() capability.Part { return family.Part(d.Family(d.Architecture)) }
+
+// HasDefaultSettings reports whether the job names none of architecture, local and strategy.
+func (d *Description) HasDefaultSettings() bool {
+	return isUnnamed(d.Architecture) &&
+		reflect.ValueOf(d.Local).IsZero() && reflect.ValueOf(d.Strategy).IsZero()
+}
+
+// isUnnamed reports whether an architecture says nothing, or only which layers are frozen.
+func isUnnamed(a model.Architecture) bool {
+	a.Frozen = nil
+	return reflect.DeepEqual(a, model.Architecture{})
+}
+
+// completeSettings fills in the sections of the algorithm, and returns the length that suits them.
+func (d *Description) completeSettings(b Basis) length {
+	l := length{rounds: DefaultRounds(d.Privacy)}
+	current := b.Schema != nil && !b.Earlier
+	bySchema := current && d.HasDefaultSettings() && (b.Start != nil || d.Architecture.Frozen == nil)
+	if bySchema {
+		l = lengthFor(b.Schema, d.Privacy)
+	}
+	d.inherit(b.Start)
+	if current && b.Start != nil && isImported(b.Start) {
+		d.Settings = fineTuning(b.Schema, d.Settings)
+		return l
+	}
+	d.hideRows()
+	switch {
+	case !bySchema:
+		if b.Schema != nil && reflect.DeepEqual(d.Architecture, model.Architecture{}) {
+			d.Architecture = architectureFor(b.Schema, d.Privacy)
+		}
+	case b.Start == nil:
+		d.Settings = settingsFor(b.Schema, d.Settings)
+	case d.FamilyPart().Has(capability.Gradients | capability.Native):
+		s := settingsFor(b.Schema, d.Settings)
+		d.Local, d.Strategy, d.Compression = s.Local, s.Strategy, s.Compression
+	}
+	return l
+}
+
+// inherit takes all that shapes the model from the release that the job starts from, unless the job
+// names it. start may be nil.
+func (d *Description) inherit(start *fedavg.Settings) {
+	if start == nil {
+		return
+	}
+	d.Inputs = cmp.Or(d.Inputs, start.Inputs)
+	if !isUnnamed(d.Architecture) {
+		return
+	}
+	d.Architecture, d.Running = refrozen(start.Architecture, d.Architecture.Frozen), start.Running
+	own, theirs := reflect.ValueOf(&d.Head).Elem(), reflect.ValueOf(start.Head)
+	for i := range own.NumField() {
+		if own.Field(i).IsZero() {
+			own.Field(i).Set(theirs.Field(i))
+		}
+	}
+}
+
+// refrozen returns an architecture in which patterns say what is frozen, unless they are nil. Scale
+// layers stay frozen, because those of an imported model hold the units of inputs and label.
+func refrozen(a model.Architecture, patterns []string) model.Architecture {
+	if patterns == nil {
+		return a
+	}
+	a.Frozen, a.Layers = patterns, slices.Clone(a.Layers)
+	for i, l := range a.Layers {
+		a.Layers[i].Frozen = isFrozenScale(l)
+	}
+	return a
+}
+
+func isFrozenScale(l model.LayerSpec) bool { return l.Frozen && l.Kind == "scale" }
+
+// maskedLeafRows is the default of leaf_rows for masked trees, and LightGBM's for all.
+const maskedLeafRows = 20
+
+// hideRows keeps masked trees from growing leaves whose sums are those of a few rows.
+func (d *Description) hideRows() {
+	if a := &d.Architecture; a.Name == model.TreesName && mechanism.MasksOf(d.Privacy).On {
+		a.LeafRows = cmp.Or(a.LeafRows, maskedLeafRows)
+	}
+}
+
+// completeCohort gives a masked job the cohort that its groups need, unless the job names the keys.
+// A goal that is hardly more than a group gets a quarter more invitations, because every node that
+// declines would cost an attempt.
+func (d *Description) completeCohort(b Basis) {
+	m := mechanism.MasksOf(d.Privacy)
+	if !m.On {
+		return
+	}
+	if d.MinimumCohort == Defaults().MinimumCohort && !b.names("minimum_cohort") {
+		d.MinimumCohort = uint32(m.LeastSum())
+	}
+	least := uint64(max(d.MinimumCohort, mechanism.LeastGroup))
+	invited, goal := least+(least+3)/4, uint64(d.Goal)
+	if goal >= least && goal < invited && d.OverSelection == 0 && !b.names("over_selection_percent") {
+		d.OverSelection = uint32(100 * (invited - goal) / goal)
+	}
+}

@@ -1,0 +1,74 @@
+package job
+
+import (
+	"cmp"
+
+	"choir.example/fedavg"
+	"choir.example/internal/capability"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/mechanism"
+	"choir.example/model/data"
+)
+
+// FixedRounds is the length of a training that neither names its rounds nor stops by itself.
+const FixedRounds = 20
+
+// DefaultRounds is FixedRounds, unless the protection has a length of its own.
+func DefaultRounds(p fedavg.Privacy) uint64 {
+	return cmp.Or(mechanism.Of(p).Part.UsualRounds, FixedRounds)
+}
+
+// runsOfJob is how many runs of a recurring private job together have the rounds of a job that runs
+// once. Each starts from the last release, and many read the same row, so short ones need less noise.
+const runsOfJob = 10
+
+// length is how long a job trains if it names no rounds.
+type length struct {
+	rounds   uint64 // the most training rounds
+	patience uint32 // rounds without a better model that end the training; 0: it trains them all
+}
+
+// lengthFor returns the length of a job whose settings follow from its schema.
+func lengthFor(schema *data.Schema, p fedavg.Privacy) length {
+	switch {
+	case p.Protects(): // its nodes measure nothing
+		return length{rounds: DefaultRounds(p)}
+	case schema.Image != nil || len(schema.Tables()) > 0: // large models, whose rounds cost more
+		return length{rounds: 100, patience: 5}
+	}
+	return length{rounds: 200, patience: 10}
+}
+
+// completeLength sets the rounds of a job that names none, and when it stops early. A family's own
+// length comes before l.
+func (d *Description) completeLength(b Basis, l length) {
+	f, protection := d.FamilyPart(), mechanism.Of(d.Privacy).Part
+	// Stopping early needs evaluations. Without them a refusal would name a key that nobody set.
+	if f.UsualRounds > 0 && protection.Has(capability.Evaluations) {
+		l = length{f.UsualRounds, f.Patience}
+	}
+	switch recurs := d.Every != 0; {
+	case f.Rounds > 0 && f.Rounds < l.rounds:
+		l = length{rounds: f.Rounds}
+	case recurs && !protection.Has(capability.Rereading):
+		l.rounds = DefaultRounds(d.Privacy) / runsOfJob
+	case recurs && f.Has(capability.Gradients) && !f.Has(capability.Deltas):
+		// it counts anew after a fixed number of rounds, so runs must be equally long
+		l = length{rounds: FixedRounds}
+	}
+	d.Rounds = l.rounds
+	if l.patience == 0 {
+		return
+	}
+	stop := &d.StopEarly
+	if !b.names("stop_early.patience") {
+		stop.Patience = cmp.Or(stop.Patience, l.patience)
+	}
+	if !b.names("stop_early.min_gain") && stop.Patience > 0 {
+		stop.MinGain = cmp.Or(stop.MinGain, defaultMinGain)
+	}
+	// No rule protects evaluations, so a Byzantine node could make the first round look best.
+	if cmp.Or(d.Robust.Rule, "mean") == "mean" && d.Publish != jobspec.PublishNone {
+		d.Release = cmp.Or(d.Release, ReleaseBest)
+	}
+}

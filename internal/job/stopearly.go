@@ -1,0 +1,40 @@
+package job
+
+import (
+	"choir.example/internal/job/stopping"
+	"choir.example/internal/setting"
+)
+
+// StopEarly ends the training when it no longer improves.
+type StopEarly struct {
+	// training ends after this many rounds without improvement; 0 means never
+	Patience uint32 `json:"patience,omitempty" yaml:"patience"`
+	// smallest improvement that counts, as a share of the metric, such as 0.001. With it, rounds are
+	// compared with an allowance for noise; with 0, patience counts rounds since the best one
+	MinGain float64 `json:"min_gain,omitempty" yaml:"min_gain"`
+}
+
+// defaultMinGain is the gain of a job that trains until it stops improving.
+const defaultMinGain = 0.001
+
+// StopEarlyOf returns the keys that give a rule.
+func StopEarlyOf(r stopping.Rule) StopEarly {
+	return StopEarly{Patience: r.Patience, MinGain: ofMillionths(r.MinGain)}
+}
+
+// Rule returns the rule that the keys describe.
+func (s StopEarly) Rule() (stopping.Rule, error) {
+	gain, err := gainInMillionths(s.MinGain)
+	if err == nil && gain > 0 && s.Patience == 0 {
+		err = setting.Errorf("stop_early.min_gain", " needs stop_early.patience")
+	}
+	return stopping.Rule{Patience: s.Patience, MinGain: gain}, err
+}
+
+func gainInMillionths(share float64) (uint32, error) {
+	if share != 0 && !(share >= 1e-6 && share <= 1) {
+		return 0, setting.Errorf("stop_early.min_gain", " is %v, want a share from 1e-06 to 1, or 0",
+			share)
+	}
+	return uint32(share*1e6 + .5), nil
+}
