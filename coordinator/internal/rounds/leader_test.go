@@ -153,6 +153,10 @@ func (f recordingFSM) Apply(entry *raft.Log) any {
 		l.dieAfter = ""
 		f.die()
 	}
+	if len(l.commands) == 100 { // virtual time would stand still for ever
+		l.t.Errorf("the leader proposes %s again and again", name)
+		f.die()
+	}
 	return refusal
 }
 

@@ -161,6 +161,7 @@ func TestPauseLetsTheOpenRoundFinish(t *testing.T) {
 		l.submit(l.trainingJob(2, fedavg.Settings{}))
 		l.commit(&choirv1.Command{Body: &choirv1.Command_ControlJob{
 			ControlJob: &choirv1.ControlJob{Job: testJob, Action: "pause"}}})
+		l.replace() // even a leader that finds the job paused
 		l.answer("a b")
 		l.pass(time.Minute)
 		l.logged("OpenRound ControlJob AcceptBatch " + closing)
