@@ -59,7 +59,7 @@ func (t *trial) measure(r *Result) *Model {
 	trivial := trivialAnswer(d, outputs)
 	m := &Model{Name: t.name, Rounds: t.federated.Rounds, Notes: t.federated.Notes,
 		Released: t.federated.ReleasedRound, federatedCurve: t.federated.Validation,
-		pooledCurve: t.pooled.Validation}
+		pooledCurve: t.pooled.curve}
 	if m.Released == 0 {
 		m.Released = m.Rounds
 	}
@@ -79,7 +79,7 @@ func (t *trial) measure(r *Result) *Model {
 		m.Nodes = append(m.Nodes, one)
 	}
 	m.Federated, m.Alone = figuresOf(asked, federated), figuresOf(asked, alone)
-	m.Pooled = figuresOf(asked, onTest(asked, t.pooled.model.Predictor(), outputs, d))
+	m.Pooled = figuresOf(asked, onTest(asked, t.pooled.Predictor(), outputs, d))
 	m.Validation = figuresOf(asked,
 		task.EvaluateByBatch(asked, p, outputs, d.Statistics, d.ValidationRows, d.ValidationHas...))
 	r.Metric, r.Trivial = asked.Figures()[0].Key, figuresOf(asked, onTest(asked, trivial, outputs, d))

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"runtime"
 	"sync"
 
@@ -22,19 +21,20 @@ import (
 // trial trains one candidate in all ways.
 type trial struct {
 	Config
-	name       string
-	experiment simulate.Experiment // without data and partition
-	data       *dataset.Dataset    // with the candidate's features
-	nodes      []node              // those that have test rows
+	name  string
+	job   job.Description  // with all defaults
+	data  *dataset.Dataset // with the candidate's features
+	nodes []node           // those that have test rows
 
-	federated, pooled trained
-	alone             []model.Evaluation // by node; empty if the node learnt nothing
+	federated trained
+	pooled    baselineModel
+	alone     []model.Evaluation // by node; empty if the node learnt nothing
 
 	mu          sync.Mutex // guards the fields below, and calls of Progress
 	done, round int        // finished runs; the federation's last round
 }
 
-// trained is the outcome of a run.
+// trained is the outcome of the federation.
 type trained struct {
 	*simulate.Result
 	model *model.Model
@@ -48,14 +48,9 @@ func (r *Result) try(ctx context.Context, c Config, f *fleet, one candidate) (*M
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(runtime.GOMAXPROCS(0))
-	all := together(t.data, f.nodes)
+	g.Go(func() error { return t.runFederation(ctx, together(t.data, f.nodes)) })
 	g.Go(func() (err error) {
-		t.federated, err = t.run(ctx, all, partition.Settings{Kind: "natural"}, simulate.RunConfig{
-			Progress: func(p simulate.Point) { t.report(func() { t.round = p.Round }) }})
-		return err
-	})
-	g.Go(func() (err error) {
-		t.pooled, err = t.run(ctx, all, oneNode, simulate.RunConfig{Workers: 1})
+		t.pooled, err = t.trainBaseline(ctx, t.data)
 		return err
 	})
 	for i := range t.nodes {
@@ -72,8 +67,6 @@ func (r *Result) try(ctx context.Context, c Config, f *fleet, one candidate) (*M
 	return m, nil
 }
 
-var oneNode = partition.Settings{Nodes: 1}
-
 // newTrial gives the candidate the defaults of a job, and makes its features.
 func newTrial(c Config, f *fleet, one candidate) (*trial, error) {
 	d := one.job.Complete(job.Basis{Schema: f.data.Schema})
@@ -81,9 +74,7 @@ func newTrial(c Config, f *fleet, one candidate) (*trial, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &trial{Config: c, name: one.name, experiment: simulate.Experiment{Name: "try",
-		Evaluation: simulate.EvaluationSettings{Every: int(d.Rounds)}}}
-	d.ToExperiment(&t.experiment)
+	t := &trial{Config: c, name: one.name, job: d}
 	for _, n := range f.nodes {
 		if len(n.test) > 0 {
 			t.nodes = append(t.nodes, n)
@@ -94,41 +85,20 @@ func newTrial(c Config, f *fleet, one candidate) (*trial, error) {
 	return t, err
 }
 
-// run trains on a data set.
-func (t *trial) run(
-	ctx context.Context, d *dataset.Dataset, nodes partition.Settings, cfg simulate.RunConfig,
-) (out trained, err error) {
-	x := t.experiment
-	x.Own.Data, x.Partition, cfg.Seed = d, nodes, t.Seed
-	cfg.Model = func(file []byte) (err error) {
-		out.model, err = model.Decode(file)
-		return err
-	}
+// runFederation simulates the job on a data set whose natural column names the nodes.
+func (t *trial) runFederation(ctx context.Context, d *dataset.Dataset) (err error) {
 	defer t.report(func() { t.done++ })
-	out.Result, err = simulate.Run(ctx, x, cfg)
-	return out, cmp.Or(errors.Unwrap(err), err) // without the experiment's name
-}
-
-// runAlone trains on the rows of one node, and evaluates the model on its test rows. A node whose
-// training diverges has no model.
-func (t *trial) runAlone(ctx context.Context, i int) error {
-	n := &t.nodes[i]
-	if len(n.train) == 0 {
-		t.report(func() { t.done++ })
-		return nil
-	}
-	own := n.own(t.data)
-	got, err := t.run(ctx, own, oneNode, simulate.RunConfig{Workers: 1})
-	if errors.Is(err, model.ErrDiverged) {
-		return nil
-	} else if err != nil {
-		return fmt.Errorf("%s alone: %w", n.name, err)
-	}
-	asked, err := task.OfModel(got.model)
-	if err == nil {
-		t.alone[i] = onTest(asked, got.model.Predictor(), got.model.Network.Outputs(), own)
-	}
-	return err
+	x := simulate.Experiment{Name: "try", Partition: partition.Settings{Kind: "natural"},
+		Evaluation: simulate.EvaluationSettings{Every: int(t.job.Rounds)}}
+	t.job.ToExperiment(&x)
+	x.Own.Data = d
+	t.federated.Result, err = simulate.Run(ctx, x, simulate.RunConfig{Seed: t.Seed,
+		Progress: func(p simulate.Point) { t.report(func() { t.round = p.Round }) },
+		Model: func(file []byte) (err error) {
+			t.federated.model, err = model.Decode(file)
+			return err
+		}})
+	return cmp.Or(errors.Unwrap(err), err) // without the experiment's name
 }
 
 // report changes the progress and passes it on.

@@ -2,8 +2,8 @@
 // nodes, and trains each model that suits the schema three times: in a federation, on every node
 // alone, and on all rows pooled. All of them are measured on the same test rows.
 //
-// The training is that of package simulate, with the defaults of a job. The best model is chosen on
-// the validation rows, so the test rows decide nothing.
+// Package simulate trains the federation and package baseline the other two, with the defaults of a
+// job. The best model is chosen on the validation rows, so the test rows decide nothing.
 package tryout
 
 import (

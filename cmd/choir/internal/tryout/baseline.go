@@ -1,0 +1,80 @@
+package tryout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"choir.example/internal/baseline"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/model/task"
+	"choir.example/simulate"
+	"choir.example/simulate/dataset"
+)
+
+// baselineModel is a model that was trained in one place.
+type baselineModel struct {
+	*model.Model
+	task  task.Task
+	curve []simulate.Validation
+}
+
+// runAlone trains on the rows of one node, and evaluates the model on its test rows. A node whose
+// training diverges has no model.
+func (t *trial) runAlone(ctx context.Context, i int) error {
+	n := &t.nodes[i]
+	if len(n.train) == 0 {
+		t.report(func() { t.done++ })
+		return nil
+	}
+	own := n.own(t.data)
+	m, err := t.trainBaseline(ctx, own)
+	switch {
+	case errors.Is(err, model.ErrDiverged):
+		return nil
+	case err != nil:
+		return fmt.Errorf("%s alone: %w", n.name, err)
+	}
+	t.alone[i] = onTest(m.task, m.Predictor(), m.Network.Outputs(), own)
+	return nil
+}
+
+// trainBaseline trains the job's baseline on all training rows of a data set.
+func (t *trial) trainBaseline(ctx context.Context, d *dataset.Dataset) (baselineModel, error) {
+	defer t.report(func() { t.done++ })
+	var m baselineModel
+	settings := t.job.Settings
+	settings.Architecture = settings.Architecture.For(d.Schema)
+	a, err := settings.Algorithm(d.Train.Input, d.Train.Classes, d.Tables...)
+	if err != nil {
+		return m, err
+	}
+	stop, err := t.job.StopEarly.Rule()
+	if err != nil {
+		return m, err
+	}
+	m.Model = &model.Model{Network: a.Network, Schema: d.Schema, Statistics: d.Statistics,
+		Params: a.Initial(d.Statistics, t.Seed)}
+	if m.task, err = task.OfModel(m.Model); err != nil {
+		return m, err
+	}
+	from := baseline.Examples{X: d.Train.X, Y: d.Train.Y, Task: m.task,
+		Validate: func(p *model.Predictor) (model.Evaluation, error) {
+			return task.EvaluateByBatch(m.task, p, a.Network.Outputs(), d.Statistics,
+				d.ValidationRows, d.ValidationHas...), nil
+		}}
+	if d.Train.X == nil { // features are made by batch
+		from.Source = data.NewSource(d.Statistics, d.TrainRows)
+	}
+	cfg := baseline.ForJob(a, t.job.Rounds, stop)
+	cfg.Pass.Seed = t.Seed
+	done, err := baseline.Train(ctx, cfg, m.Params, from)
+	for _, p := range done.Curve {
+		if p.Values[0] != task.Unknown {
+			m.curve = append(m.curve,
+				simulate.Validation{Round: int(p.Round), Value: new(float64(p.Values[0]) / 1e6)})
+		}
+	}
+	return m, err
+}
