@@ -95,8 +95,8 @@ func (o *Opened) Read(b []byte) (n int, err error) {
 		o.err = damaged(fmt.Errorf("it ends %d bytes early", o.left))
 	case err == io.EOF:
 		o.err = io.EOF
-	case err != nil:
-		o.err = damaged(fmt.Errorf("read a chunk: %v", err)) // %w could pass for an end of file
+	case err != nil: // with %w it could pass for an end of file
+		o.err = damaged(fmt.Errorf("a chunk is missing or is not authentic: %v", err))
 	}
 	return n, o.err
 }
