@@ -19,7 +19,10 @@ import (
 // RandSource gives one node a source for each purpose and round. The zero value draws from crypto/rand.
 // Whoever knows the batches or the noise knows much more than epsilon allows, so neither may follow
 // from a job's seed.
-type RandSource struct {
+type RandSource = Chance
+
+// Chance is RandSource. The struct keeps this name because node.Deps has a public field of its type.
+type Chance struct {
 	node string // empty unless seeded
 	seed uint64
 }
@@ -190,6 +193,3 @@ func wholeNoise(p fedavg.Privacy, parameters int, source *dp.Source) (func([]flo
 		}
 	}, clipSteps
 }
-
-// Chance is the name under which a public field of package node declares a RandSource.
-type Chance = RandSource
