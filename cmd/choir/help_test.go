@@ -45,11 +45,12 @@ func TestEveryCommandHasAnExample(t *testing.T) {
 		if strings.ContainsAny(example, "$;|") {
 			continue // for a shell
 		}
-		parser, err := kong.New(&commandLine{}, kong.Name("choir"), durations())
+		args := strings.Fields(example)[1:]
+		parser, err := kong.New(commandsFor(args), kong.Name("choir"), durations())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := parser.Parse(strings.Fields(example)[1:]); err != nil {
+		if _, err := parser.Parse(args); err != nil {
 			t.Errorf("the example %q is not understood: %v", example, err)
 		}
 	}

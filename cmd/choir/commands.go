@@ -1,0 +1,63 @@
+package main
+
+import (
+	"reflect"
+	"strings"
+
+	"choir.example/cmd/choir/internal/commands/auditcmd"
+	"choir.example/cmd/choir/internal/commands/clustercmd"
+	"choir.example/cmd/choir/internal/commands/consolecmd"
+	"choir.example/cmd/choir/internal/commands/coordinatorcmd"
+	"choir.example/cmd/choir/internal/commands/credentialcmd"
+	"choir.example/cmd/choir/internal/commands/datacmd"
+	"choir.example/cmd/choir/internal/commands/democmd"
+	"choir.example/cmd/choir/internal/commands/jobcmd"
+	"choir.example/cmd/choir/internal/commands/modelcmd"
+	"choir.example/cmd/choir/internal/commands/nodecmd"
+	"choir.example/cmd/choir/internal/commands/predictcmd"
+	"choir.example/cmd/choir/internal/commands/privacycmd"
+	"choir.example/cmd/choir/internal/commands/simulatecmd"
+	"choir.example/cmd/choir/internal/commands/tokencmd"
+	"choir.example/cmd/choir/internal/commands/traincmd"
+	"choir.example/cmd/choir/internal/commands/trycmd"
+)
+
+// commandLine lists the commands. Each group has a package in internal/commands, with a file for
+// each of its commands.
+type commandLine struct {
+	Demo        democmd.Command            `cmd:"" help:"Run a whole federation on this machine."`
+	Try         trycmd.Command             `cmd:"" help:"Find out whether a federation pays for a file of rows."`
+	Coordinator coordinatorcmd.Command     `cmd:"" help:"Run a coordinator."`
+	Node        nodecmd.Command            `cmd:"" help:"Run an edge node, or show its status."`
+	Token       tokencmd.Command           `cmd:"" help:"Manage tokens that admit nodes and coordinators."`
+	Credential  credentialcmd.Command      `cmd:"" help:"Manage credentials of operators, officers and auditors."`
+	Cluster     clustercmd.Command         `cmd:"" help:"Manage coordinators and nodes."`
+	Job         jobcmd.Command             `cmd:"" help:"Submit training jobs and follow them."`
+	Train       traincmd.Command           `cmd:"" help:"Train a model in one place, without a federation."`
+	Simulate    simulatecmd.Command        `cmd:"" help:"Run experiments with simulated federations."`
+	Model       modelcmd.Command           `cmd:"" help:"Show, fetch and export released models."`
+	Data        datacmd.Command            `cmd:"" help:"Manage the private data of the node on this machine."`
+	Predict     predictcmd.Command         `cmd:"" help:"Ask the node on this machine for a prediction."`
+	Feedback    predictcmd.FeedbackCommand `cmd:"" help:"Tell the node on this machine the true outcome of a prediction."`
+	Console     consolecmd.Command         `cmd:"" help:"Show the cluster in a browser."`
+	Privacy     privacycmd.Command         `cmd:"" help:"Plan and check differential privacy."`
+	Audit       auditcmd.Command           `cmd:"" help:"Read and verify the audit log."`
+	Version     versionCommand             `cmd:"" help:"Print the version."`
+	Completion  completionCommand          `cmd:"" help:"Print a script for shell completion."`
+	Manual      manualCommand              `cmd:"" help:"Print the manual page, for man."`
+}
+
+// commandsFor returns the part of commandLine that the parser needs for the arguments: the command
+// that the first one names, or else all. Building the parser for all commands takes longer than
+// most commands run. completion and manual get all, because they print the whole tree.
+func commandsFor(args []string) any {
+	if len(args) == 0 || args[0] == "completion" || args[0] == "manual" {
+		return &commandLine{}
+	}
+	for field := range reflect.TypeFor[commandLine]().Fields() {
+		if strings.ToLower(field.Name) == args[0] {
+			return reflect.New(reflect.StructOf([]reflect.StructField{field})).Interface()
+		}
+	}
+	return &commandLine{}
+}

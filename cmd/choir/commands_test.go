@@ -1,0 +1,35 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/alecthomas/kong"
+)
+
+// The parser gets only the command that the arguments name. It gets all for help, for suggestions,
+// and for the commands that print the whole tree.
+func TestParserGetsOnlyTheNamedCommand(t *testing.T) {
+	top := func(args ...string) []*kong.Node {
+		parser, err := kong.New(commandsFor(args), durations())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return parser.Model.Children
+	}
+	all := top()
+	for _, first := range []string{"--help", "jobs", "Job", "completion", "manual"} {
+		if got := top(first); len(got) != len(all) {
+			t.Errorf("choir %s: %d commands, want all %d", first, len(got), len(all))
+		}
+	}
+	for _, want := range all {
+		if want.Name == "completion" || want.Name == "manual" {
+			continue
+		}
+		got := top(want.Name, "--help")
+		if len(got) != 1 || got[0].Name != want.Name || got[0].Help != want.Help ||
+			len(got[0].Leaves(false)) != len(want.Leaves(false)) {
+			t.Errorf("choir %s: the parser does not get exactly that command", want.Name)
+		}
+	}
+}
