@@ -11,6 +11,7 @@ import (
 // Every named architecture can be described, and the sums over its layers are right.
 func TestDescribeEveryArchitecture(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	for _, name := range model.Architectures() {
 		out, errs, code := choir(t, "model", "describe", name, "-o", "json")
 		var d struct {

@@ -20,6 +20,7 @@ import (
 // nodes and operators ask for. So a bundle that does not verify was not written by the state.
 func TestAuditLogOfRandomHistoryVerifies(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	seen := map[audit.Kind]int{}
 	for seed := range uint64(20) {
 		w := newWorld(t, seed)

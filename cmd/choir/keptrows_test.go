@@ -19,6 +19,7 @@ func (m *removal) comeBack(old *lifeShop, name string) *lifeShop {
 }
 
 func TestKeptRowsKeepWhatTheyHaveSpent(t *testing.T) {
+	t.Parallel()
 	for _, limit := range []string{ownLimit, ""} { // the owner's, or the officer's
 		moveShop(t, limit, func(m *removal, n1 *lifeShop) {
 			if limit == "" {
@@ -36,6 +37,7 @@ func TestKeptRowsKeepWhatTheyHaveSpent(t *testing.T) {
 
 func TestTheOfficerRepeatsAnErasureForASuccessor(t *testing.T) {
 	slow.Proof(t)
+	t.Parallel()
 	moveShop(t, "erasures: {delay: 5m}", func(m *removal, n1 *lifeShop) {
 		m.capAt(3)
 		m.on(n1, true, "", "data drop visits --yes") // it has no owner column

@@ -21,6 +21,7 @@ func (l *life) waiting(line string) string {
 
 // With --wait, one command orders an erasure and lists the answers. It ends when all have come.
 func TestEraseWaitsForAnswers(t *testing.T) {
+	t.Parallel()
 	recallStory(t, func(l *life) {
 		const erase = "privacy erase --owner 17 --context ./olga "
 		l.switchOff(l.shops[3])

@@ -164,6 +164,7 @@ func (l *life) wantLetters(s *lifeShop, id string, visible, stored int) {
 }
 
 func TestErasureAcrossTheFleet(t *testing.T) {
+	t.Parallel()
 	const anna = "anna-1984-zq"
 	inShops(t, func(l *life) {
 		holds, lacks, unowned, off := l.shops[0], l.shops[1], l.shops[2], l.shops[3]
@@ -240,6 +241,7 @@ func TestErasureAcrossTheFleet(t *testing.T) {
 }
 
 func TestNodesLeave(t *testing.T) {
+	t.Parallel()
 	inShops(t, func(l *life) {
 		l.train("recommend: counts")
 		runs, stopped := l.shops[3], l.shops[2]

@@ -65,6 +65,7 @@ func (l *life) since(older string) (verdicts []string) {
 // Nodes notice, and go on serving; a restore by the root ends the fork.
 func TestNodesNoticeADiskThatWasRolledBack(t *testing.T) {
 	slow.Proof(t)
+	t.Parallel()
 	story := func(l *life) bool {
 		n1 := l.shops[0]
 		status := func() *node.Status {

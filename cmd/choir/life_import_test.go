@@ -136,6 +136,7 @@ func aucOf(m *model.Model, rows []*rawRow) float64 {
 }
 
 func TestImportedModelTrainsOn(t *testing.T) {
+	t.Parallel()
 	const (
 		all, body = "body.0 body.3 head", "architecture: {frozen: [body.*]}\n"
 		private   = "protect: example, epsilon: 8, sample_rate: 0.1"
@@ -177,6 +178,7 @@ func TestImportedModelTrainsOn(t *testing.T) {
 // A job of defaults ends by itself. Its frozen body crosses a slow line once, and not in each round.
 func TestFrozenLayersSpareASlowLine(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	withImportedModel(t, func(l *life) {
 		line := &l.shops[0].line
 		line.Set(slowline.Shape{Up: 256, Down: 1024, RoundTrip: 300 * time.Millisecond})

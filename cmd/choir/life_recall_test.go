@@ -122,6 +122,7 @@ func (l *life) allServe(version uint64) {
 }
 
 func TestRecallReachesEveryNode(t *testing.T) {
+	t.Parallel()
 	recallStory(t, func(l *life) {
 		l.trainJob("first", 1, "")
 		l.trainJob("second", 2, "")
@@ -173,6 +174,7 @@ func TestRecallReachesEveryNode(t *testing.T) {
 // Nodes remember a recall that a restore loses, also with a new token, and tell the operator.
 func TestRestoreUndoesNoRecall(t *testing.T) {
 	slow.Proof(t)
+	t.Parallel()
 	recallStory(t, func(l *life) {
 		l.trainJob("first", 1, "")
 		l.trainJob("second", 2, "")
@@ -210,6 +212,7 @@ func TestRestoreUndoesNoRecall(t *testing.T) {
 // release that replaces it. The release of a halted job replaces nothing.
 func TestRecallAndJobs(t *testing.T) {
 	slow.Proof(t)
+	t.Parallel()
 	recallStory(t, func(l *life) {
 		l.trainJob("first", 1, "")
 		l.trainJob("canary", 2, "canary: 50%")
@@ -256,6 +259,7 @@ func TestRecallAndJobs(t *testing.T) {
 // Afterwards a person needs a certificate by the new root to give one.
 func TestRecallAndRotation(t *testing.T) {
 	slow.Proof(t)
+	t.Parallel()
 	for name, flags := range map[string]string{"kept": "", "retired": "--retire-old"} {
 		t.Run(name, func(t *testing.T) {
 			recallStory(t, func(l *life) { l.recallAndRotate(flags) })

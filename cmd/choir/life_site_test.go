@@ -10,11 +10,13 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -137,6 +139,9 @@ func (l *life) command(line string) (out, talk string, ok bool) {
 	}
 	ctx, cancel := context.WithTimeout(l.t.Context(), 30*time.Second)
 	defer cancel()
+	// A command that opens a stopped node lowers the memory limit of the process and then restores
+	// it. Two parallel lives could leave it low, and the garbage collector would run all the time.
+	defer debug.SetMemoryLimit(math.MaxInt64)
 	var stdout, stderr strings.Builder
 	code := run(ctx, strings.Fields(strings.ReplaceAll(line, "./", l.dir+"/")),
 		&cli.Terminal{Out: &stdout, Err: &stderr, Work: 1, Dial: l.network.Dialer("people")})
@@ -164,8 +169,8 @@ func (l *life) choir(format string, args ...any) string {
 	return out
 }
 
-// read runs a command that the checks repeat after each step. It skips the command line, whose parser
-// would take most of the test's time.
+// read runs a command that the checks repeat after each step. It skips the parser, which would
+// take much of the test's time.
 func (l *life) read(into any, run func(context.Context, *cli.Terminal) error) {
 	var out bytes.Buffer
 	l.must(run(l.t.Context(), &cli.Terminal{Out: &out, Err: io.Discard, Dial: l.network.Dialer("people")}))

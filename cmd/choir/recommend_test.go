@@ -73,6 +73,7 @@ func itemNetwork(rate float64) string {
 }
 
 func TestRecommendersTrainOnWhenTheCatalogueGrows(t *testing.T) {
+	t.Parallel()
 	inShops(t, func(l *life) {
 		for i, how := range []string{"counts", "neural", "both"} {
 			keys := "recommend: " + how + "\n" + itemNetwork(.02)
@@ -133,6 +134,7 @@ func (l *life) importMilk(s *lifeShop, part store.Part, customers int) {
 }
 
 func TestRecommendersOfferWhatIsBoughtAgain(t *testing.T) {
+	t.Parallel()
 	inShops(t, func(l *life) {
 		for _, s := range l.shops {
 			l.importMilk(s, store.Train, 20)

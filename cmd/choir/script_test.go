@@ -42,6 +42,7 @@ func cheap() {
 // Each file in testdata/script tells one story in commands, as separate processes of this program.
 func TestScripts(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	samples, err := filepath.Abs("../../model/data/testdata/typed")
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 // The schemas in examples/shop are those of the demos.
 func TestShopExamplesHaveTheSchemasOfTheDemos(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	for name, table := range map[string]string{"questions": "questions", "risk": "loans",
 		"delivery": "trips", "purchase": ""} {
 		want, err := data.ShoppersSchema()

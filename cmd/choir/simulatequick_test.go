@@ -14,6 +14,7 @@ import (
 // quick learns from the rows of each kind of example, and from a file of 40 rows.
 func TestQuickFollowsTheRows(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	const examples = "../../examples/shop/"
 	all, err := os.ReadFile(examples + "purchase/sample.csv")
 	if err != nil {

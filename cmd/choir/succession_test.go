@@ -139,6 +139,7 @@ func shops(all ...*lifeShop) []*lifeShop { return all }
 const ownLimit = "policy: {epsilon: 3}"
 
 func TestFinalLedgerPassesWhatIsLeftToOneSuccessor(t *testing.T) {
+	t.Parallel()
 	moveShop(t, ownLimit, func(m *removal, n1 *lifeShop) {
 		m.on(n1, true, "", "data backup ./early")
 		m.train(2, "", shops(n1), n1)
@@ -177,6 +178,7 @@ func TestFinalLedgerPassesWhatIsLeftToOneSuccessor(t *testing.T) {
 
 // Without a policy only the coordinators' cap protects the rows.
 func TestCapFollowsTheRows(t *testing.T) {
+	t.Parallel()
 	moveShop(t, "", func(m *removal, n1 *lifeShop) {
 		m.capAt(3)
 		m.train(3, "", shops(n1), n1)
@@ -197,6 +199,7 @@ func TestCapFollowsTheRows(t *testing.T) {
 }
 
 func TestTrustingTheLogChargesWhatTheBackupLacks(t *testing.T) {
+	t.Parallel()
 	moveShop(t, ownLimit, func(m *removal, n1 *lifeShop) {
 		m.on(n1, true, "", "data backup ./early")
 		m.train(2, "", shops(n1), n1)
@@ -220,6 +223,7 @@ func TestTrustingTheLogChargesWhatTheBackupLacks(t *testing.T) {
 }
 
 func TestRestoreOnTheSameNodeGivesNothingBack(t *testing.T) {
+	t.Parallel()
 	moveShop(t, ownLimit, func(m *removal, n1 *lifeShop) {
 		m.train(1, "", shops(n1), n1)
 		m.on(n1, true, "", "data backup ./early")
@@ -239,6 +243,7 @@ func TestRestoreOnTheSameNodeGivesNothingBack(t *testing.T) {
 }
 
 func TestRowsAfterARestoreHaveTheirOwnBudget(t *testing.T) {
+	t.Parallel()
 	moveShop(t, ownLimit, func(m *removal, n1 *lifeShop) {
 		m.on(n1, true, "", "data backup ./early")
 		n1.stop()
@@ -258,6 +263,7 @@ func TestRowsAfterARestoreHaveTheirOwnBudget(t *testing.T) {
 }
 
 func TestRowsThatWereNeverProtectedRestoreWithoutAWord(t *testing.T) {
+	t.Parallel()
 	moveShop(t, "", func(m *removal, n1 *lifeShop) {
 		m.on(n1, true, "", "data backup ./early")
 		n1.stop()
@@ -277,6 +283,7 @@ func TestRowsThatWereNeverProtectedRestoreWithoutAWord(t *testing.T) {
 }
 
 func TestBackupWithoutALedgerCountsAsSpent(t *testing.T) {
+	t.Parallel()
 	moveShop(t, ownLimit, func(m *removal, n1 *lifeShop) {
 		m.train(2, "", shops(n1), n1)
 		var old bytes.Buffer
