@@ -1,6 +1,7 @@
 package node
 
 import (
+	outside "choir.example/internal/job/trainer"
 	"cmp"
 	"context"
 	"fmt"
@@ -22,6 +23,8 @@ import (
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/identity"
 	"choir.example/node/internal/masking"
+	"choir.example/node/internal/policy"
+	"choir.example/node/internal/schedule"
 	"choir.example/node/internal/transport"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
@@ -126,7 +129,7 @@ func (c Config) check() error {
 	if err := c.checkModels(); err != nil {
 		return err
 	}
-	if _, err := parseHours(c.Hours); err != nil {
+	if err := schedule.CheckHours(c.Hours); err != nil {
 		return setting.Errorf("Hours", " is %q, %w", c.Hours, err)
 	}
 	if _, err := transport.ParseBandwidth(c.Bandwidth); err != nil {
@@ -141,7 +144,7 @@ func (c Config) check() error {
 				c.Health)
 		}
 	}
-	if err := cmp.Or(c.Metrics.Check(), c.Policy.check(), c.Erasures.Check()); err != nil {
+	if err := cmp.Or(c.Metrics.Check(), c.rules().Check(), c.Erasures.Check()); err != nil {
 		return err
 	}
 	return c.server().Validate()
@@ -156,11 +159,6 @@ func (c Config) models() []string {
 		return nil
 	}
 	return strings.Split(c.Models, ",")
-}
-
-// serves reports whether the owner wants the releases of a model.
-func (c Config) serves(model string) bool {
-	return c.Models == "" || slices.Contains(c.models(), model)
 }
 
 func (c Config) checkModels() error {
@@ -223,7 +221,7 @@ type Deps struct {
 
 	// For experiments, whose nodes have no data of their own and may use algorithms from outside
 	// choir; nil in a deployment.
-	Lab       Lab
+	Lab       Simulation
 	Chance    protect.Chance    // of private jobs
 	Algorithm jobspec.Builder   // replaces the job's algorithm; safe for concurrent use
 	Replies   map[string]string // the owner's texts for the labels that models name; may be nil
@@ -273,3 +271,11 @@ type Observer struct {
 	// a release was verified and is now in use
 	Released func(model string, version uint64, variant string)
 }
+
+// Policy says in which jobs the owner lets a node take part. The zero value allows all.
+type Policy = policy.Policy
+
+func (c Config) rules() policy.Rules { return policy.Rules(c.Policy) }
+
+// TrainerConfig names the program that trains and runs external models; see docs/how-to/trainer.md.
+type TrainerConfig = outside.Config

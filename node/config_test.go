@@ -2,14 +2,13 @@ package node
 
 import (
 	"fmt"
-	"strings"
 	"testing"
-	"time"
 
 	"choir.example/node/internal/nodetest"
 )
 
 func TestConfigOfServersAndHours(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		change func(*Config)
 		say    string
@@ -44,20 +43,5 @@ func TestConfigOfServersAndHours(t *testing.T) {
 		cfg.Hours = bad
 		nodetest.WantError(t, cfg.Validate(),
 			fmt.Sprintf("Hours is %q, want two different hours of the day", bad))
-	}
-	for text, in := range map[string]string{ // the hours in it, as letters: a is from 0 to 1 o'clock
-		"22-6": "abcdefwx", "6-9": "ghi", "0-24": "abcdefghijklmnopqrstuvwx", "23-0": "x",
-		"": "abcdefghijklmnopqrstuvwx",
-	} {
-		h, err := parseHours(text)
-		if err != nil {
-			t.Errorf("%s: %v", text, err)
-		}
-		for hour := range 24 {
-			at := time.Date(2026, 1, 2, hour, 59, 59, 0, time.Local)
-			if got := h.contains(at); got != strings.ContainsRune(in, rune('a'+hour)) {
-				t.Errorf("%s at %d: %v", text, hour, got)
-			}
-		}
 	}
 }

@@ -176,7 +176,7 @@ func (n *Node) giveBackup(w http.ResponseWriter, r *http.Request) {
 		inference.ReplyError(w, http.StatusUnprocessableEntity, err)
 		return
 	}
-	defer n.keeper.Delay()()
+	defer n.eraser.Delay()()
 	out := &begun{w: w}
 	if err := n.tables.Backup(r.Context(), tableOf(r), out, lock); err != nil {
 		if out.yes {

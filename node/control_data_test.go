@@ -28,6 +28,7 @@ func heldNode(t *testing.T) (*Node, *Controller) {
 // All commands on data work on a running node, too.
 func TestDataOfARunningNode(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	n, c := heldNode(t)
 	if s, err := c.Schema(t.Context()); err != nil || s != nil {
 		t.Errorf("the schema before: %v, %v", s, err)
@@ -80,6 +81,7 @@ func TestDataOfARunningNode(t *testing.T) {
 
 // Images and labels are read together, but arrive in one stream.
 func TestImagesOfARunningNode(t *testing.T) {
+	t.Parallel()
 	n, c := heldNode(t)
 	schema, err := data.PixelSchema("digits", 784, "seven")
 	if err != nil {
@@ -116,6 +118,7 @@ func TestImagesOfARunningNode(t *testing.T) {
 
 // The request includes the format of the file.
 func TestFormatOfARunningNode(t *testing.T) {
+	t.Parallel()
 	n, c := heldNode(t)
 	schema, err := data.PixelSchema("small", 1, "big")
 	if err != nil {

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/fedavg"
 	"choir.example/node/inference"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
@@ -55,6 +54,7 @@ func withControl(c *Config, _ *Deps) { c.Control = true }
 // The status lists each update that left the machine, with time, size, policy and outcome. It does
 // so before the first byte is sent, and after a restart.
 func TestOwnerSeesWhatLeft(t *testing.T) {
+	t.Parallel()
 	p, dir := newTestFederation(t, "test"), t.TempDir()
 	s := fedtest.NewPublisher().Service()
 	cred := p.Coordinator("c1", s)
@@ -76,7 +76,7 @@ func TestOwnerSeesWhatLeft(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		pending <- n.journal.all()[0]
+		pending <- n.outbox.Journal.All()[0]
 		return stream.Send(fedtest.AnswerWith(fedtest.SignedReceipt(cred, "c1",
 			fedtest.ReceiptFor(fedtest.Header("node-01"), [32]byte(h.Update)))))
 	}
@@ -121,16 +121,15 @@ func TestOwnerSeesWhatLeft(t *testing.T) {
 		status.Jobs[0].Bytes != int64(sent.Bytes) {
 		t.Errorf("the jobs are %+v", status.Jobs)
 	}
-	j, err := openJournal(dir)
-	if err != nil || len(j.all()) != 1 || j.all()[0] != sent {
-		t.Errorf("the journal on disk is %+v, %v", j.all(), err)
+	if kept := readJournal(t, dir); len(kept) != 1 || kept[0] != sent {
+		t.Errorf("after a restart the journal has %+v", kept)
 	}
-	_ = j.close()
 }
 
 // Only the owner can open the socket. It disappears when the node stops, and one from a killed node
 // does not disturb the next.
 func TestControlSocketIsTheOwners(t *testing.T) {
+	t.Parallel()
 	p, dir := newTestFederation(t, "test"), t.TempDir()
 	path := filepath.Join(dir, controlSocket)
 	_, err := Control(t.Context(), dir)
@@ -169,6 +168,7 @@ func TestControlSocketIsTheOwners(t *testing.T) {
 
 // The socket works in a directory whose path is too long for a socket.
 func TestControlSocketInADeepDirectory(t *testing.T) {
+	t.Parallel()
 	p, dir := newTestFederation(t, "test"), filepath.Join(t.TempDir(), strings.Repeat("d", 120))
 	s := fedtest.NewPublisher().Service()
 	s.OnPoll = fedtest.Hold
@@ -178,58 +178,9 @@ func TestControlSocketInADeepDirectory(t *testing.T) {
 	}
 }
 
-// The journal has a maximum length. It drops a line that a power cut left incomplete, and nothing
-// else.
-func TestJournalIsBoundedAndSurvivesTornLines(t *testing.T) {
-	dir := t.TempDir()
-	j, err := openJournal(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	task := &choirv1.Task{Key: &choirv1.RoundKey{Job: "job"}, Kind: choirv1.RoundKind_ROUND_KIND_TRAIN,
-		Job: &choirv1.JobSpec{Clip: 1.5}}
-	for i := range maxSent + 10 {
-		j.add(Sent{Job: "old", Round: uint64(i), Outcome: OutcomeCounted})
-	}
-	if err := j.sending(task, [32]byte{1}, 999, time.Now(), MaskedRound{}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := j.answered(fedavg.Header{Job: "job"}, [32]byte{1},
-		&answer{refusal: &audit.Refusal{Index: 7, Reason: "late"}}); err != nil {
-		t.Fatal(err)
-	}
-	all := j.all()
-	last := all[len(all)-1]
-	if len(all) != maxSent || last.Outcome != OutcomeRefused || last.Reason != "late" ||
-		last.Index != 7 || last.Clip != 1.5 {
-		t.Errorf("%d entries, the last is %+v", len(all), last)
-	}
-	if err := errors.Join(j.rewrite(), j.close()); err != nil {
-		t.Fatal(err)
-	}
-	path := filepath.Join(dir, journalFile)
-	whole, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	nodetest.WriteFile(t, path, append(whole, whole[:40]...))
-	again, err := openJournal(dir)
-	if err != nil || len(again.all()) != maxSent || again.all()[maxSent-1] != last {
-		t.Errorf("after a torn line: %d entries, %v", len(again.all()), err)
-	}
-	if err := again.sending(task, [32]byte{2}, 1, time.Now(), MaskedRound{}); err != nil {
-		t.Fatal(err)
-	}
-	_ = again.close()
-	third, err := openJournal(dir)
-	if err != nil || third.all()[maxSent-1].Bytes != 1 {
-		t.Errorf("what is written after a torn line is lost: %v", err)
-	}
-	_ = third.close()
-}
-
 // Feedback over the socket needs no token.
 func TestFeedbackOverTheSocket(t *testing.T) {
+	t.Parallel()
 	p := newTestFederation(t, "test")
 	s := fedtest.NewPublisher().Service()
 	s.OnPoll = fedtest.Hold

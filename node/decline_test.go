@@ -12,14 +12,18 @@ import (
 	"choir.example/fedavg"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/storetest"
+	"choir.example/node/internal/training"
 	"choir.example/node/internal/transport"
+	"choir.example/node/internal/worker"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // If a node declines a task, its next poll says why, once, and reveals nothing about its data.
 func TestDeclineIsTold(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
 		cred := p.Certify("coordinator", "c1")
@@ -66,7 +70,7 @@ func TestDeclineIsTold(t *testing.T) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		want := []string{"it has no data", "it has fewer than 6 training examples", defaultReason}
+		want := []string{"it has no data", "it has fewer than 6 training examples", worker.DefaultReason}
 		if len(told) != len(want) {
 			t.Fatalf("told %v, want %q", told, want)
 		}
@@ -80,8 +84,8 @@ func TestDeclineIsTold(t *testing.T) {
 			!strings.Contains(status.Declined[1].Reason, "this node has 5") {
 			t.Errorf("the owner reads %+v, %v", status.Declined, err)
 		}
-		n.declineBecause(ctx, few, errors.New("it stops"))
-		if len(n.declined) > 0 {
+		n.worker.Decline(ctx, training.NewTask(few), errors.New("it stops"))
+		if len(n.request(nil).Declined) > 0 {
 			t.Error("a node that stops declines")
 		}
 	})
@@ -90,6 +94,7 @@ func TestDeclineIsTold(t *testing.T) {
 // A node declines a model that is too large before it fetches it. Its owner and the coordinators
 // both get the figures.
 func TestLargeModelIsDeclined(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
 		cred := p.Certify("coordinator", "c1")
@@ -133,6 +138,7 @@ func TestLargeModelIsDeclined(t *testing.T) {
 
 // A file may be much larger than the job says, if it has frozen tensors. Its first chunk tells.
 func TestLargeFileIsDeclined(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
 		p.Serve("c1", p.Certify("coordinator", "c1"), p.Root, &fedtest.Service{
@@ -140,8 +146,12 @@ func TestLargeFileIsDeclined(t *testing.T) {
 				return stream.Send(&choirv1.BlobChunk{Total: 100 << 20, Data: []byte{1}})
 			}})
 		n := p.node(t.TempDir(), func(cfg *Config, _ *Deps) { cfg.Memory = "48MiB" }, "c1")
-		_, err := n.fetchForTask(t.Context(), make([]byte, 32))
-		if got := declineFor(nil, err).Reason; !strings.HasSuffix(got, "323MiB and has 48MiB") {
+		_, err := n.trainer.Fetch(t.Context(), make([]byte, 32), nil)
+		why, _ := errors.AsType[*refusal.Error](err)
+		if why == nil {
+			t.Fatalf("%v is no refusal", err)
+		}
+		if got := why.Public; !strings.HasSuffix(got, "323MiB and has 48MiB") {
 			t.Errorf("%q: %v", got, err)
 		}
 	})

@@ -13,6 +13,8 @@ import (
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
+	"choir.example/node/internal/training"
+	"choir.example/node/internal/worker"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -20,10 +22,11 @@ import (
 // Outside its hours a node says so in its polls and declines tasks. Within them it works.
 func TestNodeKeepsItsHours(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
 		s := fedtest.NewPublisher().Service()
-		cred := p.Coordinator("c1", s)
+		p.Coordinator("c1", s)
 		var mu sync.Mutex
 		rested, worked := map[int]bool{}, map[int]bool{}
 		s.OnPoll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
@@ -54,15 +57,17 @@ func TestNodeKeepsItsHours(t *testing.T) {
 				t.Errorf("%d o'clock: it worked %v, rested %v", hour, worked[hour], rested[hour])
 			}
 		}
-		time.Sleep(time.Until(time.Date(2030, 1, 1, 12, 0, 0, 0, time.Local)))
-		task := p.StatisticsTask(cred, "c1")
-		_, err := n.payload(t.Context(), task, fedtest.Header("node-01"))
-		nodetest.WantError(t, err, "outside this node's hours, 22-6")
+		time.Sleep(time.Until(time.Date(2000, 1, 3, 12, 0, 0, 0, time.Local)))
+		task := p.StatisticsTask(p.Certify("coordinator", "c1"), "c1")
+		if n.worker.Do(t.Context(), task) || p.Log.Count("outside this node's hours, 22-6") != 1 {
+			t.Errorf("it has not declined a task at noon:\n%s", p.Log)
+		}
 	})
 }
 
 // A node declines a job that its data do not suit, and its status says why.
 func TestDeclinesAreVisible(t *testing.T) {
+	t.Parallel()
 	p := newTestFederation(t, "test")
 	cred := p.Coordinator("c1", fedtest.NewPublisher().Service())
 	n := p.node(t.TempDir(), nil, "c1")
@@ -72,24 +77,24 @@ func TestDeclinesAreVisible(t *testing.T) {
 	storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
 	task := p.StatisticsTask(cred, "c1")
 	task.Job.MinimumExamples = 6
-	for i := range maxDeclined + 5 {
+	for i := range worker.MaxDeclined + 5 {
 		task.Key.Attempt = uint32(i)
-		if n.handleTask(t.Context(), task) {
+		if n.worker.Do(t.Context(), task) {
 			t.Fatal("the task was done")
 		}
 	}
 	s, err := n.Status()
-	if err != nil || len(s.Declined) != maxDeclined {
+	if err != nil || len(s.Declined) != worker.MaxDeclined {
 		t.Fatalf("%d declined, %v", len(s.Declined), err)
 	}
-	last := s.Declined[maxDeclined-1]
-	if last.Attempt != maxDeclined+4 || last.Job != "job" ||
+	last := s.Declined[worker.MaxDeclined-1]
+	if last.Attempt != worker.MaxDeclined+4 || last.Job != "job" ||
 		last.Reason != "job job needs at least 6 training examples, but this node has 5" ||
 		len(s.Sent) != 0 {
 		t.Errorf("declined %+v, sent %v", last, s.Sent)
 	}
 	task.Job.MinimumExamples = 5
-	if err := n.trainer.work(t.Context(), task,
+	if err := n.trainer.Work(t.Context(), training.NewTask(task),
 		func(*fedavg.Update, encoding.Encoding) error { return nil }); err != nil {
 		t.Errorf("with enough examples: %v", err)
 	}
@@ -98,6 +103,7 @@ func TestDeclinesAreVisible(t *testing.T) {
 // With several jobs, the node does one task at a time. It tells each coordinator its last finished
 // round of every job, so that no task comes twice.
 func TestJobsTakeTurns(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
 		s := fedtest.NewPublisher().Service()
@@ -157,6 +163,7 @@ func TestJobsTakeTurns(t *testing.T) {
 }
 
 func TestStatusSaysWhenRowsAreCut(t *testing.T) {
+	t.Parallel()
 	p := newTestFederation(t, "test")
 	p.Coordinator("c1", fedtest.NewPublisher().Service())
 	n := p.node(t.TempDir(), func(c *Config, _ *Deps) { c.Memory, c.RoundRows = "64MiB", 3 }, "c1")

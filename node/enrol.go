@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"choir.example/node/internal/leaving"
+	"choir.example/node/internal/erasure"
 	"choir.example/node/internal/membership"
 	"choir.example/privacy/seal"
 )
@@ -19,7 +19,7 @@ func Enrol(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error 
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	if err := leaving.Return(cfg.Dir, cfg.Name); err != nil {
+	if err := erasure.AllowNewNode(cfg.Dir, cfg.Name); err != nil {
 		return err
 	}
 	box, err := deps.dataKey(cfg.Dir)

@@ -43,6 +43,7 @@ func loadTestIdentity(t testing.TB, dir string) *identity.Identity {
 }
 
 func TestEnrolMakesAMember(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
 		p.Registrar("c2")
@@ -81,6 +82,7 @@ func TestEnrolMakesAMember(t *testing.T) {
 // While coordinators are busy with a whole fleet, a node waits. It does not wait if its token is
 // used up.
 func TestEnrolWaitsItsTurn(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, start := newTestFederation(t, "test"), time.Now()
 		p.Registrar("c1").Busy = 4
@@ -104,6 +106,7 @@ func TestEnrolWaitsItsTurn(t *testing.T) {
 // After a crash between making the key and receiving the certificate, the node enrols with the same
 // key.
 func TestEnrolGoesOnAfterACrash(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
 		r := p.Registrar("c1")
@@ -133,6 +136,7 @@ func TestEnrolGoesOnAfterACrash(t *testing.T) {
 
 // After a failure, enrolment works with another token, other addresses and another name.
 func TestEnrolMayBeCorrected(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
 		nodetest.WantError(t, Enrol(t.Context(), configIn(dir), p.deps(), p.Token("old")), "old: ",
@@ -155,6 +159,7 @@ func TestEnrolMayBeCorrected(t *testing.T) {
 }
 
 func TestEnrolRefusesBadTokens(t *testing.T) {
+	t.Parallel()
 	for text, says := range map[string]string{
 		"":                     "does not start with",
 		"choir-token-1.":       "cut or damaged",
@@ -200,6 +205,7 @@ func TestEnrolRefusesBadTokens(t *testing.T) {
 
 // Enrolment trusts only the token's root, and checks the certificate.
 func TestEnrolTrustsTheTokenOnly(t *testing.T) {
+	t.Parallel()
 	certify := func(p *testFederation, name string, key ed25519.PublicKey) [][]byte {
 		chain, err := p.Issuer("c1").CertifyNode(name, key, time.Now(), time.Hour)
 		if err != nil {
@@ -293,6 +299,7 @@ func TestEnrolTrustsTheTokenOnly(t *testing.T) {
 
 // Every flipped bit in the identity is noticed. With other keys beside it, the error says so.
 func TestDamagedIdentityIsRefused(t *testing.T) {
+	t.Parallel()
 	p, dir := newTestFederation(t, "test"), t.TempDir()
 	n := p.node(dir, nil, "c1")
 	if err := n.Close(); err != nil {
@@ -325,6 +332,7 @@ func TestDamagedIdentityIsRefused(t *testing.T) {
 }
 
 func TestEnrolWhereNothingCanBeWritten(t *testing.T) {
+	t.Parallel()
 	p, file := newTestFederation(t, "test"), filepath.Join(t.TempDir(), "file")
 	nodetest.WriteFile(t, file, nil)
 	nodetest.WantError(t, Enrol(context.Background(), configIn(filepath.Join(file, "node")), p.deps(),
@@ -332,6 +340,7 @@ func TestEnrolWhereNothingCanBeWritten(t *testing.T) {
 }
 
 func TestConfigNamesTheField(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		change func(*Config)
 		say    string
@@ -373,6 +382,7 @@ func TestConfigNamesTheField(t *testing.T) {
 // Opening a node that is not enrolled makes no keys. They could conflict with those of an enrolment
 // under way.
 func TestUnenrolledNodeMakesNoKeys(t *testing.T) {
+	t.Parallel()
 	cfg := DefaultConfig()
 	cfg.Name, cfg.Dir = "n1", filepath.Join(t.TempDir(), "n1")
 	if _, err := New(cfg, newTestFederation(t, "test").deps()); err == nil ||

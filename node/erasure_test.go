@@ -36,6 +36,7 @@ func (s *erasureSender) Sync(
 }
 
 func TestALyingCoordinatorErasesNothing(t *testing.T) {
+	t.Parallel()
 	for _, lie := range []string{"", "alone", "operator", "coordinator", "other node", "other id"} {
 		synctest.Test(t, func(t *testing.T) {
 			p, s, liar := newTestFederation(t, "test"), fedtest.NewPublisher(), &erasureSender{}
@@ -44,7 +45,7 @@ func TestALyingCoordinatorErasesNothing(t *testing.T) {
 			s.Open(p.Federation, "c2", "c3")
 			n := p.node(t.TempDir(), func(c *Config, _ *Deps) { c.Erasures.Delay = 5 * time.Minute }, "c1")
 			n.member.UpdateRoster(t.Context(), &choirv1.PollReply{Roster: fedtest.RosterOf(1, s.Coordinators, "c1", "c2")})
-			table := customers(t, n, 1, 1)
+			table := fedtest.Customers(t, n.tables, 1, 1)
 
 			secret, _ := ownerid.Pack("1")
 			o := &audit.Order{Cluster: "test", Number: 1, Action: audit.OrderErase, By: "olga",

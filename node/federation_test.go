@@ -51,6 +51,7 @@ func (j *journal) observer(sending func()) node.Observer {
 // serves the release.
 func TestNodeComesBackAmongRealCoordinators(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	schema, rows, regions, err := data.Shoppers()
 	if err != nil {
 		t.Fatal(err)
@@ -217,6 +218,7 @@ func importRows(t *testing.T, s *node.Store, part node.Part, schema *data.Schema
 // model is worth that it trains alone.
 func TestNodeJudgesReleasesOfRealCoordinators(t *testing.T) {
 	slow.Proof(t)
+	t.Parallel()
 	schema, rows, regions, err := data.Shoppers()
 	if err != nil {
 		t.Fatal(err)

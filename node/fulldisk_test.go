@@ -52,12 +52,10 @@ func TestNodeStartsOnAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
-	if err := n.journal.write(Sent{Job: "before", Update: "aa", Outcome: OutcomeCounted}); err != nil {
-		t.Fatal(err)
-	}
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
 	}
+	writeJournal(t, dir, Sent{Job: "before", Update: "aa", Outcome: OutcomeCounted})
 	empty := fill(t, dir)
 
 	declined, room := make(chan string, 1), make(chan struct{})
@@ -104,12 +102,7 @@ func TestNodeStartsOnAFullDisk(t *testing.T) {
 	case <-within:
 		t.Fatal("with room again it takes no part")
 	}
-	j, err := openJournal(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer j.close()
-	if sent := j.all(); len(sent) != 2 || sent[0].Job != "before" {
+	if sent := readJournal(t, dir); len(sent) != 2 || sent[0].Job != "before" {
 		t.Errorf("what was sent is now %+v", sent)
 	}
 }

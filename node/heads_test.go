@@ -52,6 +52,7 @@ func (f *forker) Prove(
 }
 
 func TestNodeRefusesTheOtherHistoryAndGoesOnServing(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, f := newTestFederation(t, "test"), &forker{Publisher: fedtest.NewPublisher()}
 		s := f.Service()
@@ -64,11 +65,11 @@ func TestNodeRefusesTheOtherHistoryAndGoesOnServing(t *testing.T) {
 		n.metrics.observe(n)
 		release := func(version uint64) bool {
 			f.log = f.log.Append(audit.Encode(f.Add(t, nodetest.Model(t, "toy", 1), version)))
-			return n.follow(t.Context(), fedtest.Ref("toy", version))
+			return n.releases.Take(t.Context(), fedtest.Ref("toy", version))
 		}
 		first := release(1)
 		early := f.log
-		if !first || !release(2) || n.rests() != "" {
+		if !first || !release(2) || n.schedule.Rests() != "" {
 			t.Fatalf("one history: %s", p.Log)
 		}
 
@@ -86,10 +87,12 @@ func TestNodeRefusesTheOtherHistoryAndGoesOnServing(t *testing.T) {
 		if err != nil || !strings.Contains(status.Fork, "choir node head") || status.HeadRecords != 2 {
 			t.Errorf("status: %+v, %v", status, err)
 		}
-		if !n.request(nil).Resting || n.beforeWork(t.Context(), &choirv1.Task{}) == nil {
+		if !n.request(nil).Resting ||
+			n.worker.Do(t.Context(), p.StatisticsTask(f.Coordinators["c1"], "c1")) ||
+			p.Log.Count("task not done", "choir node head") != 1 {
 			t.Error("the node trains")
 		}
-		if strings.Count(p.Log.String(), "the audit log forked") != 1 {
+		if p.Log.Count("the audit log forked")-p.Log.Count("task not done") != 1 {
 			t.Errorf("the log does not tell of the fork once: %s", p.Log)
 		}
 		families, err := n.metrics.registry.Gather()

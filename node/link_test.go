@@ -14,6 +14,7 @@ import (
 // After a task, a node checks every second whether the polled coordinator is alive, and leaves it
 // within two seconds if not. Later it sends nothing.
 func TestEagerNodeLeavesASilentCoordinator(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, one, two := newTestFederation(t, "test"), &fedtest.PollRecorder{Later: make(chan *choirv1.Task)}, &fedtest.PollRecorder{}
 		var asked atomic.Int64

@@ -2,12 +2,12 @@ package node
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
 	"choir.example/internal/pause"
 	"choir.example/node/internal/transport"
+	"choir.example/node/internal/worker"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -18,29 +18,26 @@ const (
 	progressEvery = 5 * time.Second        // in a long task; at first more often
 )
 
-// errRoundOver ends a task whose attempt takes no more updates.
-var errRoundOver = errors.New("the round ended before this node was done")
-
-// work does a task and reports whether to poll again at once. Meanwhile the node goes on polling: it tells its
-// progress, follows releases, sends the masked updates of other rounds, and stops the task when its
-// round is over. The rounds of an experiment wait for all nodes, so these need not listen.
+// work does a task and reports whether to poll again at once. Meanwhile the node goes on polling: it
+// tells its progress, follows releases, sends the masked updates of other rounds, and stops the task
+// when its round is over.
 func (n *Node) work(ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey) (ok bool) {
 	defer n.client.NoteTaskEnd()
-	if n.deps.Lab != nil {
-		return n.handleTask(ctx, t)
+	if !n.env.pollDuringTask {
+		return n.worker.Do(ctx, t)
 	}
-	_, unfit := n.checkUnfitJobs()
+	unfit := n.worker.Unfit()
 	task, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	working, done := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	uploaded := false
 	if !t.Grouped {
-		wg.Go(func() { uploaded = n.uploadMeanwhile(working) })
+		wg.Go(func() { uploaded = n.worker.UploadMeanwhile(working) })
 	}
 	wg.Go(func() {
 		defer done()
-		ok = n.handleTask(task, t)
+		ok = n.worker.Do(task, t)
 	})
 	over := n.listen(ctx, working, t.Key, func() *choirv1.PollRequest {
 		req := n.requestDuringTask(finished)
@@ -48,14 +45,14 @@ func (n *Node) work(ctx context.Context, t *choirv1.Task, finished []*choirv1.Ro
 		return req
 	})
 	if over {
-		if n.progress.of(t.Key).Stage == choirv1.Stage_STAGE_UPLOADING {
+		if n.worker.Progress.Of(t.Key).Stage == choirv1.Stage_STAGE_UPLOADING {
 			_ = pause.For(working, transport.AnswerTimeout) // its update may have closed the round
 		}
-		stop(errRoundOver)
+		stop(worker.ErrRoundOver)
 	}
 	wg.Wait()
-	if uploaded || over && n.unanswered {
-		if err := n.resume(ctx); err != nil && ctx.Err() == nil {
+	if uploaded || over && n.outbox.Unanswered {
+		if err := n.outbox.Resume(ctx); err != nil && ctx.Err() == nil {
 			n.deps.Log.Warn("spooled updates not settled", "error", err)
 		}
 	}
@@ -72,7 +69,7 @@ func (n *Node) listen(
 		current, cancel := n.beforePoll(ctx)
 		release := context.AfterFunc(working, cancel)
 		req, hold := request(), min(max(time.Since(began), time.Second), progressEvery)+busy/2
-		req.Working, req.WaitMs = n.progress.of(key), uint64(hold.Milliseconds())
+		req.Working, req.WaitMs = n.worker.Progress.Of(key), uint64(hold.Milliseconds())
 		reply, err := n.client.Poll(current, req)
 		release()
 		cancel()

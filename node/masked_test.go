@@ -16,13 +16,14 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/mechanism"
 	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
+	"choir.example/node/internal/training"
+	"choir.example/node/internal/worker"
 	"choir.example/node/store"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
@@ -57,6 +58,7 @@ func (m *member) files(pattern string) []string {
 
 // Three nodes mask; the sum is exact. Owners see with whom, and whether the update counted.
 func TestMaskedRound(t *testing.T) {
+	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		a := c.open(c.task(1, 1, 1), stepUnmask, all...)
 		if sum := a.unmask(); sum.Weight != 8+9+10 || sum.Evaluations[0].Examples != 12 {
@@ -72,7 +74,7 @@ func TestMaskedRound(t *testing.T) {
 		a.end(all[0])
 		for i, outcome := range []string{OutcomeCounted, OutcomeUncounted} {
 			m := all[i]
-			s, page := fedtest.Must(m.Status()), metricsPage(m.metrics)
+			s, page := fedtest.Must(m.Status()), fedtest.MetricsPage(m.metrics.registry)
 			if s.Sent[0].Outcome != outcome || (s.Sent[0].Reason != "") != (i == 1) || s.Waiting != 0 ||
 				len(s.Masking)+len(s.Declined)+len(m.declines)+len(m.files("masks/*.answer")) > 0 {
 				t.Errorf("%+v, with %v", s, m.files("masks/*"))
@@ -92,6 +94,7 @@ func TestMaskedRound(t *testing.T) {
 // it has uploaded in a later attempt, it has none.
 func TestGuardOneAnswerOverRestarts(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		victim := all[0]
 		first := c.open(c.task(1, 1, 1), stepConfirm, all...)
@@ -123,6 +126,7 @@ func TestGuardOneAnswerOverRestarts(t *testing.T) {
 }
 
 func TestGuardOtherModelUnderTheSamePlan(t *testing.T) {
+	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		task, other := c.task(1, 1, 1), c.task(1, 1, 2)
 		c.offer(other, all[0])
@@ -150,6 +154,7 @@ func (c *puppet) pin(m *member, peers ...*member) string {
 
 func TestGuardPinnedNodeAmongStrangers(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		victim, task := all[0], c.task(1, 1, 1)
 		path := c.pin(victim, all...)
@@ -184,6 +189,7 @@ func TestGuardPinnedNodeAmongStrangers(t *testing.T) {
 
 // The weight counts the rows that fit the job's schema, and leaves before the node knows its group.
 func TestGuardPinnedNodeAnswersNoCountingQuery(t *testing.T) {
+	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		victim, open := all[0], all[1]
 		c.pin(victim, all...)
@@ -212,6 +218,7 @@ func TestGuardPinnedNodeAnswersNoCountingQuery(t *testing.T) {
 }
 
 func TestGuardPolicyDeclinesWeakerJobs(t *testing.T) {
+	t.Parallel()
 	withPuppet(t, 1, func(t *testing.T, c *puppet, all []*member) {
 		m := all[0]
 		for i, x := range []struct {
@@ -241,11 +248,12 @@ func TestGuardPolicyDeclinesWeakerJobs(t *testing.T) {
 
 // A plain payload from before the policy stays at home, whatever a task calls it.
 func TestPolicyHoldsBackAPlainSpool(t *testing.T) {
+	t.Parallel()
 	withPuppet(t, 1, func(t *testing.T, c *puppet, all []*member) {
 		m, masked := all[0], c.task(1, 1, 1)
-		plain, h := proto.CloneOf(masked), fedtest.Must(headerOf(masked, m.id))
+		plain, h := proto.CloneOf(masked), m.header(masked)
 		fedtest.WithSettings(func(s *fedavg.Settings) { s.Privacy.Updates = "" })(plain)
-		c.ok(m.spool.put(h, (&fedavg.Payload{Header: h, Update: fedavg.Update{Weight: 1}}).Encode()))
+		c.ok(m.outbox.Spool.Put(h, (&fedavg.Payload{Header: h, Update: fedavg.Update{Weight: 1}}).Encode()))
 		m.tune = func(cfg *Config, _ *Deps) { cfg.Policy.Updates = "masked" }
 		c.restart(m)
 		c.offer(plain, m)
@@ -257,6 +265,7 @@ func TestPolicyHoldsBackAPlainSpool(t *testing.T) {
 
 func TestGuardUsedRoundAfterARestore(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		m := all[0]
 		c.open(c.task(5, 1, 1), stepUnmask, all...).end()
@@ -291,6 +300,7 @@ func TestGuardUsedRoundAfterARestore(t *testing.T) {
 // Sums that would repeat are unmasked for one set of nodes, whatever number their round gets.
 func TestGuardRepeatingSumsKeepTheirNodes(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	for name, change := range map[string]func(*puppet, *choirv1.Task){
 		"evaluation": func(_ *puppet, t *choirv1.Task) {
 			t.Kind, t.Candidates, t.Model = choirv1.RoundKind_ROUND_KIND_EVALUATE, [][]byte{t.Model}, nil
@@ -329,6 +339,7 @@ func TestGuardRepeatingSumsKeepTheirNodes(t *testing.T) {
 // A recurring job may come to the same model again. It goes on although a node is away then.
 func TestRecurringSumsMayLoseANode(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		for round, in := range [][]*member{all, all[:3]} {
 			task := c.task(uint64(round+1), 1, 1)
@@ -346,6 +357,7 @@ func TestRecurringSumsMayLoseANode(t *testing.T) {
 // The round after a void one has the same model. Nodes that helped to unmask do not measure it again.
 func TestNoSecondEvaluationAfterAVoidRound(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		for _, m := range all {
 			storetest.Import(t, m.Store(), store.Validation, nodetest.CSV(17))
@@ -362,13 +374,14 @@ func TestNoSecondEvaluationAfterAVoidRound(t *testing.T) {
 
 func TestGuardLostPayloadIsADropOut(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		c.service.OnUpload = func(choirv1.Nodes_UploadServer) error {
 			return status.Error(codes.Unavailable, "")
 		}
 		a := c.open(c.task(1, 1, 1), stepInput, all...)
 		damaged, intact := all[0], all[1]
-		spooled := fedtest.Must(intact.spool.get(fedtest.Must(headerOf(a.Task, intact.id))))
+		spooled := fedtest.Must(intact.outbox.Spool.Get(intact.header(a.Task)))
 		for _, m := range all {
 			m.stop()
 		}
@@ -397,6 +410,7 @@ func TestGuardLostPayloadIsADropOut(t *testing.T) {
 // A node stops before its receipt. If the update was accepted, it gets no further task, and the
 // round would wait for its shares.
 func TestRestartWithoutAReceiptDeclines(t *testing.T) {
+	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		c.service.OnUpload = func(choirv1.Nodes_UploadServer) error {
 			return status.Error(codes.Unavailable, "")
@@ -414,6 +428,7 @@ func TestRestartWithoutAReceiptDeclines(t *testing.T) {
 // One node is stuck in the task of another job, and all three begin to rest.
 func TestGuardAnswersDuringAnotherJob(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		now := time.Now().Local()
 		time.Sleep(time.Duration(60-now.Minute())*time.Minute - 5*time.Second)
@@ -449,6 +464,7 @@ func TestGuardAnswersDuringAnotherJob(t *testing.T) {
 
 func TestTwoMaskedJobsInAnyOrder(t *testing.T) {
 	slow.Proof(t)
+	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		one, two := c.task(1, 1, 1), c.task(1, 1, 1)
 		two.Key.Job, two.Job.Name = "other", "other"
@@ -469,6 +485,7 @@ func TestTwoMaskedJobsInAnyOrder(t *testing.T) {
 // A node drops out when its rows go, and when it has nothing to add.
 func TestGuardErasedRowsDropTheUpdate(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		m := all[0]
 		a := c.open(c.task(1, 1, 1), stepShares, all...)
@@ -476,7 +493,7 @@ func TestGuardErasedRowsDropTheUpdate(t *testing.T) {
 			fedtest.Must(m.Store().Delete(imported.ID))
 		}
 		c.settle()
-		if d := c.declined(m, a.Task); d.GetReason() != defaultReason || m.sessions.Held("") != 0 {
+		if d := c.declined(m, a.Task); d.GetReason() != worker.DefaultReason || m.sessions.Held("") != 0 {
 			t.Errorf("declined %v, holds %d bytes", d, m.sessions.Held(""))
 		}
 		a.step(stepInput)
@@ -495,6 +512,7 @@ func TestGuardErasedRowsDropTheUpdate(t *testing.T) {
 // Whether an erased customer had rows must not show in a private job, so its update stays.
 func TestNoisedUpdateOutlivesItsRows(t *testing.T) {
 	slow.Proof(t)
+	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		task := c.task(1, 1, 1)
 		fedtest.WithSettings(func(s *fedavg.Settings) {
@@ -517,6 +535,7 @@ func TestNoisedUpdateOutlivesItsRows(t *testing.T) {
 // No shares leave before the round is on the disk as used, and the node waits until it can be.
 func TestSharesWaitForTheDisk(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		a, dir := c.open(c.task(1, 1, 1), stepConfirm, all...), filepath.Join(all[0].dir, masking.Dir)
 		c.ok(os.Rename(dir, dir+".away"))
@@ -530,17 +549,10 @@ func TestSharesWaitForTheDisk(t *testing.T) {
 	})
 }
 
-// Coordinators hear whose shares did not open.
-func TestBadBoxIsNamed(t *testing.T) {
-	why := &masking.Refusal{Err: fmt.Errorf("it refuses: %w", &secagg.Fault{Kind: secagg.BadBox})}
-	if d := declineFor(nil, why); d.BadBox != 1 || !strings.HasPrefix(d.Reason, "it refuses") {
-		t.Errorf("%v", d)
-	}
-}
-
 // SCAFFOLD's state counts only where the node's own update did.
 func TestMaskedStrategyStateFollowsTheNode(t *testing.T) {
 	slow.Proof(t)
+	t.Parallel()
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		task := c.task(1, 1, 1)
 		fedtest.WithSettings(func(s *fedavg.Settings) { s.Strategy.Name, s.Privacy.Clip = "scaffold", 0 })(task)
@@ -551,7 +563,7 @@ func TestMaskedStrategyStateFollowsTheNode(t *testing.T) {
 		a.end(all[0])
 		for i, m := range all {
 			if files := m.files("carry/*"); len(files) != max(1-i, 0) ||
-				i == 0 && filepath.Base(files[0]) != jobFile("job") {
+				i == 0 && filepath.Base(files[0]) != "6a6f62" {
 				t.Errorf("%s keeps %v", m.name, files)
 			}
 		}
@@ -565,6 +577,7 @@ func TestMaskedStrategyStateFollowsTheNode(t *testing.T) {
 // A node that stops says that its held update is lost. It does not take the step at which it stops.
 func TestStopAtAStep(t *testing.T) {
 	slow.Proof(t)
+	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		m := all[0]
 		var steps []string
@@ -579,7 +592,7 @@ func TestStopAtAStep(t *testing.T) {
 		}
 		c.restart(m)
 		a := c.open(c.task(1, 1, 1), stepInput, all...)
-		c.wantDecline(m, a.Task, stepInput, stopped)
+		c.wantDecline(m, a.Task, stepInput, worker.StoppedReason)
 		if fmt.Sprint(steps) != "[keys shares input]" ||
 			len(m.files("masks/*"))+len(m.files("spool/*")) > 0 {
 			t.Errorf("steps %v, files %v", steps, m.files("*/*"))
@@ -589,6 +602,7 @@ func TestStopAtAStep(t *testing.T) {
 
 func TestSessionsAreBounded(t *testing.T) {
 	slow.Proof(t)
+	t.Parallel()
 	withPuppet(t, 1, func(t *testing.T, c *puppet, all []*member) {
 		m, task := all[0], c.task(1, 1, 1)
 		for i := range 33 {
@@ -601,13 +615,15 @@ func TestSessionsAreBounded(t *testing.T) {
 
 // Updates that wait for their masks leave less memory for the next job.
 func TestHeldUpdatesCountAgainstMemory(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newPuppet(t, 1, func(cfg *Config, _ *Deps) { cfg.Memory = "48MiB" })
 		m, task := c.members[0], c.task(1, 1, 1)
 		held := c.task(1, 1, 1)
 		held.Key.Job = "large"
 		c.settle()
-		m.sessions.Begin(masking.Work{Task: held, Weight: 1, Bytes: 11 << 20})
+		m.sessions.Begin(masking.Work{Task: held, Declared: jobspec.Declare(held.Job),
+			Weight: 1, Bytes: 11 << 20})
 		c.offer(task, m)
 		c.wantDecline(m, task, stepKeys, "does not fit into its memory")
 		(&attempt{puppet: c, Task: held, in: c.members}).end()
@@ -617,26 +633,8 @@ func TestHeldUpdatesCountAgainstMemory(t *testing.T) {
 	})
 }
 
-func TestPolicyOfMasks(t *testing.T) {
-	for policy, want := range map[Policy]string{
-		{Updates: "hidden"}:                "Updates is",
-		{Updates: "plain", Peers: "peers"}: "Updates is",
-		{HideAmong: 1}:                     "HideAmong is",
-		{HideAmong: 60, Colluders: 5}:      "Colluders is",
-		{Updates: "plain"}:                 "",
-		{Colluders: mechanism.NoColluders}: "",
-		{Updates: "masked", HideAmong: 63}: "",
-	} {
-		err := policy.check()
-		if want != "" {
-			nodetest.WantError(t, err, want)
-		} else if err != nil || policy.masks().On != (policy.Updates != "plain") {
-			t.Errorf("%+v: %v, %+v", policy, err, policy.masks())
-		}
-	}
-}
-
 func TestStartChecksPeers(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, path := newTestFederation(t, "test"), filepath.Join(t.TempDir(), "peers")
 		n := p.node(t.TempDir(), func(c *Config, _ *Deps) { c.Policy.Peers = path }, "c1")
@@ -654,9 +652,10 @@ func TestStartChecksPeers(t *testing.T) {
 // Under a policy of masks, and after a masked job, nodes with different rows send the same poll.
 func TestPollHidesRowsOfMaskedNodes(t *testing.T) {
 	slow.Proof(t)
+	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)
 	for name, mask := range map[string]func(*Node){
-		"policy": func(n *Node) { n.trainer.policy.Updates = "masked" },
+		"policy": func(n *Node) { n.trainer.Policy.Updates = "masked" },
 		"job":    func(n *Node) { _ = n.sessions.Admit(&choirv1.RoundKey{Job: "old"}) },
 	} {
 		var polls []*choirv1.PollRequest
@@ -664,14 +663,14 @@ func TestPollHidesRowsOfMaskedNodes(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newShop(t, rows, good)
 				s.Add(t, bad, 2)
-				n := s.start(false)
+				n := s.start()
 				defer n.Close()
 				mask(n)
-				n.measure([]*choirv1.ReleaseRef{{Model: "toy", Version: 2}})
+				s.canaries = []*choirv1.ReleaseRef{{Model: "toy", Version: 2}}
 				s.offer(t, n, 2)
 				task := &choirv1.Task{Job: fedtest.ToyJob(t)}
 				fedtest.WithSettings(func(s *fedavg.Settings) { s.Privacy.Updates = fedavg.UpdatesMasked })(task)
-				n.declineBecause(t.Context(), task,
+				n.worker.Decline(t.Context(), training.NewTask(task),
 					fmt.Errorf("%w", map[int]error{0: os.ErrInvalid, 200: model.ErrDiverged}[rows]))
 				polls = append(polls, n.request(nil))
 			})

@@ -42,7 +42,7 @@ func (a *attempt) prepare(t *choirv1.Task) *attempt {
 		announced = append(announced,
 			fedtest.Must(secagg.ReadKeys(work, m.name, m.key, a.message(m, early.Task, stepKeys))))
 	}
-	early.roster, _ = secagg.Arrange(a.Key.Job, work, encoding.Terms(masksOf(a.Job)), announced, nil)
+	early.roster, _ = secagg.Arrange(a.Key.Job, work, encoding.Terms(jobspec.Declare(a.Job).Masks), announced, nil)
 	for _, m := range a.in {
 		a.ask(m, early.Task, stepShares, early.roster.Groups[0].Message())
 	}
@@ -58,6 +58,7 @@ func (a *attempt) prepare(t *choirv1.Task) *attempt {
 
 // A prepared setup masks one input, of its own attempt. The next round's keys are new again.
 func TestGuardPreparedSetupServesOnce(t *testing.T) {
+	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		first := c.open(c.preparing(1), stepUnmask, all...)
 		second := first.prepare(c.preparing(2))
@@ -99,6 +100,7 @@ func TestGuardPreparedSetupServesOnce(t *testing.T) {
 // Whatever else comes first, the setup of round 2 is gone, and the node says so without training.
 func TestGuardPreparedSetupIsErased(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	withPuppet(t, 6, func(t *testing.T, c *puppet, all []*member) {
 		second := c.open(c.preparing(1), stepUnmask, all...).prepare(c.task(2, 1, 2))
 		changed := func(change func(*choirv1.Task)) *choirv1.Task {
@@ -122,6 +124,7 @@ func TestGuardPreparedSetupIsErased(t *testing.T) {
 
 // In an adopted round one node gets another model, and one has new rows.
 func TestGuardAdoptedRoundBindsModelAndWeight(t *testing.T) {
+	t.Parallel()
 	withPuppet(t, 6, func(t *testing.T, c *puppet, all []*member) {
 		a := c.open(c.preparing(1), stepUnmask, all...).prepare(c.task(2, 1, 2))
 		victim, grown, other := all[4], all[5], c.task(2, 1, 7)
@@ -153,6 +156,7 @@ func TestGuardAdoptedRoundBindsModelAndWeight(t *testing.T) {
 
 // A box that was sent ahead and does not open is blamed before the task comes.
 func TestMaskedBadBoxAheadIsNamed(t *testing.T) {
+	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		first := c.open(c.preparing(1), stepUnmask, all...)
 		at := slotOf(all[0].name, aheadOf(first.Key), stepShares)

@@ -22,6 +22,7 @@ import (
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
+	"choir.example/node/internal/training"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -358,7 +359,7 @@ func (a *attempt) step(step choirv1.Step) {
 			announced = append(announced, a.announcement(m, a.Task))
 		}
 		a.roster, _ = secagg.Arrange(a.Key.Job, jobspec.WorkDigest(a.Task),
-			encoding.Terms(masksOf(a.Job)), announced, nil)
+			encoding.Terms(jobspec.Declare(a.Job).Masks), announced, nil)
 	}
 	g := a.roster.Groups[0]
 	for i, m := range a.in {
@@ -398,7 +399,7 @@ func (a *attempt) unmask() *fedavg.Sum {
 		fedtest.Must(sum.AddFrom(bytes.NewReader(payload), int64(len(payload))))
 		answers[i] = a.shares(m)
 		plain = append(plain,
-			fedtest.Must(round.Hold(&fedtest.Must(fedavg.DecodePayload(m.held)).Update, nodeSeed(a.Task, m.name))))
+			fedtest.Must(round.Hold(&fedtest.Must(fedavg.DecodePayload(m.held)).Update, training.NodeSeed(a.Task, m.name))))
 	}
 	total, _, err := masked.Unmask(a.t.Context(), 0, sum, a.all(stepShares), answers)
 	a.ok(err)
@@ -424,4 +425,13 @@ func (a *attempt) end(counted ...*member) {
 		}
 	})
 	a.settle()
+}
+
+// header returns the header of the node's payload for a task.
+func (m *member) header(t *choirv1.Task) fedavg.Header {
+	h, _, err := m.outbox.VerifyTask(t)
+	if err != nil {
+		panic(err)
+	}
+	return h
 }

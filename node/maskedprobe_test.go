@@ -9,6 +9,7 @@ import (
 
 // A coordinator gets one probe for an update, after the last step, and chooses nothing in it.
 func TestGuardOneProbeForAnUpdate(t *testing.T) {
+	t.Parallel()
 	const stepProbe = choirv1.Step_STEP_PROBE
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		a := c.open(c.task(1, 1, 1), stepConfirm, all...)

@@ -4,8 +4,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"net/http/httptest"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,8 +14,6 @@ import (
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
-
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
 // get reads a page of the health server.
@@ -50,6 +46,7 @@ func secondPoll(s *fedtest.Service) <-chan struct{} {
 
 // The health server reports that the node runs, whether it can work, and its metrics.
 func TestHealthAndMetrics(t *testing.T) {
+	t.Parallel()
 	p := newTestFederation(t, "test")
 	s := fedtest.NewPublisher().Service()
 	again := secondPoll(s)
@@ -75,7 +72,7 @@ func TestHealthAndMetrics(t *testing.T) {
 	}
 	task := p.StatisticsTask(p.Certify("coordinator", "c1"), "c1")
 	task.Job.MinimumExamples = 6
-	n.handleTask(t.Context(), task)
+	n.worker.Do(t.Context(), task)
 	predict(t, n)
 	_, body := get(t, base+"/metrics")
 	for _, line := range []string{
@@ -134,7 +131,8 @@ func TestNodeWithoutRoomIsNotReady(t *testing.T) {
 // Counters exist before the first event, because Prometheus sees no increase in one that starts at
 // 1.
 func TestCountersBeginAtZero(t *testing.T) {
-	page := metricsPage(newMetrics())
+	t.Parallel()
+	page := fedtest.MetricsPage(newMetrics().registry)
 	for _, line := range []string{
 		`choir_node_updates_total{outcome="refused"} 0`,
 		`choir_node_tasks_total{kind="train",result="not_done"} 0`,
@@ -143,37 +141,4 @@ func TestCountersBeginAtZero(t *testing.T) {
 			t.Errorf("no line %q", line)
 		}
 	}
-}
-
-// Each answered update counts once in each metric, so that sums over outcomes are correct.
-func TestUpdatesAreCountedOnce(t *testing.T) {
-	m := newMetrics()
-	for _, outcome := range []string{OutcomeCounted, OutcomeReceived, OutcomeRefused} {
-		m.sending(100)
-		m.answered(outcome)
-	}
-	m.answered(OutcomeCounted) // the masked one
-	page := metricsPage(m)
-	var updates []string
-	for line := range strings.Lines(page) {
-		if strings.HasPrefix(line, "choir_node_updates_total") ||
-			strings.HasPrefix(line, "choir_node_sent_updates_total") {
-			updates = append(updates, strings.TrimSpace(line))
-		}
-	}
-	want := []string{"choir_node_sent_updates_total 3",
-		`choir_node_updates_total{outcome="counted"} 2`,
-		`choir_node_updates_total{outcome="refused"} 1`,
-		`choir_node_updates_total{outcome="uncounted"} 0`}
-	if !slices.Equal(updates, want) {
-		t.Errorf("%q, want %q", updates, want)
-	}
-}
-
-// metricsPage returns the page that Prometheus reads.
-func metricsPage(m *metrics) string {
-	w := httptest.NewRecorder()
-	promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{}).ServeHTTP(w,
-		httptest.NewRequest("GET", "/metrics", nil))
-	return w.Body.String()
 }

@@ -73,9 +73,8 @@ func newRecallScene(t *testing.T) *recallScene {
 	}
 	s.rel = s.Add(t, nodetest.Model(t, "toy", 1), 1)
 	s.n = s.follower(s.Publisher, t.TempDir(), "c1", "c2", "c3")
-	if err := s.n.install(t.Context(), fedtest.Ref("toy", 1), s.Blobs[string(s.rel.Variants[0].Blob[:])], "float32",
-		false); err != nil {
-		t.Fatal(err)
+	if !s.n.releases.Take(t.Context(), fedtest.Ref("toy", 1)) {
+		t.Fatalf("release 1 is not served:\n%s", s.Log)
 	}
 	return s
 }
@@ -93,7 +92,7 @@ func (s *recallScene) recall() *audit.Order {
 
 // hearFor lets the node follow orders for a while, with polls that tell of one.
 func (s *recallScene) hearFor(d time.Duration) {
-	defer s.n.startFollowing(s.T.Context())()
+	defer s.n.releases.Start(s.T.Context())()
 	defer s.n.followOrders(s.T.Context())()
 	for range d / (30 * time.Second) {
 		s.n.orders.Hear(oneOrder)
@@ -103,6 +102,7 @@ func (s *recallScene) hearFor(d time.Duration) {
 
 // O1: neither a coordinator nor a majority of them can make an order.
 func TestForgedOrdersAreRefused(t *testing.T) {
+	t.Parallel()
 	for name, lie := range map[string]func(s *recallScene) audit.Proof{
 		"one coordinator signed the head": func(s *recallScene) audit.Proof { return s.Prove(s.recall(), "c1") },
 		"it is not in the log": func(s *recallScene) audit.Proof {
@@ -148,19 +148,20 @@ func TestForgedOrdersAreRefused(t *testing.T) {
 // A coordinator that holds an order back, or drops the confirmation, is passed by. Nothing brings
 // the model back: neither its old file, nor a release with another number.
 func TestRecallPassesALiarAndLasts(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newRecallScene(t)
 		n, o := s.n, s.recall()
 		again, next := s.Add(t, nodetest.Model(t, "toy", 1), 2), s.Add(t, nodetest.Model(t, "toy", 2), 3)
 		s.History = []audit.Record{o, again, next}
 		s.desks["c2"].proof = s.Prove(o).Encode()
-		saved, _ := os.ReadFile(n.releasePath("toy"))
+		saved, _ := os.ReadFile(releaseFile(n))
 		name := hex.EncodeToString(o.Blobs[0][:])
 		copies := []string{"release-746f79.int8.choir", "release-746f79.choir.new",
 			"transfers/release-746f79/" + name, "transfers/task/" + name,
-			"kept/" + jobFile("other") + "/candidates/" + name, "kept/" + jobFile("job") + "/training/aa",
-			"carry/" + personalFile("job")}
-		others := []string{"kept/" + jobFile("other") + "/training/aa", "carry/" + personalFile("other")}
+			"kept/6f74686572/candidates/" + name, "kept/6a6f62/training/aa",
+			"carry/personal-6a6f62"}
+		others := []string{"kept/6f74686572/training/aa", "carry/personal-6f74686572"}
 		write := func(names ...string) {
 			for _, name := range names {
 				path := filepath.Join(n.cfg.Dir, name)
@@ -190,23 +191,24 @@ func TestRecallPassesALiarAndLasts(t *testing.T) {
 		_ = n.Close()
 		write("release-746f79.choir")
 		n = s.follower(s.Publisher, n.cfg.Dir, "c1")
-		n.finishRecalls()
-		n.loadReleases()
+		n.releases.FinishRecalls()
+		n.releases.LoadSaved()
 		s.Releases["toy"] = again
-		if !n.follow(t.Context(), fedtest.Ref("toy", 2)) {
+		if !n.releases.Take(t.Context(), fedtest.Ref("toy", 2)) {
 			t.Errorf("release 2 is not refused for good: %s", s.Log)
 		}
-		if _, err := os.Stat(n.releasePath("toy")); err == nil || len(n.server.InUse()) > 0 {
+		if _, err := os.Stat(releaseFile(n)); err == nil || len(n.server.InUse()) > 0 {
 			t.Errorf("serves %v; its file: %v", n.server.InUse(), err)
 		}
 		s.Releases["toy"] = next
-		n.follow(t.Context(), fedtest.Ref("toy", 3))
+		n.releases.Take(t.Context(), fedtest.Ref("toy", 3))
 		serves(t, n, nodetest.Model(t, "toy", 2), 3)
 	})
 }
 
 // A recall does not wait for the download of another release.
 func TestRecallInterruptsADownload(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newRecallScene(t)
 		slow := s.Service()
@@ -218,9 +220,9 @@ func TestRecallInterruptsADownload(t *testing.T) {
 		}
 		s.Serve("slow", s.Coordinators["c1"], s.Root, slow)
 		s.n.client.TakeAdvice([]*choirv1.UploadAddress{{Address: "slow"}})
-		defer s.n.startFollowing(t.Context())()
+		defer s.n.releases.Start(t.Context())()
 		defer s.n.followOrders(t.Context())()
-		s.n.offers.take(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy", 2)}}, 1)
+		s.n.releases.Hear(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy", 2)}})
 		synctest.Wait()
 		s.n.orders.Hear(oneOrder)
 		synctest.Wait()

@@ -22,6 +22,7 @@ import (
 // fail, and again when one is back. A revoked node learns this from the coordinators that refuse
 // it, reports it once, and then polls rarely.
 func TestReadyWhileCoordinatorsAnswer(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
 		var down, revoked atomic.Bool

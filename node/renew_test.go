@@ -45,6 +45,7 @@ func (n *Node) shorten(t *testing.T, p *testFederation, life time.Duration) {
 // always has a valid one.
 func TestCertificatesRenewThemselves(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
 		s := fedtest.NewPublisher().Service()
@@ -79,6 +80,7 @@ func TestCertificatesRenewThemselves(t *testing.T) {
 // A node whose certificate expired while it was off renews it: the request is signed and needs no
 // certificate.
 func TestExpiredCertificateIsRenewed(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
 		s := fedtest.NewPublisher().Service()
@@ -109,6 +111,7 @@ func TestExpiredCertificateIsRenewed(t *testing.T) {
 
 // A machine without a correct clock can connect: it uses the time when its certificate was made.
 func TestClockAtBoot(t *testing.T) {
+	t.Parallel()
 	p, dir := newTestFederation(t, "test"), t.TempDir()
 	n := p.node(dir, func(_ *Config, d *Deps) {
 		d.Now = func() time.Time {
@@ -130,6 +133,7 @@ func TestClockAtBoot(t *testing.T) {
 
 // Errors about expired certificates mention the machine's clock.
 func TestWrongClockIsNamed(t *testing.T) {
+	t.Parallel()
 	p := newTestFederation(t, "test")
 	r := p.Registrar("c1")
 	p.Coordinator("c1", &fedtest.Service{OnEnrol: r.Enrol})
@@ -148,6 +152,7 @@ func TestWrongClockIsNamed(t *testing.T) {
 // A node's directory belongs to one federation. The token of another is refused, and nothing
 // changes.
 func TestTokenOfAnotherFederation(t *testing.T) {
+	t.Parallel()
 	p, other, dir := newTestFederation(t, "test"), newTestFederation(t, "other"), t.TempDir()
 	p.node(dir, nil, "c1")
 	err := Enrol(t.Context(), func() Config { c := configIn(dir); c.Name = "node-01"; return c }(),
@@ -162,6 +167,7 @@ func TestTokenOfAnotherFederation(t *testing.T) {
 // A second process in the same directory gets a clear error, before it opens ports or the journal.
 func TestOneProcessADirectory(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	p, dir := newTestFederation(t, "test"), t.TempDir()
 	n := p.node(dir, nil, "c1")
 	_, err := New(n.cfg, p.deps())

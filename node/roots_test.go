@@ -29,6 +29,7 @@ func (n *Node) handshake(t *testing.T, p *testFederation, address string) error 
 // A node that missed two rotations meets a coordinator certified by the newest root. It accepts it,
 // saves the root and renews its certificate at once. After that it rejects the older roots.
 func TestNodeLearnsTheRoots(t *testing.T) {
+	t.Parallel()
 	p, dir := newTestFederation(t, "test"), t.TempDir()
 	first := p.Root
 	n := p.node(dir, nil, "c1")
@@ -87,6 +88,7 @@ func TestNodeLearnsTheRoots(t *testing.T) {
 
 // A node does not learn a foreign root, whatever certificates come with it.
 func TestForgedRootIsNotLearnt(t *testing.T) {
+	t.Parallel()
 	p, other := newTestFederation(t, "test"), newTestFederation(t, "test")
 	n := p.node(t.TempDir(), nil, "c1")
 	other.Rotate()
@@ -103,6 +105,7 @@ func TestForgedRootIsNotLearnt(t *testing.T) {
 // A token from before a rotation enrols under the newest root. A node that was away for too long
 // can use a token with a root that it does not know yet, if its own root leads there.
 func TestTokensOverRotations(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, other, dir := newTestFederation(t, "test"), newTestFederation(t, "test"), t.TempDir()
 		before := p.Token("c1")

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"log/slog"
-	"sync"
 	"time"
 
 	"choir.example/internal/pause"
@@ -14,24 +13,6 @@ const (
 	// how often to check whether a scrub is due, because the clock may change
 	scrubLook = 10 * time.Minute
 )
-
-// beside runs what a node does beside its rounds, until ctx ends or the returned function is
-// called. Nodes of an experiment do not need it.
-func (n *Node) beside(ctx context.Context) (stop func()) {
-	if n.deps.Lab != nil {
-		return func() {}
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	wg.Go(func() { n.scrub(ctx) })
-	if n.server != nil && n.cfg.Alone {
-		wg.Go(func() { n.compare(ctx) })
-	}
-	return func() {
-		cancel()
-		wg.Wait()
-	}
-}
 
 // scrub reads all tables after the start and then once a day, to find damage before a round
 // needs the rows.

@@ -23,6 +23,7 @@ import (
 // Its status, health page and metrics name the damage, and it tells the coordinators why it
 // declines tasks. Deleting the import clears the damage.
 func TestDamagedRowIsFound(t *testing.T) {
+	t.Parallel()
 	p := newTestFederation(t, "test")
 	s := fedtest.NewPublisher().Service()
 	task := p.StatisticsTask(p.Certify("coordinator", "c1"), "c1")

@@ -11,13 +11,14 @@ import (
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/internal/transport"
+	"choir.example/node/internal/worker"
 	"choir.example/node/store"
-	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // A stopping node says so, and declines its present task. The update stays in the spool.
 func TestGoodbye(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, heard := newTestFederation(t, "test"), &fedtest.PollRecorder{}
 		cred := p.Certify("coordinator", "c1")
@@ -38,45 +39,18 @@ func TestGoodbye(t *testing.T) {
 		}
 		last := heard.Last()
 		if !last.Leaving || !last.Resting || last.WaitMs != 0 || len(last.Declined) != 1 ||
-			last.Declined[0].Reason != stopped || last.Declined[0].Key.Round != 3 {
+			last.Declined[0].Reason != worker.StoppedReason || last.Declined[0].Key.Round != 3 {
 			t.Errorf("its last poll was %v", last)
 		}
-		if kept, err := n.spool.get(fedtest.Header("node-01")); kept == nil || err != nil {
+		if kept, err := n.outbox.Spool.Get(fedtest.Header("node-01")); kept == nil || err != nil {
 			t.Errorf("the update is gone: %v", err)
-		}
-	})
-}
-
-// A stopping node does not decline a finished task, even if it has not asked about an earlier one
-// yet.
-func TestGoodbyeDeclinesNothingDone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p, got := newTestFederation(t, "test"), make(chan [32]byte, 1)
-		p.CountingCoordinator("c1", got)
-		ctx, cancel := context.WithCancel(t.Context())
-		n := p.node(t.TempDir(), func(_ *Config, d *Deps) {
-			d.Observe.Receipt = func(audit.Receipt,
-				[]byte) {
-				cancel()
-			}
-		}, "c1")
-		if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
-			t.Fatal(err)
-		}
-		storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
-		if err := n.spool.put(fedtest.PayloadAt(1, "node-01")); err != nil {
-			t.Fatal(err)
-		}
-		n.unanswered = true
-		n.handleTask(ctx, p.StatisticsTask(p.Certify("coordinator", "c1"), "c1"))
-		if len(got) != 1 || len(n.declined) > 0 {
-			t.Errorf("%d updates counted, declined %v", len(got), n.declined)
 		}
 	})
 }
 
 // Coordinators that do not answer delay a stopping node by half a second at most.
 func TestGoodbyeIsShort(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		second bool // answers
 		want   time.Duration

@@ -7,7 +7,9 @@ import (
 
 	"choir.example/node/inference"
 	"choir.example/node/internal/masking"
+	"choir.example/node/internal/witness"
 	"choir.example/node/store"
+	"choir.example/privacy/audit"
 )
 
 // Status is the state of a node and what left its machine.
@@ -53,7 +55,7 @@ type Status struct {
 	// masked rounds that the node is in now
 	Masking []MaskedRound `json:"masking,omitempty"`
 	// what the federation's models are worth to this node; stays on this machine
-	Worth []Worth `json:"worth,omitempty"`
+	Worth []LocalEvaluation `json:"worth,omitempty"`
 	// what the node tells coordinators about its predictions, while they try out a release on some
 	// nodes
 	Serving []inference.Serving `json:"serving,omitempty"`
@@ -77,15 +79,6 @@ type JobPart struct {
 	Uncounted int `json:"uncounted,omitempty"`
 }
 
-// Declined is a task that the node declined.
-type Declined struct {
-	Job     string    `json:"job"`     // name of the job
-	Round   uint64    `json:"round"`   // of the job
-	Attempt uint32    `json:"attempt"` // at the round
-	Time    time.Time `json:"time"`    // when it was declined, on the node's clock
-	Reason  string    `json:"reason"`  // for the owner
-}
-
 // Status returns the node's status.
 func (n *Node) Status() (*Status, error) {
 	s := &Status{
@@ -93,30 +86,30 @@ func (n *Node) Status() (*Status, error) {
 		Fingerprint:        masking.Fingerprint(n.id.Public()),
 		Coordinators:       n.client.Addresses(),
 		CertificateExpires: n.client.Leaf().NotAfter,
-		Damaged:            n.tables.Damage(), Trainer: n.trainer.programs.describe(),
+		Damaged:            n.tables.Damage(), Trainer: n.trainer.Programs.Describe(),
 		Spent:   n.budget.spent(),
-		Resting: n.rests(), Sent: n.journal.all(), Worth: n.worths.all(),
+		Resting: n.schedule.Rests(), Sent: n.outbox.Journal.All(), Worth: localEvaluations(n.evaluator.Results()),
 	}
 	if only, err := n.tables.Find(""); err == nil {
 		s.Schema = only.Schema().Name
 	}
-	s.Expiry, s.Erasing = n.keeper.Expiries(), n.tables.Erasing()
+	s.Expiry, s.Erasing = n.eraser.Expiries(), n.tables.Erasing()
 	s.Tables, s.OnlyModels = n.tables.List(), n.cfg.models()
 	s.Rows, s.HeadRecords, s.Fork = rowsOf(s.Tables), n.witness.Records(), n.witness.Fork()
 	s.Erasures = n.erasures.Pending(false)
-	budget := n.trainer.examples.Budget()
-	s.Memory = budget.Memory
+	limits := n.trainer.Examples.Budget()
+	s.Memory = limits.Memory
 	tables, _ := n.tables.All() // Damaged names the others
 	for _, table := range tables {
-		s.Cuts = append(s.Cuts, budget.Cuts(table)...)
+		s.Cuts = append(s.Cuts, limits.Cuts(table)...)
 	}
-	waiting, err := n.spool.names()
+	waiting, err := n.outbox.Spool.Names()
 	s.Waiting = len(waiting)
 	if n.server != nil {
-		s.Models, s.Serving = n.server.InUse(), n.reports()
+		s.Models, s.Serving = n.server.InUse(), n.releases.Servings()
 	}
-	s.Jobs, s.Masks, s.Masking = jobParts(s.Sent), n.trainer.maskPolicy(), n.sessions.Rounds()
-	s.Doing, s.Declined = n.progress.status()
+	s.Jobs, s.Masks, s.Masking = jobParts(s.Sent), n.cfg.rules().MaskPolicy(n.id.Public()), n.sessions.Rounds()
+	s.Doing, s.Declined = n.worker.Progress.Status()
 	return s, err
 }
 
@@ -155,3 +148,7 @@ func jobParts(sent []Sent) []JobPart {
 	slices.SortStableFunc(out, func(a, b JobPart) int { return cmp.Compare(a.Job, b.Job) })
 	return out
 }
+
+// ReadHeads returns the heads of the audit log that the node in a directory has seen. The node may
+// run. The error wraps os.ErrNotExist if it has seen none.
+func ReadHeads(dir string) (audit.KeptHeads, error) { return witness.Read(dir) }

@@ -11,6 +11,7 @@ import (
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
+	"choir.example/node/internal/worker"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -31,6 +32,7 @@ func started(t *testing.T, n *Node) (stop func()) {
 
 // A node reports that its data do not suit a job until they change. Then it polls again at once.
 func TestUnfitUntilTheDataChange(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, heard := newTestFederation(t, "test"), &fedtest.PollRecorder{}
 		cred := p.Certify("coordinator", "c1")
@@ -80,11 +82,12 @@ func TestUnfitUntilTheDataChange(t *testing.T) {
 // limited.
 func TestUnfitIsQuietAndBounded(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, heard := newTestFederation(t, "test"), &fedtest.PollRecorder{}
 		cred := p.Certify("coordinator", "c1")
 		var tasks []*choirv1.Task
-		for i := range maxUnfit + 6 {
+		for i := range worker.MaxUnfit + 6 {
 			task := p.StatisticsTask(cred, "c1")
 			task.Job.Name = fmt.Sprint("job-", i)
 			task.Key.Job, task.Job.MinimumExamples = task.Job.Name, 1000
@@ -98,7 +101,7 @@ func TestUnfitIsQuietAndBounded(t *testing.T) {
 		defer started(t, n)()
 		time.Sleep(time.Second)
 		last := heard.Last()
-		if len(last.Unfit) != maxUnfit || last.Unfit[maxUnfit-1].Job != fmt.Sprint("job-", maxUnfit+5) {
+		if len(last.Unfit) != worker.MaxUnfit || last.Unfit[worker.MaxUnfit-1].Job != fmt.Sprint("job-", worker.MaxUnfit+5) {
 			t.Errorf("it speaks of %d jobs", len(last.Unfit))
 		}
 		before := len(heard.All())
@@ -108,48 +111,4 @@ func TestUnfitIsQuietAndBounded(t *testing.T) {
 			t.Error("it polls again with the same reasons")
 		}
 	})
-}
-
-// A node with only validation rows does evaluations, and declines the other rounds one by one.
-func TestValidationRowsAreGoodForEvaluations(t *testing.T) {
-	p := newTestFederation(t, "test")
-	n := p.node(t.TempDir(), nil, "c1")
-	if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
-		t.Fatal(err)
-	}
-	wants := func(what, want string) {
-		t.Helper()
-		n.declineBecause(t.Context(), p.StatisticsTask(p.Certify("coordinator", "c1"), "c1"),
-			errNoExamples)
-		got := ""
-		if _, told := n.checkUnfitJobs(); len(told) > 0 {
-			got = told[0].Reason
-		}
-		if got != want {
-			t.Errorf("%s: %q, want %q", what, got, want)
-		}
-	}
-	wants("no rows", "it has no training examples")
-	storetest.Import(t, n.Store(), store.Validation, nodetest.CSV(3))
-	wants("validation rows", "")
-}
-
-// The operator and the owner of the data get the same description.
-func TestSchemaDifferenceIsReported(t *testing.T) {
-	p := newTestFederation(t, "test")
-	n := p.node(t.TempDir(), nil, "c1")
-	own := nodetest.Schema(t)
-	own.Columns[2].Categories = own.Columns[2].Categories[:2]
-	if err := n.Store().SetSchema(own); err != nil {
-		t.Fatal(err)
-	}
-	_, err := n.trainer.check(p.StatisticsTask(p.Certify("coordinator", "c1"), "c1"))
-	nodetest.WantError(t, err,
-		"job job is for schema toy, which this node's data do not match: column colour lacks blue, which the job wants")
-	n.declineBecause(t.Context(), p.StatisticsTask(p.Certify("coordinator", "c1"), "c1"), err)
-	_, told := n.checkUnfitJobs()
-	want := "its data are of another schema: column colour lacks blue, which the job wants"
-	if len(told) != 1 || told[0].Reason != want || n.declined[0].Reason != want {
-		t.Errorf("told %v and %v, want %q", told, n.declined, want)
-	}
 }

@@ -76,7 +76,7 @@ func (c *maskedCarrier) settle(m *participation) error {
 }
 
 // Leaves reports whether a node drops out of a masked round when a step begins. Nodes ask a
-// node.Lab that has this method.
+// node.Simulation that has this method.
 func (b *testbed) Leaves(name string, round uint64, step string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -21,7 +21,7 @@ type testbed struct {
 	failed func(round int, err error)
 
 	mu      sync.Mutex // guards the fields below
-	inUse   map[*node.Place]*slot
+	inUse   map[*node.Slot]*slot
 	sampler *sampler
 	rounds  map[int]*roundState // the latest rounds that were asked about
 	// coordinates of each node's latest update that were outside the grid
@@ -30,7 +30,7 @@ type testbed struct {
 
 // slot is the memory in which one node at a time trains.
 type slot struct {
-	node.Place
+	node.Slot
 	worker worker
 	node   string // that uses the slot
 }
@@ -43,7 +43,7 @@ func newTestbed(t *trial, dir string) (*testbed, error) {
 		return nil, err
 	}
 	b := &testbed{
-		trial: t, slots: make(chan *slot, t.cfg.Workers), inUse: map[*node.Place]*slot{}, sampler: own,
+		trial: t, slots: make(chan *slot, t.cfg.Workers), inUse: map[*node.Slot]*slot{}, sampler: own,
 		rounds: map[int]*roundState{}, saturated: map[string]int64{},
 	}
 	sent := ""
@@ -57,7 +57,7 @@ func newTestbed(t *trial, dir string) (*testbed, error) {
 		return nil, err
 	}
 	for i := range t.cfg.Workers {
-		b.slots <- &slot{Place: node.Place{Trainer: t.trainers.program(i)}, worker: worker{trial: t}}
+		b.slots <- &slot{Slot: node.Slot{Trainer: t.trainers.program(i)}, worker: worker{trial: t}}
 	}
 	return b, nil
 }
@@ -87,7 +87,7 @@ func (b *testbed) round(number int) *roundState {
 	return c
 }
 
-// Part implements node.Lab.
+// Part implements node.Simulation.
 func (b *testbed) Part(name, _ string, round uint64) (epochs int, absent string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -110,8 +110,8 @@ func (b *testbed) available(_ string, round uint64, name string) bool {
 	return b.round(int(round)).available[name]
 }
 
-// Take implements node.Lab.
-func (b *testbed) Take(ctx context.Context, name string) (*node.Place, error) {
+// Take implements node.Simulation.
+func (b *testbed) Take(ctx context.Context, name string) (*node.Slot, error) {
 	select {
 	case s := <-b.slots:
 		place := b.trial.nodeIndex[name]
@@ -119,14 +119,14 @@ func (b *testbed) Take(ctx context.Context, name string) (*node.Place, error) {
 		s.X, s.Y, s.node = s.worker.x, s.worker.y, name
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.inUse[&s.Place] = s
-		return &s.Place, nil
+		b.inUse[&s.Slot] = s
+		return &s.Slot, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-// Computed implements node.Lab. If a node fails, only the testbed learns of it, and the node stays
+// Computed implements node.Simulation. If a node fails, only the testbed learns of it, and the node stays
 // in its round. A model without its update would not be the experiment's, so the round stays open
 // until the run ends.
 func (b *testbed) Computed(
@@ -158,8 +158,8 @@ func (b *testbed) stepsOf(name string) []int32 {
 	return nil
 }
 
-// Return implements node.Lab.
-func (b *testbed) Return(p *node.Place) {
+// Return implements node.Simulation.
+func (b *testbed) Return(p *node.Slot) {
 	b.mu.Lock()
 	s := b.inUse[p]
 	delete(b.inUse, p)

@@ -62,7 +62,7 @@ type FederationConfig struct {
 	// nil, nodes and coordinators use it instead of the job's algorithm. Available says which nodes
 	// can take part in a round; nil: all of them.
 	Names     []string
-	Lab       node.Lab
+	Lab       node.Simulation
 	Algorithm jobspec.Builder
 	Available func(job string, round uint64, node string) bool
 	Trusted   func(context.Context, fedavg.Work) (*fedavg.Update, error)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"choir.example/model"
 	"choir.example/node/internal/nodetest"
@@ -63,4 +64,22 @@ func GoodAndBadModel(t *testing.T) (good, bad *model.Model) {
 		bad.Params[len(bad.Params)-1-i] *= -1
 	}
 	return good, bad
+}
+
+// Customers makes a table with a row of each customer 1, 2, … that is so many hours old.
+func Customers(t *testing.T, tables *store.Tables, hours ...time.Duration) *store.Store {
+	t.Helper()
+	table, err := tables.SetSchema("", nodetest.ParseSchema(t, `{"name":"c","unit":"row",
+		"label":"y",
+		"columns":[{"name":"who","kind":"id","owner":true,"min":1,"max":9},{"name":"at","kind":"time"},
+		{"name":"n","kind":"boolean"},{"name":"y","kind":"boolean"}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	csv := "who,at,n,y\n"
+	for i, age := range hours {
+		csv += fmt.Sprintf("%d,%d,1,1\n", i+1, time.Now().Add(-age*time.Hour).Unix())
+	}
+	storetest.Import(t, table, store.Train, csv)
+	return table
 }

@@ -14,6 +14,7 @@ import (
 
 // A node saves the officers' keys and warns once when they change.
 func TestOfficersAreRemembered(t *testing.T) {
+	t.Parallel()
 	p, dir := fedtest.New(t, "test"), t.TempDir()
 	olga, olaf := make([]byte, 32), append(make([]byte, 31), 1)
 	open := func() *identity.Officers {
@@ -37,6 +38,7 @@ func TestOfficersAreRemembered(t *testing.T) {
 // A node accepts a roster if it is newer, from this federation, and signed by a majority of both
 // the new and the old roster. It keeps the roster over a restart.
 func TestRosterIsTakenFromAMajority(t *testing.T) {
+	t.Parallel()
 	p, dir := fedtest.New(t, "test"), t.TempDir()
 	all := map[string]*seal.Credential{}
 	for _, name := range []string{"c1", "c2", "c3", "c4", "c5"} {
@@ -93,6 +95,7 @@ func TestRosterIsTakenFromAMajority(t *testing.T) {
 }
 
 func TestIdentityIsSavedAndLoaded(t *testing.T) {
+	t.Parallel()
 	p, dir := fedtest.New(t, "test"), t.TempDir()
 	box := fedtest.Box(t, dir)
 	if id, err := identity.Load(dir, box); id != nil || err != nil {
@@ -111,6 +114,7 @@ func TestIdentityIsSavedAndLoaded(t *testing.T) {
 
 // Borrowed time survives a restart, and never goes back before what the node has verified.
 func TestClockBorrowsTime(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const day = 24 * time.Hour
 		p, dir := fedtest.New(t, "test"), t.TempDir()

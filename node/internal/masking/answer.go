@@ -30,9 +30,9 @@ type answer struct {
 // sumOf says what a task's sum is of. With fixed groups all sums of a job count as the same.
 // Otherwise each run of a recurring job counts anew, as a new job would: if its model had not
 // changed, one absent node would end the job.
-func sumOf(t *choirv1.Task, survivors []ed25519.PublicKey) (s sum) {
+func sumOf(t *choirv1.Task, d jobspec.Declared, survivors []ed25519.PublicKey) (s sum) {
 	var w canon.Writer
-	switch d := jobspec.Declare(t.Job); {
+	switch {
 	case d.FixedGroups:
 		w.String("all rounds")
 	case d.Repeats(t.Kind, t.Key.Round):

@@ -21,8 +21,9 @@ import (
 // Work is a task that a node has done, with the update still in its memory.
 type Work struct {
 	Task       *choirv1.Task
-	Recipients []string      // the task's verified epoch keys
-	Owner      secagg.Demand // what the node's owner wants of its group
+	Declared   jobspec.Declared // by the task's job
+	Recipients []string         // the task's verified epoch keys
+	Owner      secagg.Demand    // what the node's owner wants of its group
 	Weight     uint64
 	Evaluated  bool
 	Withheld   bool  // whether its evaluations were cleared for this round only
@@ -101,7 +102,7 @@ func (s *session) run(ctx context.Context, w *Work) error {
 }
 
 func (all *Sessions) config(w *Work) secagg.Config {
-	masks := jobspec.Declare(w.Task.Job).Masks
+	masks := w.Declared.Masks
 	return secagg.Config{Key: all.deps.Key, Work: jobspec.WorkDigest(w.Task),
 		Weight: w.Weight, Evaluated: w.Evaluated, Owner: w.Owner,
 		Job: secagg.Terms{HideAmong: masks.HideAmong, Colluders: masks.Colluders}}
@@ -178,7 +179,7 @@ func (s *session) prepare(node *secagg.Node, w *Work, survivors []byte) error {
 	if err != nil {
 		return &Refusal{fmt.Errorf("it refuses the survivors: %w", err)}
 	}
-	s.answer = &answer{key: s.key, sum: sumOf(w.Task, p.Survivors()), model: w.Task.Model,
+	s.answer = &answer{key: s.key, sum: sumOf(w.Task, w.Declared, p.Survivors()), model: w.Task.Model,
 		to: w.Recipients, prepared: p}
 	return s.all.deps.Records.saveAnswer(s.answer)
 }

@@ -10,6 +10,7 @@ import (
 )
 
 func TestChainNeedsMajoritiesAndAValidEnd(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
 		old := p.Crew()
@@ -53,6 +54,7 @@ func TestChainNeedsMajoritiesAndAValidEnd(t *testing.T) {
 }
 
 func TestTimeNeedsAMajority(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
 		c := p.Crew()

@@ -46,6 +46,7 @@ func (p *testFederation) holding(l *choirv1.RosterLink) *Member {
 
 // A node that enrols can open its identity, and renews at half of the certificate's life.
 func TestEnrolledNodeRenewsAtHalfLife(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
 		p.Registrar("c1")

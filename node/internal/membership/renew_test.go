@@ -11,6 +11,7 @@ import (
 
 // The node refuses a certificate that is not its own, and keeps the old one.
 func TestRenewalTakesOwnCertificatesOnly(t *testing.T) {
+	t.Parallel()
 	p, dir := newTestFederation(t, "test"), t.TempDir()
 	other := newTestFederation(t, "test")
 	s := fedtest.NewPublisher().Service()

@@ -11,6 +11,7 @@ import (
 
 // A power cut may leave any part of a file. What is read is a beginning, and the file can go on.
 func TestTornPartial(t *testing.T) {
+	t.Parallel()
 	disk := In(t.TempDir(), fedtest.Box(t, t.TempDir()))
 	disk.Write("f", 0, []byte("secret"))
 	disk.Write("f", 6, []byte("weights"))
@@ -41,6 +42,7 @@ func TestZeroDirKeepsNothing(t *testing.T) {
 }
 
 func TestTakenFileOutlivesItsSource(t *testing.T) {
+	t.Parallel()
 	root := In(t.TempDir(), fedtest.Box(t, t.TempDir()))
 	from, to := root.Sub("from"), root.Sub("to")
 	from.Write("f", 0, []byte("weights"))

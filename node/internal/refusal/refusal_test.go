@@ -6,6 +6,7 @@ import (
 )
 
 func TestBecauseKeepsTheTextAndTheInnermostReason(t *testing.T) {
+	t.Parallel()
 	if err := Because(nil, "unused"); err != nil {
 		t.Errorf("no error became %v", err)
 	}

@@ -11,6 +11,7 @@ import (
 // Each node has its own order of coordinators, which does not depend on the order of the addresses
 // that it learnt. Nodes spread evenly. If a coordinator goes, only its nodes move.
 func TestNodesSpreadOverCoordinators(t *testing.T) {
+	t.Parallel()
 	all := []string{"10.0.0.1:7100", "10.0.0.2:7100", "10.0.0.3:7100"}
 	first := map[string]int{}
 	for i := range 3000 {
@@ -34,6 +35,7 @@ func TestNodesSpreadOverCoordinators(t *testing.T) {
 
 // A coordinator that failed comes last for half a minute, or until a call succeeds.
 func TestFailedCoordinatorsComeLast(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestFederation(t, "test").client("c1", "c2", "c3")
 		wants := func(what string, want ...string) {

@@ -62,6 +62,7 @@ func wantReceipt(out *choirv1.Outcome) error {
 // Recommendations change the order of addresses. The token's addresses remain, and neither the list
 // nor the connections grow without limit.
 func TestRecommendationsKeepTheTokensAddresses(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
 		for _, name := range []string{"c1", "c2"} {
@@ -110,6 +111,7 @@ func TestRecommendationsKeepTheTokensAddresses(t *testing.T) {
 
 // A reply above the maximum size is an error and uses no memory.
 func TestHugePollReplyIsRefused(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
 		p.Coordinator("c1",
@@ -129,6 +131,7 @@ func TestHugePollReplyIsRefused(t *testing.T) {
 
 // A call ends with its context, even if no coordinator can be reached.
 func TestCallsEndWithTheirContext(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)

@@ -19,6 +19,7 @@ import (
 // stalled ones.
 func TestFetchTakesTheBlobOnly(t *testing.T) {
 	slow.Test(t)
+	t.Parallel()
 	body := bytes.Repeat([]byte("model"), 100_000)
 	id := blob.ID(body)
 	endless := func(data []byte) func(*choirv1.BlobRequest, choirv1.Nodes_GetBlobServer) error {
@@ -80,6 +81,7 @@ func TestFetchTakesTheBlobOnly(t *testing.T) {
 
 // A wrong beginning from one coordinator does not spoil the download from the next.
 func TestDownloadDropsAWrongBeginning(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, body := newTestFederation(t, "test"), []byte("0123456789")
 		p.Coordinator("c1", &fedtest.Service{OnBlob: fedtest.Chunks(10, []byte("xxxx"))})

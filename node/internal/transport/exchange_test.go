@@ -30,6 +30,7 @@ func (e *echo) Exchange(
 }
 
 func TestExchangeOnTheLine(t *testing.T) {
+	t.Parallel()
 	exchange := func(t *testing.T, c *Client) time.Duration {
 		began := time.Now()
 		req := &choirv1.ExchangeRequest{Step: choirv1.Step_STEP_SHARES, Message: make([]byte, 12_000)}

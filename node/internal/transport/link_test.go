@@ -14,6 +14,7 @@ import (
 
 // If a coordinator falls silent during any call, the node asks the next one within two seconds.
 func TestSilentCoordinatorIsLeft(t *testing.T) {
+	t.Parallel()
 	body := bytes.Repeat([]byte("model"), 100_000)
 	id := blob.ID(body)
 	never := func(ctx context.Context) { <-ctx.Done() }
@@ -83,6 +84,7 @@ func TestSilentCoordinatorIsLeft(t *testing.T) {
 
 // A slow coordinator or network is not silent: data arrives, even if the answer is late.
 func TestSlowIsNotSilent(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, body := newTestFederation(t, "test"), bytes.Repeat([]byte("x"), 10)
 		id, calls := blob.ID(body), 0

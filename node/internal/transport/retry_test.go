@@ -17,6 +17,7 @@ import (
 
 // A node stays with a coordinator that says to wait, on the same connection.
 func TestBusyCoordinatorIsWaitedFor(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, s, tries := newTestFederation(t, "test"), &fedtest.Service{}, 0
 		cred := p.Coordinator("c1", s)
@@ -45,6 +46,7 @@ func TestBusyCoordinatorIsWaitedFor(t *testing.T) {
 
 // Nodes that fail together do not come back together, and come back less and less often.
 func TestRetriesBackOffWithJitter(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, last := newTestFederation(t, "test"), map[time.Duration]bool{}
 		for i := range 10 {

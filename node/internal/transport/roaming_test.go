@@ -79,6 +79,7 @@ func (c *leftConn) Close() error {
 // If a node's address changes, all its connections die silently. It reaches a coordinator again
 // within a minute.
 func TestPollAfterTheAddressChanged(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
 		var away atomic.Value
@@ -116,6 +117,7 @@ func TestPollAfterTheAddressChanged(t *testing.T) {
 // If the only coordinator moves to another address, nodes find it again, because they dial its
 // name.
 func TestSingleCoordinatorMoves(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
 		p.Coordinator("c1", &fedtest.Service{OnPoll: fedtest.Hold})

@@ -12,6 +12,7 @@ import (
 
 // After a restart the same ciphertext goes on, unless the update or its recipients differ.
 func TestOnlyStoredCiphertextResumes(t *testing.T) {
+	t.Parallel()
 	p := newTestFederation(t, "test")
 	key, payload := p.Key(), make([]byte, 100_000)
 	disk := partial.In(t.TempDir(), fedtest.Box(t, t.TempDir()))

@@ -152,7 +152,7 @@ func printSent(t *cli.Terminal, s *node.Status) error {
 
 // printLocalEvaluations prints how good released models are on the node's own rows, and which it
 // does not serve.
-func printLocalEvaluations(t *cli.Terminal, all []node.Worth) {
+func printLocalEvaluations(t *cli.Terminal, all []node.LocalEvaluation) {
 	for _, w := range all {
 		if w.Others != nil {
 			fmt.Fprintln(t.Out, w)

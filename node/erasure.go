@@ -1,0 +1,149 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"net/http"
+
+	"choir.example/node/internal/erasure"
+	"choir.example/node/store"
+)
+
+// keepRows expires rows and carries out ordered erasures, now and until the returned function is
+// called.
+func (n *Node) keepRows(ctx context.Context) (stop func()) {
+	if !n.env.maintainRows {
+		return func() {}
+	}
+	stopExpiry, stopErasures := n.eraser.Start(ctx), n.erasures.Start(ctx)
+	return func() {
+		stopErasures()
+		stopExpiry()
+	}
+}
+
+// ErasureConfig has the delay and the daily limit of erasures that officers order.
+type ErasureConfig = erasure.Config
+
+// Erasure is an erasure that an officer has ordered, and whose rows are hidden.
+type Erasure = erasure.Pending
+
+// Erasures returns the ordered erasures whose rows are not destroyed yet, with the customers' ids.
+func (n *Node) Erasures(context.Context) ([]Erasure, error) { return n.erasures.Pending(true), nil }
+
+// CancelErasures refuses orders, brings their rows back into use, and returns the remaining ones.
+func (n *Node) CancelErasures(ctx context.Context, orders []uint64) ([]Erasure, error) {
+	if err := n.erasures.Cancel(ctx, orders); err != nil {
+		return nil, err
+	}
+	return n.Erasures(ctx)
+}
+
+// ShowOwner returns what the node holds about an owner of rows, such as a customer: rows in all
+// tables with an owner column, and remembered predictions.
+func (n *Node) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
+	o, err := n.eraser.Show(ctx, id)
+	if err != nil || o.Count() == 0 {
+		return o, err
+	}
+	if all, err := n.client.AskLearnt(ctx); err != nil {
+		o.ReleasesUnknown = err.Error()
+	} else {
+		o.Releases = erasure.ReleasesThatLearnt(o, all, n.outbox.Journal.LastSent)
+	}
+	return o, nil
+}
+
+// EraseOwner destroys what ShowOwner returns, and keeps the owner's earlier rows out from then on.
+// It returns their numbers. The node need not run. See docs/how-to/retention.md for what remains.
+func (n *Node) EraseOwner(ctx context.Context, id string) (*store.Owned, error) {
+	return n.eraser.Erase(ctx, id)
+}
+
+// LiftTombstone lets rows of an erased owner in again. See store.Tables.Lift.
+func (n *Node) LiftTombstone(_ context.Context, id string, earlier bool) (*store.Tombstone, error) {
+	return n.tables.Lift(id, earlier)
+}
+
+// Expire hides expired rows now. With confirm it destroys them, whatever the node was waiting for.
+func (n *Node) Expire(ctx context.Context, confirm bool) ([]store.Expiry, error) {
+	return n.eraser.Sweep(ctx, store.Sweep{Confirm: confirm})
+}
+
+// forgetRequest is the body of the requests below. An id is never part of a URL.
+type forgetRequest struct {
+	Owner   string   `json:"owner,omitempty"`
+	Earlier bool     `json:"earlier,omitempty"`
+	Confirm bool     `json:"confirm,omitempty"`
+	Orders  []uint64 `json:"orders,omitempty"`
+}
+
+// serveRetention adds the handlers that show, erase and expire rows.
+func (n *Node) serveRetention(mux *http.ServeMux) {
+	handle := func(name string, f func(context.Context, forgetRequest) (any, error)) {
+		mux.HandleFunc("POST /v1/data/"+name, answering(func(r *http.Request) (any, error) {
+			var q forgetRequest
+			if _, _, err := ordered(r, &q); err != nil {
+				return nil, err
+			}
+			return f(r.Context(), q)
+		}))
+	}
+	handle("show",
+		func(ctx context.Context, q forgetRequest) (any, error) { return n.ShowOwner(ctx, q.Owner) })
+	handle("erase",
+		func(ctx context.Context, q forgetRequest) (any, error) { return n.EraseOwner(ctx, q.Owner) })
+	handle("lift", func(ctx context.Context, q forgetRequest) (any, error) {
+		return n.LiftTombstone(ctx, q.Owner, q.Earlier)
+	})
+	handle("erasures",
+		func(ctx context.Context, _ forgetRequest) (any, error) { return n.Erasures(ctx) })
+	handle("cancel", func(ctx context.Context, q forgetRequest) (any, error) {
+		return n.CancelErasures(ctx, q.Orders)
+	})
+	handle("expire",
+		func(ctx context.Context, q forgetRequest) (any, error) { return n.Expire(ctx, q.Confirm) })
+}
+
+func askToForget[T any](
+	ctx context.Context, c *Controller, name string, q forgetRequest,
+) (out T, err error) {
+	body, err := json.Marshal(q)
+	if err == nil {
+		err = c.call(ctx, http.MethodPost, "/v1/data/"+name, bytes.NewReader(append(body, '\n')), &out)
+	}
+	return out, err
+}
+
+// ShowOwner is Node.ShowOwner for a running node.
+func (c *Controller) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
+	return askToForget[*store.Owned](ctx, c, "show", forgetRequest{Owner: id})
+}
+
+// EraseOwner is Node.EraseOwner for a running node.
+func (c *Controller) EraseOwner(ctx context.Context, id string) (*store.Owned, error) {
+	return askToForget[*store.Owned](ctx, c, "erase", forgetRequest{Owner: id})
+}
+
+// LiftTombstone is Node.LiftTombstone for a running node.
+func (c *Controller) LiftTombstone(
+	ctx context.Context, id string, earlier bool,
+) (*store.Tombstone, error) {
+	return askToForget[*store.Tombstone](ctx, c, "lift", forgetRequest{Owner: id, Earlier: earlier})
+}
+
+// Expire is Node.Expire for a running node.
+func (c *Controller) Expire(ctx context.Context, confirm bool) ([]store.Expiry, error) {
+	return askToForget[[]store.Expiry](ctx, c, "expire", forgetRequest{Confirm: confirm})
+}
+
+// Erasures is Node.Erasures for a running node.
+func (c *Controller) Erasures(ctx context.Context) ([]Erasure, error) {
+	return askToForget[[]Erasure](ctx, c, "erasures", forgetRequest{})
+}
+
+// CancelErasures is Node.CancelErasures for a running node.
+func (c *Controller) CancelErasures(ctx context.Context, orders []uint64) ([]Erasure, error) {
+	return askToForget[[]Erasure](ctx, c, "cancel", forgetRequest{Orders: orders})
+}

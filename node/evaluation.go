@@ -1,0 +1,39 @@
+package node
+
+import "choir.example/node/internal/compare"
+
+// LocalEvaluation says what the federation is worth to a node: how good models are on the
+// node's own validation rows. It never leaves the machine.
+type LocalEvaluation struct {
+	Model   string   `json:"model"`            // name of the model
+	Figure  string   `json:"figure"`           // what was measured, such as accuracy
+	Release uint64   `json:"release"`          // version of the measured release
+	Others  *float64 `json:"others,omitempty"` // metric of that release, trained with the others
+	// metric of a model that was trained on this node's rows alone
+	Alone *float64 `json:"alone,omitempty"`
+	// newest release that does worse here and is therefore not served
+	Refused *RefusedRelease `json:"refused,omitempty"`
+}
+
+// String says it in a line, such as
+// "questions: accuracy alone .871, with the others .904 (release 2)".
+func (e LocalEvaluation) String() string {
+	return compare.Result{Model: e.Model, Metric: e.Figure, Release: e.Release, Federated: e.Others,
+		Alone: e.Alone}.String()
+}
+
+// Worth is the former name of LocalEvaluation.
+//
+// Deprecated: Use LocalEvaluation.
+type Worth = LocalEvaluation
+
+// RefusedRelease is a release that a node does not serve.
+type RefusedRelease = compare.RefusedRelease
+
+func localEvaluations(results []compare.Result) (all []LocalEvaluation) {
+	for _, r := range results {
+		all = append(all, LocalEvaluation{Model: r.Model, Figure: r.Metric, Release: r.Release,
+			Others: r.Federated, Alone: r.Alone, Refused: r.Refused})
+	}
+	return all
+}

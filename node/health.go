@@ -1,0 +1,78 @@
+package node
+
+import (
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"choir.example/node/inference"
+	"choir.example/node/internal/identity"
+	"choir.example/privacy/seal"
+
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+)
+
+// health is the server for monitoring.
+type health struct {
+	listener net.Listener
+	http     *http.Server
+}
+
+func (n *Node) newHealth(address string) (*health, error) {
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, fmt.Errorf("listen for health and metrics on %s (is the port in use?): %w", address,
+			err)
+	}
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /healthz",
+		func(w http.ResponseWriter,
+			_ *http.Request) {
+			inference.Reply(w, http.StatusOK, map[string]bool{"ok": true})
+		})
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
+		if err := n.ready(); err != nil {
+			inference.ReplyError(w, http.StatusServiceUnavailable, err)
+			return
+		}
+		inference.Reply(w, http.StatusOK, struct {
+			Ready   bool   `json:"ready"`
+			Damaged string `json:"damaged,omitempty"` // damage in its data, which predictions do not need
+		}{true, n.tables.Damage()})
+	})
+	mux.Handle("GET /metrics", promhttp.HandlerFor(n.metrics.registry, promhttp.HandlerOpts{}))
+	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !inference.IsLoopbackHost(r.Host) {
+			inference.ReplyError(w, http.StatusForbidden,
+				fmt.Errorf("host %q is refused; use localhost or a loopback address", r.Host))
+			return
+		}
+		mux.ServeHTTP(w, r)
+	})
+	return &health{l, &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second}}, nil
+}
+
+func (h *health) start(log *slog.Logger) (stop func()) {
+	return inference.StartHTTP(log, "health and metrics", h.http,
+		func() error { return h.http.Serve(h.listener) })
+}
+
+// ready explains why the node cannot work now. It returns nil if it can.
+func (n *Node) ready() error {
+	if now := n.deps.Now(); now.After(n.client.Leaf().NotAfter) {
+		return identity.ClockError(fmt.Errorf("the certificate expired at %s: %w",
+			n.client.Leaf().NotAfter.UTC().Format(time.DateTime), seal.ErrExpired), now)
+	}
+	if err := n.tables.Ready(); err != nil {
+		return err
+	}
+	if err := n.client.CheckReachable(); err != nil {
+		return err
+	}
+	if why := n.releaseTrouble(); why != nil {
+		return fmt.Errorf("the node cannot take releases: %w", why)
+	}
+	return nil
+}

@@ -1,0 +1,122 @@
+package budget
+
+import (
+	"crypto/sha256"
+	"fmt"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/protect"
+	"choir.example/node/internal/policy"
+	"choir.example/node/internal/refusal"
+	"choir.example/privacy/dp"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Job is a private job as the ledger prices it.
+type Job struct {
+	Spec    *choirv1.JobSpec
+	Privacy fedavg.Privacy
+	Policy  policy.Rules // of the node's owner
+}
+
+// AccountKey names a job's account. It differs for jobs whose noised statistics or prices differ.
+func AccountKey(job *choirv1.JobSpec) string {
+	return fmt.Sprintf("%s %x %x", job.Name, sha256.Sum256(job.Algorithm), sha256.Sum256(job.Schema))
+}
+
+// charges returns what a job costs once, and for a training round on a day.
+func (l *Ledger) charges(j Job, day dp.Day) (entry, round charge) {
+	entry.price, round.price = costs(j.Policy, j.Privacy)
+	a, entered := l.current().Jobs[AccountKey(j.Spec)]
+	round.rest = round.price.times(max(jobspec.RoundsOfRow(j.Spec)-a.Rounds, 0))
+	if !entered {
+		round.rest = round.rest.add(entry.price)
+	}
+	round.days = protect.Window(j.Privacy, day)
+	entry.days, entry.rest = round.days, round.rest
+	return entry, round
+}
+
+// Admit lets a node begin only a job that it can afford to the end. A job with a window takes part
+// by the calendar alone, however few rows its days have.
+func (l *Ledger) Admit(j Job, today dp.Day) error {
+	a, entered := l.current().Jobs[AccountKey(j.Spec)]
+	if err := l.current().mayJoin(j.Spec.Name, entered, j.Privacy); err != nil {
+		return err
+	}
+	if !entered {
+		_, round := l.charges(j, today)
+		round.price = round.rest
+		if j.Privacy.Window > 0 && j.Spec.EveryMs > 0 { // only later days pay it all
+			round.days = dp.Window{From: round.days.To, To: round.days.To + 1}
+		}
+		return l.affords(round, j.Policy)
+	}
+	if err := a.Enough(j.Privacy, j.Spec.MinimumExamples); err != nil && j.Privacy.Window == 0 {
+		text := err.Error() + "; a job counts rows once, so more rows help only a new job"
+		return refusal.New(text, text)
+	}
+	return nil
+}
+
+// Enter returns the node's noised count and statistics in a job. The first time it calls draw, pays
+// for the result, and reports that it is fresh.
+func (l *Ledger) Enter(
+	j Job, day dp.Day, draw func() (protect.Entry, error),
+) (_ protect.Entry, fresh bool, err error) {
+	key := AccountKey(j.Spec)
+	a, entered := l.current().Jobs[key]
+	if entered && (j.Privacy.Window == 0 || a.Units > 0) {
+		return a.Entry, false, nil
+	}
+	c, _ := l.charges(j, day)
+	if j.Privacy.Window > 0 { // Admit has not checked these days
+		if err := l.affords(c, j.Policy); err != nil {
+			return a.Entry, false, err
+		}
+	}
+	a.Model, a.User = j.Spec.Model, j.Privacy.User
+	if a.Entry, err = draw(); err != nil {
+		return a.Entry, false, err
+	}
+	err = l.pay(c, key, a)
+	return a.Entry, err == nil, err
+}
+
+// CheckRound refuses a further round on a day, if it would pass the owner's epsilon or the job's. A
+// job without a window that the node has not begun is left to Admit.
+func (l *Ledger) CheckRound(j Job, day dp.Day) error {
+	p := j.Privacy
+	a, entered := l.current().Jobs[AccountKey(j.Spec)]
+	if !entered && p.Window == 0 {
+		return nil
+	}
+	_, c := l.charges(j, day)
+	if err := l.affords(c, j.Policy); err != nil {
+		return err
+	}
+	paid, cure := a.Rounds, "a new job needs a new name"
+	if p.Window > 0 {
+		paid, cure = a.Days.Most(c.days), "it goes on when those days have left the window"
+	}
+	entry, round := dp.Prices(p)
+	if !entry.Add(round.Times(paid + 1)).Within(dp.Budget(p.Epsilon, p.Delta)) {
+		text := fmt.Sprintf("it has paid for %d rounds, and another would pass the job's epsilon; %s",
+			paid, cure)
+		return refusal.New(text, text)
+	}
+	return nil
+}
+
+// PayRound pays for one training on a day. The payment is durable when it returns.
+func (l *Ledger) PayRound(j Job, day dp.Day) error {
+	key := AccountKey(j.Spec)
+	a := l.current().Jobs[key]
+	_, c := l.charges(j, day)
+	a.Rounds++
+	if j.Privacy.Window > 0 {
+		a.Model, a.User, a.Days = j.Spec.Model, j.Privacy.User, a.Days.Add(c.days, 1)
+	}
+	return l.pay(c, key, a)
+}

@@ -1,0 +1,84 @@
+package erasure
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"choir.example/internal/sealedfile"
+)
+
+// ordersFile is the name of the state in the node's directory.
+const ordersFile = "erasures"
+
+// pendingOrders is the durable state of a Queue. Its times are running times. They count only while the state
+// has entries.
+type pendingOrders struct {
+	Ran     time.Duration
+	Entries []entry // by arrival
+}
+
+// entry is an order that waits, that is not answered yet, or that counts for the daily limit.
+type entry struct {
+	Number     uint64
+	By, Reason string
+	TimeMS     int64
+	Owner      string        // empty once the rows are destroyed, or the order is cancelled
+	Arrived    time.Duration // when the node took the order
+	Begun      time.Duration // when the node began to destroy; 0 before
+	Outcome    string        // an answer that is still to be signed
+	Answer     time.Duration // from when on
+
+	failure string // why the last try to destroy has failed
+}
+
+func (e entry) waits() bool { return e.Owner != "" }
+
+// counts reports whether the order counts for the daily limit.
+func (e entry) counts(now time.Duration) bool { return e.Begun > 0 && now < e.Begun+day }
+
+func (b *pendingOrders) find(number uint64) *entry {
+	if i := slices.IndexFunc(b.Entries, func(e entry) bool { return e.Number == number }); i >= 0 {
+		return &b.Entries[i]
+	}
+	return nil
+}
+
+// schedule returns for each waiting order, by number, the running time from which it may be
+// destroyed. Orders that have begun keep their place.
+func (b *pendingOrders) schedule(cfg Config, now time.Duration) map[uint64]time.Duration {
+	at := map[uint64]time.Duration{}
+	var begun []time.Duration
+	for _, e := range b.Entries {
+		if e.Begun > 0 {
+			begun, at[e.Number] = append(begun, e.Begun), now
+		}
+	}
+	slices.Sort(begun)
+	for _, e := range b.Entries {
+		if !e.waits() || e.Begun > 0 {
+			continue
+		}
+		from := max(now, e.Arrived+cfg.Delay)
+		if len(begun) >= cfg.PerDay {
+			from = max(from, begun[len(begun)-cfg.PerDay]+day)
+		}
+		begun, at[e.Number] = append(begun, from), from
+	}
+	return at
+}
+
+func (b *pendingOrders) load(file sealedfile.File) error {
+	if err := file.ReadJSON(b); err != nil {
+		return fmt.Errorf("read the pending erasures from %s: %w; remove it, and ask the officer "+
+			"to order them again", file.Path, err)
+	}
+	return nil
+}
+
+func (b *pendingOrders) save(file sealedfile.File) error {
+	if err := file.WriteJSON(b); err != nil {
+		return fmt.Errorf("save the pending erasures: %w", err)
+	}
+	return nil
+}

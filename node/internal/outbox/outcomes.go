@@ -1,0 +1,107 @@
+package outbox
+
+import (
+	"context"
+	"errors"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
+	"choir.example/node/internal/transport"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Record handles a signed answer: it informs the observer, updates the journal and removes the
+// payload.
+func (o *Outbox) Record(h fedavg.Header, payload []byte, a *Answer) error {
+	switch {
+	case a.Receipt != nil:
+		o.deps.Log.Debug("update has a receipt", "round", h.Round, "attempt", h.Attempt, "index",
+			a.Receipt.Index)
+		if f := o.deps.Observe.Receipt; f != nil {
+			f(*a.Receipt, payload)
+		}
+	case a.Refusal != nil:
+		o.deps.Log.Info("update not counted", "round", h.Round, "attempt", h.Attempt, "reason",
+			a.Refusal.Reason)
+		if err := o.deps.State.DiscardAttempt(h); err != nil {
+			return err
+		}
+		if f := o.deps.Observe.Refused; f != nil {
+			f(*a.Refusal)
+		}
+	}
+	outcome, err := o.Journal.answered(h, a.update(), a)
+	o.deps.Metrics.answered(outcome)
+	if err != nil {
+		return err
+	}
+	return o.Spool.drop(h)
+}
+
+// Resume asks for the outcomes of updates in the spool. Pending ones stay there, and are sent again
+// with the next task of their attempt.
+func (o *Outbox) Resume(ctx context.Context) error {
+	o.Unanswered = false
+	names, err := o.Spool.Names()
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		h, payload, err := o.spooled(name)
+		if err != nil {
+			return err
+		}
+		if h == nil {
+			continue
+		}
+		got, err := o.settle(ctx, *h, payload)
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case transport.IsFinal(err): // the coordinators do not know the round yet
+		case err != nil:
+			o.Unanswered = true
+			o.deps.Log.Warn("no answer yet about a spooled update", "job", h.Job, "round", h.Round,
+				"attempt", h.Attempt, "error", err)
+		case got != nil:
+			if err := o.Record(*h, payload, got); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// spooled reads a payload from the spool. It returns nil if the payload cannot be read, and removes
+// it if it is damaged.
+func (o *Outbox) spooled(name string) (*fedavg.Header, []byte, error) {
+	payload, err := o.Spool.read(name)
+	if err != nil && !errors.Is(err, seal.ErrSealed) {
+		o.deps.Log.Error("spooled update cannot be read", "file", name, "error", err)
+		return nil, nil, nil
+	}
+	if err == nil && payload == nil {
+		return nil, nil, nil
+	}
+	var h fedavg.Header
+	if err == nil {
+		h, _, err = encoding.ReadHeader(payload)
+	}
+	if err == nil && h.Node == o.deps.ID.Name && spoolName(h) == name {
+		return &h, payload, nil
+	}
+	o.deps.Log.Error("spooled update is damaged and is removed", "file", name, "error", err)
+	return nil, nil, o.Spool.remove(name)
+}
+
+// SettleMasked records whether the sum of a round has a masked update that got a receipt.
+func (o *Outbox) SettleMasked(key *choirv1.RoundKey, outcome, reason string) {
+	changed, err := o.Journal.settle(key, outcome, reason)
+	if changed {
+		o.deps.Metrics.answered(outcome)
+	}
+	if err != nil {
+		o.deps.Log.Warn("outcome of an update not saved", "error", err)
+	}
+}

@@ -1,0 +1,80 @@
+package outbox
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/internal/protocol"
+	"choir.example/node/internal/partial"
+	"choir.example/node/internal/transport"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Delivery is a spooled payload with all that its upload needs.
+type Delivery struct {
+	Task       *choirv1.Task
+	TimeLeft   time.Duration // of the round
+	Header     fedavg.Header
+	Payload    []byte
+	To         []string // recipients, from VerifyTask
+	Protection Protection
+	Disk       partial.Dir // keeps a slow upload over a restart
+	Progress   func(done, total uint64)
+}
+
+// Send sends a payload until a coordinator returns a signed answer, which the caller passes to
+// Record. It sends the same signed payload each time, to any coordinator. It gives up some time after
+// the round must have ended.
+func (o *Outbox) Send(ctx context.Context, d Delivery) (*Answer, error) {
+	t, h := d.Task, d.Header
+	u := &transport.Upload{Key: t.Key, To: d.To, Resumes: t.Protocol >= protocol.V3, Disk: d.Disk,
+		Progress: d.Progress}
+	if err := u.Seal(d.Payload, o.deps.ID.Key); err != nil {
+		return nil, err
+	}
+	u.Progress(0, uint64(u.Size()))
+	if err := o.Journal.sending(t, u.Update, u.Size(), o.deps.Now(), d.Protection); err != nil {
+		return nil, err
+	}
+	o.deps.Metrics.sending(u.Size())
+	if t.Grouped {
+		o.deps.Metrics.sendingMasked(d.Protection)
+	}
+	if f := o.deps.Observe.Sending; f != nil {
+		f(h.Job, h.Round, h.Attempt, d.Payload)
+	}
+	ctx, cancel := context.WithTimeout(ctx, d.TimeLeft+grace)
+	defer cancel()
+	return o.ask(ctx, h, u)
+}
+
+// grace is how long after a round's end the node continues to ask for an answer. Without one, it
+// keeps the payload and asks again later.
+const grace = time.Minute
+
+// settle asks for the outcome of a payload that was sent before a restart. It does not send the
+// payload again: the next task shows whether the round still runs.
+func (o *Outbox) settle(ctx context.Context, h fedavg.Header, payload []byte) (got *Answer, err error) {
+	digest := seal.UpdateDigest(payload)
+	key := &choirv1.RoundKey{Job: h.Job, Round: h.Round, Attempt: h.Attempt}
+	err = o.deps.Client.AskOutcome(ctx, key, digest, func(out *choirv1.Outcome) (err error) {
+		got, err = verifyAnswer(o.deps.ID, o.deps.Now(), h, digest, out)
+		return err
+	})
+	return got, err
+}
+
+// ask repeats an upload until it brings a verified answer.
+func (o *Outbox) ask(ctx context.Context, h fedavg.Header, u *transport.Upload) (got *Answer, err error) {
+	err = o.deps.Client.Deliver(ctx, u, func(out *choirv1.Outcome) (err error) {
+		got, err = verifyAnswer(o.deps.ID, o.deps.Now(), h, u.Update, out)
+		if err == nil && got == nil {
+			return errors.New("the outcome is still pending")
+		}
+		return err
+	})
+	return got, err
+}

@@ -1,0 +1,130 @@
+package outbox
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"choir.example/fedavg"
+	"choir.example/internal/sealedfile"
+	"choir.example/privacy/seal"
+)
+
+// Spool keeps each signed payload until the node has a receipt or a signed refusal for it, even
+// over restarts. So the node always sends the same bytes.
+type Spool struct {
+	dir string
+	box *seal.Box
+
+	mu sync.Mutex // guards the contents of memory
+	// payloads by name, if they need not survive the process; nil: use files
+	memory map[string][]byte
+}
+
+// openSpool opens or creates the spool. Only one process may have it open.
+func openSpool(dir string, box *seal.Box) (*Spool, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, fmt.Errorf("open spool: %w", err)
+	}
+	s := &Spool{dir: dir, box: box}
+	return s, s.sweep()
+}
+
+// sweep removes incomplete files that a crash left.
+func (s *Spool) sweep() error {
+	entries, err := os.ReadDir(s.dir)
+	for _, e := range entries {
+		if err == nil && strings.HasPrefix(e.Name(), ".") {
+			err = os.Remove(filepath.Join(s.dir, e.Name()))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("open spool: %w", err)
+	}
+	return nil
+}
+
+// spoolName returns the file name for an attempt, which has one payload.
+func spoolName(h fedavg.Header) string {
+	return fmt.Sprintf("%s.%d.%d", hex.EncodeToString([]byte(h.Job)), h.Round, h.Attempt)
+}
+
+// keepInMemory stores payloads in memory from now on. That is enough for a simulation: a killed
+// node gets its task again, unless the update was counted, and computes the same bytes. All updates
+// of such a node are counted in the end, so its strategy state can be committed without a receipt.
+func (s *Spool) keepInMemory() { s.memory = map[string][]byte{} }
+
+func (s *Spool) file(name string) sealedfile.File {
+	return sealedfile.File{Path: filepath.Join(s.dir, name), Box: s.box, Label: "spool|" + name}
+}
+
+// Put saves a payload, which must not change afterwards.
+func (s *Spool) Put(h fedavg.Header, payload []byte) error {
+	name := spoolName(h)
+	if s.memory == nil {
+		return s.file(name).Write(payload)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.memory[name] = payload
+	return nil
+}
+
+// Get returns the payload of an attempt, nil if there is none.
+func (s *Spool) Get(h fedavg.Header) ([]byte, error) { return s.read(spoolName(h)) }
+
+func (s *Spool) read(name string) ([]byte, error) {
+	if s.memory != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.memory[name], nil
+	}
+	payload, _, err := s.file(name).Read()
+	if err != nil {
+		return nil, fmt.Errorf("spooled update %s: %w", name, err)
+	}
+	return payload, nil
+}
+
+// drop removes the payload of an attempt.
+func (s *Spool) drop(h fedavg.Header) error { return s.remove(spoolName(h)) }
+
+func (s *Spool) remove(name string) error {
+	if s.memory != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.memory, name)
+		return nil
+	}
+	err := os.Remove(filepath.Join(s.dir, name))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("drop spooled update: %w", err)
+	}
+	return nil
+}
+
+// Names returns the names of all payloads.
+func (s *Spool) Names() ([]string, error) {
+	if s.memory != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return slices.Sorted(maps.Keys(s.memory)), nil
+	}
+	entries, err := os.ReadDir(s.dir)
+	if err != nil {
+		return nil, fmt.Errorf("read spool: %w", err)
+	}
+	var names []string
+	for _, e := range entries {
+		if !strings.HasPrefix(e.Name(), ".") { // a session may be writing it
+			names = append(names, e.Name())
+		}
+	}
+	return names, nil
+}

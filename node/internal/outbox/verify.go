@@ -1,0 +1,143 @@
+package outbox
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/node/internal/identity"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// headerOf checks a task and returns the header for its payload. The task's cluster must be the one
+// that certified the node.
+func headerOf(t *choirv1.Task, id *identity.Identity) (fedavg.Header, error) {
+	h := fedavg.Header{Cluster: t.Cluster, Job: t.Key.GetJob(), Round: t.Key.GetRound(),
+		Attempt: t.Key.GetAttempt(), Node: id.Name}
+	switch own := id.Trusted().Subject.CommonName; {
+	case t.Cluster != own:
+		return h, fmt.Errorf("task of round %d is from cluster %q, not %q: %w", h.Round, t.Cluster, own,
+			seal.ErrForeign)
+	case t.Job == nil || h.Job == "" || t.Job.Name != h.Job:
+		return h, fmt.Errorf("task of round %d has no job name, or two different ones", h.Round)
+	case len(t.Plan) != len(h.Plan):
+		return h, fmt.Errorf("task of round %d: plan digest of %d bytes", h.Round, len(t.Plan))
+	case len(t.Model) != 0 && len(t.Model) != len(h.Model):
+		return h, fmt.Errorf("task of round %d: model id of %d bytes", h.Round, len(t.Model))
+	}
+	copy(h.Plan[:], t.Plan)
+	copy(h.Model[:], t.Model)
+	return h, nil
+}
+
+// Recipients verifies the epoch keys in a task and returns those to seal an update to. A
+// coordinator's certificate of this federation must have signed each key. It leaves out
+// coordinators that are not in the roster.
+func (o *Outbox) Recipients(
+	cluster string, keys []*choirv1.EpochKey,
+) ([]string, error) {
+	var out []string
+	for _, k := range keys {
+		who, err := o.deps.ID.Coordinator(k.Chain, o.deps.Now())
+		if errors.Is(err, identity.ErrNotListed) {
+			o.deps.Log.Warn("update not sealed to a coordinator", "coordinator", k.Coordinator, "error", err)
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("epoch key of %s: %w", k.Coordinator, err)
+		}
+		if who.Name != k.Coordinator {
+			return nil, fmt.Errorf("epoch key of %s is certified for %s %s: %w", k.Coordinator, who.Role,
+				who.Name, seal.ErrRole)
+		}
+		if !seal.VerifyEpochKey(who.Key, cluster, k.Coordinator, k.Epoch, k.Recipient, k.Signature) {
+			return nil, fmt.Errorf("epoch key of %s: %w", k.Coordinator, seal.ErrSignature)
+		}
+		out = append(out, k.Recipient)
+	}
+	if len(out) == 0 {
+		return nil, fmt.Errorf("the task has no usable epoch key")
+	}
+	return out, nil
+}
+
+// Answer is a coordinator's signed answer about an update: a receipt or a refusal.
+type Answer struct {
+	Receipt *audit.Receipt
+	Refusal *audit.Refusal
+}
+
+// update returns the digest of the update.
+func (a *Answer) update() [32]byte {
+	if a.Receipt != nil {
+		return a.Receipt.Update
+	}
+	return a.Refusal.Update
+}
+
+// verifyAnswer checks that a coordinator of this federation signed an outcome about this update. It
+// returns nil for a pending outcome.
+func verifyAnswer(
+	id *identity.Identity, now time.Time, h fedavg.Header, update [32]byte, out *choirv1.Outcome,
+) (*Answer, error) {
+	if r := out.GetReceipt(); r != nil {
+		if err := verifySigned(id, now, audit.DomainReceipt, r.Body, r.Signatures, r.Chain); err != nil {
+			return nil, fmt.Errorf("receipt: %w", err)
+		}
+		got, err := audit.DecodeReceipt(r.Body)
+		if err != nil {
+			return nil, err
+		}
+		want := audit.Receipt{Cluster: h.Cluster, Job: h.Job, Round: h.Round, Attempt: h.Attempt,
+			Node:   h.Node,
+			Update: update, Batch: got.Batch, Index: got.Index}
+		if got != want {
+			return nil, fmt.Errorf("receipt is for another update")
+		}
+		return &Answer{Receipt: &got}, nil
+	}
+	r := out.GetRefusal()
+	if r == nil {
+		return nil, nil
+	}
+	if err := verifySigned(id, now, audit.DomainRefusal, r.Body, r.Signatures, r.Chain); err != nil {
+		return nil, fmt.Errorf("refusal: %w", err)
+	}
+	got, err := audit.DecodeRefusal(r.Body)
+	if err != nil {
+		return nil, err
+	}
+	want := audit.Refusal{Cluster: h.Cluster, Job: h.Job, Round: h.Round, Attempt: h.Attempt,
+		Node:   h.Node,
+		Update: update, Index: got.Index, Reason: got.Reason}
+	if got != want {
+		return nil, fmt.Errorf("refusal is for another update")
+	}
+	return &Answer{Refusal: &got}, nil
+}
+
+func verifySigned(
+	id *identity.Identity, now time.Time, domain string, body []byte, sigs []*choirv1.Signature, chain [][]byte,
+) error {
+	who, err := id.Coordinator(chain, now)
+	if err != nil {
+		return fmt.Errorf("signed by %s %s: %w", who.Role, who.Name, err)
+	}
+	for _, s := range sigs {
+		if s.Signer == who.Name && seal.Verify(who.Key, domain, body, s.Signature) {
+			return nil
+		}
+	}
+	return seal.ErrSignature
+}
+
+// VerifyTask returns the header for a task's payload, and its recipients.
+func (o *Outbox) VerifyTask(t *choirv1.Task) (h fedavg.Header, to []string, err error) {
+	if h, err = headerOf(t, o.deps.ID); err == nil {
+		to, err = o.Recipients(t.Cluster, t.Keys)
+	}
+	return h, to, err
+}

@@ -1,0 +1,75 @@
+package policy
+
+import (
+	"crypto/ed25519"
+	"errors"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"choir.example/fedavg"
+	"choir.example/internal/mechanism"
+	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/refusal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+func TestPolicyOfMasks(t *testing.T) {
+	t.Parallel()
+	for policy, want := range map[Rules]string{
+		{Updates: "hidden"}:                "Updates is",
+		{Updates: "plain", Peers: "peers"}: "Updates is",
+		{HideAmong: 1}:                     "HideAmong is",
+		{HideAmong: 60, Colluders: 5}:      "Colluders is",
+		{Updates: "plain"}:                 "",
+		{Colluders: mechanism.NoColluders}: "",
+		{Updates: "masked", HideAmong: 63}: "",
+	} {
+		err := policy.Check()
+		if want != "" {
+			nodetest.WantError(t, err, want)
+		} else if err != nil || policy.Masks().On != (policy.Updates != "plain") {
+			t.Errorf("%+v: %v, %+v", policy, err, policy.Masks())
+		}
+	}
+}
+
+func TestWeakerJobsAreRefused(t *testing.T) {
+	t.Parallel()
+	private := fedavg.Privacy{Protect: fedavg.ProtectExample}
+	for _, c := range []struct {
+		rules Rules
+		job   fedavg.Privacy
+		want  string // empty: allowed
+	}{
+		{Rules{}, fedavg.Privacy{}, ""},
+		{Rules{Epsilon: 1}, private, ""},
+		{Rules{Epsilon: 1}, fedavg.Privacy{}, "wants protect: example"},
+		{Rules{User: "customer"}, private, `counts epsilon for user: "customer"`},
+		{Rules{MinimumCohort: 4}, private, "minimum_cohort of 4, and the job has 3"},
+	} {
+		err := c.rules.Allows(&choirv1.JobSpec{MinimumCohort: 3}, c.job)
+		why, refused := errors.AsType[*refusal.Error](err)
+		if refused != (c.want != "") || refused && !strings.Contains(why.Public, c.want) {
+			t.Errorf("%+v: %v, want %q", c.rules, err, c.want)
+		}
+	}
+}
+
+// Coordinators hear that a file of peers is unusable, but not its path.
+func TestPeersAreReadForEachJob(t *testing.T) {
+	t.Parallel()
+	rules, key := Rules{Peers: filepath.Join(t.TempDir(), "peers")}, make(ed25519.PublicKey, 32)
+	job := fedavg.Privacy{Updates: fedavg.UpdatesMasked}
+	why, _ := errors.AsType[*refusal.Error](rules.AdmitMasks(job, key))
+	if why == nil || !strings.Contains(why.Text, rules.Peers) || strings.Contains(why.Public, rules.Peers) {
+		t.Errorf("without the file: %+v", why)
+	}
+	a, b := strings.Repeat("a", 64), strings.Repeat("b", 64)
+	nodetest.WriteFile(t, rules.Peers, []byte(a))
+	nodetest.WantError(t, rules.AdmitMasks(job, key), "lists 1, and needs 2")
+	nodetest.WriteFile(t, rules.Peers, []byte(a+"\n"+b))
+	if err := rules.AdmitMasks(job, key); err != nil {
+		t.Error(err)
+	}
+}

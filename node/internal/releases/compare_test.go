@@ -1,0 +1,241 @@
+package releases
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/internal/job/jobspec"
+	"choir.example/model"
+	"choir.example/node/internal/compare"
+	"choir.example/node/internal/fedtest"
+	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/schedule"
+	"choir.example/node/internal/storetest"
+	"choir.example/node/internal/transport"
+	"choir.example/node/store"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// shop is a node with validation rows that has taken a release.
+type shop struct {
+	*fedtest.Publisher
+	p   *testFederation
+	dir string
+}
+
+func newShop(t *testing.T, rows int, first *model.Model) *shop {
+	t.Helper()
+	s := &shop{Publisher: fedtest.NewPublisher(), p: newTestFederation(t, "test"), dir: t.TempDir()}
+	s.Open(s.p.Federation, "c1")
+	n := s.start(false)
+	if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
+		t.Fatal(err)
+	}
+	if rows > 0 {
+		storetest.Import(t, n.Store(), store.Validation, fedtest.Members(rows))
+	}
+	s.release(t, n, first, 1)
+	serves(t, n, first, 1)
+	_ = n.Close()
+	return s
+}
+
+// start starts the node, up to its first poll.
+func (s *shop) start(serveWorse bool) *testNode {
+	n := s.p.follower(s.Publisher, s.dir, "c1")
+	n.Evaluator.ServeWorse = serveWorse
+	n.LoadSaved()
+	return n
+}
+
+// release releases a model and tells the node.
+func (s *shop) release(t *testing.T, n *testNode, m *model.Model, version uint64) {
+	t.Helper()
+	s.Add(t, m, version)
+	if !n.Take(t.Context(), fedtest.Ref("toy", version)) {
+		t.Errorf("release %d is fetched again: %s", version, s.p.Log)
+	}
+}
+
+// result is what the node has found out about its only model.
+func result(t *testing.T, n *testNode) compare.Result {
+	t.Helper()
+	all := n.Evaluator.Results()
+	if len(all) > 1 {
+		t.Fatalf("results for several models: %v", all)
+	}
+	return append(all, compare.Result{})[0]
+}
+
+func TestAWorseReleaseIsNotServed(t *testing.T) {
+	t.Parallel()
+	good, bad := fedtest.GoodAndBadModel(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 200, good)
+		n := s.start(false)
+		s.release(t, n, bad, 2)
+		for range 2 { // at once, and after a restart
+			if r := result(t, n).Refused; r == nil || r.Release != 2 || r.Reason !=
+				"its AUC on this node's validation rows is .000, that of release 1 in use is 1.000; serve_worse: true in the node's configuration serves it all the same" {
+				t.Errorf("refused: %+v", r)
+			}
+			if v, _ := n.Server.Version("toy"); v != 1 || n.Versions()["toy"] != 2 {
+				t.Errorf("serves release %d, holds %v", v, n.Versions())
+			}
+			for _, canary := range []uint64{2, 3} { // neither silence nor release 1 gives it away
+				n.measure([]*choirv1.ReleaseRef{fedtest.Ref("toy", canary)})
+				if told := n.CanarySums(); len(told) != 1 || told[0].Version != 2 || told[0].Canary != canary {
+					t.Errorf("coordinators hear about canary %d: %v", canary, n.CanarySums())
+				}
+			}
+			_ = n.Close()
+			n = s.start(false)
+		}
+		_ = n.Close()
+
+		n = s.start(true)
+		if n.Versions()["toy"] != 1 {
+			t.Errorf("holds %v, so nobody offers release 2", n.Versions())
+		}
+		s.release(t, n, bad, 2)
+		serves(t, n, bad, 2)
+		if r := result(t, n).Refused; r != nil || s.p.Log.Count("serve_worse is true") != 1 {
+			t.Errorf("still refused: %+v; log: %s", r, s.p.Log)
+		}
+		_ = n.Close()
+
+		n = s.start(false)
+		s.release(t, n, good, 3)
+		serves(t, n, good, 3)
+	})
+}
+
+// A rollback reaches every node, whatever its own rows say.
+func TestARollbackIsServed(t *testing.T) {
+	t.Parallel()
+	good, bad := fedtest.GoodAndBadModel(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 200, good)
+		s.From = 1
+		n := s.start(false)
+		s.release(t, n, bad, 2)
+		serves(t, n, bad, 2)
+	})
+}
+
+// A node whose rows have the first schema serves releases with more categories and another column,
+// and the rollback across both.
+func TestReleasesOfOtherSchemasAreServed(t *testing.T) {
+	t.Parallel()
+	first, grown := nodetest.Model(t, "toy", 1), nodetest.ModelOf(t, nodetest.GrownSchema(t), "toy", 1)
+	renamed := nodetest.GrownSchema(t)
+	renamed.Columns[3].Name = "gift"
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 200, first)
+		n := s.start(false)
+		for i, m := range []*model.Model{grown, nodetest.ModelOf(t, renamed, "toy", 1), first} {
+			if m == first {
+				s.From = 1
+			}
+			s.release(t, n, m, uint64(i+2))
+			serves(t, n, m, uint64(i+2))
+		}
+	})
+}
+
+func TestCallsDoNotTellOfARefusedRelease(t *testing.T) {
+	t.Parallel()
+	good, bad := fedtest.GoodAndBadModel(t)
+	var calls [2][2]int
+	for i, rows := range []int{0, 200} { // only the second node refuses
+		synctest.Test(t, func(t *testing.T) {
+			s := newShop(t, rows, good)
+			n := s.start(false)
+			n.Trainer.Policy.Epsilon = 8
+			s.release(t, n, bad, 2)
+			n.Take(t.Context(), fedtest.Ref("toy", 2))
+			s.From = 1
+			s.release(t, n, good, 3)
+			calls[i] = [2]int{s.Asked, s.Fetched}
+		})
+	}
+	if calls[0] != calls[1] {
+		t.Errorf("the nodes asked and fetched %v times", calls)
+	}
+}
+
+func TestFewRowsRefuseNoRelease(t *testing.T) {
+	t.Parallel()
+	good, bad := fedtest.GoodAndBadModel(t)
+	for _, rows := range []int{0, 1, 99} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newShop(t, rows, good)
+			n := s.start(false)
+			s.release(t, n, bad, 2)
+			serves(t, n, bad, 2)
+		})
+	}
+}
+
+// A node that is killed after measuring a release decides the same after its restart.
+func TestAKilledNodeMeasuresAgain(t *testing.T) {
+	t.Parallel()
+	good, bad := fedtest.GoodAndBadModel(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 200, bad)
+		n := s.start(false)
+		if err := n.verify(good, 2, false); err != nil {
+			t.Fatal(err)
+		}
+		_ = n.Close()
+		n = s.start(false)
+		serves(t, n, bad, 1)
+		s.release(t, n, good, 2)
+		serves(t, n, good, 2)
+		if err := n.verify(bad, 3, false); !transport.IsFinal(err) {
+			t.Fatal(err)
+		}
+		_ = n.Close()
+		n = s.start(false)
+		if v, _ := n.Server.Version("toy"); v != 2 || n.Versions()["toy"] != 3 {
+			t.Errorf("serves release %d, holds %v", v, n.Versions())
+		}
+	})
+}
+
+// The node trains a model alone once for the same rows, keeps its figure, and stops with ctx.
+func TestReleasesAreComparedWithAModelTrainedAlone(t *testing.T) {
+	t.Parallel()
+	good, bad := fedtest.GoodAndBadModel(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 200, bad)
+		n := s.start(false)
+		compared := func(trained int, want string) {
+			t.Helper()
+			ctx, stop := context.WithTimeout(t.Context(), 15*time.Second)
+			defer stop()
+			n.Evaluator.Run(ctx, &schedule.Schedule{Now: time.Now, Fork: n.Witness.Fork})
+			if got := result(t, n).String(); got != want ||
+				s.p.Log.Count("trained a model alone") != trained {
+				t.Errorf("%q, want %q; trained %d times, want %d", got, want,
+					s.p.Log.Count("trained a model alone"), trained)
+			}
+		}
+		compared(0, "toy: AUC with the others .000 (release 1)")
+		storetest.Import(t, n.Store(), store.Train, fedtest.Members(301))
+		job := fedtest.ToyJob(t)
+		n.Evaluator.KeepJob(job, jobspec.Declare(job))
+		compared(1, "toy: AUC alone 1.000, with the others .000 (release 1)")
+		s.release(t, n, good, 2)
+		compared(1, "toy: AUC alone 1.000, with the others 1.000 (release 2)")
+		_ = n.Close()
+		n = s.start(false)
+		s.release(t, n, good, 3)
+		compared(1, "toy: AUC alone 1.000, with the others 1.000 (release 3)")
+		storetest.Import(t, n.Store(), store.Train, fedtest.Members(302))
+		s.release(t, n, good, 4)
+		compared(2, "toy: AUC alone 1.000, with the others 1.000 (release 4)")
+	})
+}

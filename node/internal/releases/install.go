@@ -1,0 +1,218 @@
+package releases
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"choir.example/internal/canon/blob"
+	"choir.example/internal/platform/memory"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/platform/shred"
+	"choir.example/model"
+	"choir.example/node/internal/partial"
+	"choir.example/node/internal/refusal"
+	"choir.example/node/internal/training"
+	"choir.example/node/internal/transport"
+	"choir.example/node/internal/witness"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// adopt fetches a release and uses it, if the coordinators' log has it. It returns a final error if
+// another try cannot help.
+func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
+	if version, ok := f.Server.Versions()[ref.Model]; ok && ref.Version <= version {
+		return fmt.Errorf("version %d is known here, but a coordinator offers an older one", version)
+	}
+	var rel *audit.Released
+	rollback, head := false, f.Witness.Request()
+	err := f.Client.AskRelease(ctx, ref, head, func(answer *choirv1.Release, address string) (err error) {
+		rollback = answer.From > 0
+		ctx := witness.WithReply(ctx, head, answer.Head)
+		if rel, err = f.committed(ctx, answer.Proof, ref); err != nil {
+			f.complain(ref, "a coordinator did not prove that the release was committed", "address", address,
+				"error", err)
+		}
+		return err
+	})
+	if err != nil {
+		return refusal.Because(err, "no coordinator proves the release to it")
+	}
+	if err := f.checkNotRecalled(rel.Model, rel.Version, rel.Blobs()...); err != nil {
+		return err
+	}
+	v, err := f.variantOf(rel)
+	if err != nil {
+		return refusal.Because(err, "the release has no variant for it")
+	}
+	if v.Name != f.Variant && len(rel.Variants) > 1 {
+		f.complain(ref, "the release was not published in the configured variant", "variant",
+			f.Variant, "instead", v.Name)
+	}
+	disk := f.Cache.Transfers(releasePrefix + hex.EncodeToString([]byte(ref.Model)))
+	body, err := f.fetchRelease(ctx, rel, v, disk)
+	if err != nil {
+		return refusal.Because(err, "it cannot download the release")
+	}
+	disk.KeepOnly()
+	delete(f.fetched, ref.Model)
+	if err = f.install(ctx, ref, body, v.Name, rollback); err != nil && !transport.IsFinal(err) {
+		f.fetched[ref.Model] = body
+	}
+	return err
+}
+
+// fetchRelease returns the file of a variant.
+func (f *Follower) fetchRelease(
+	ctx context.Context, rel *audit.Released, v *audit.Variant, disk partial.Dir,
+) ([]byte, error) {
+	if body := f.fetched[rel.Model]; blob.ID(body) == v.Blob {
+		return body, nil
+	}
+	// A rollback may bring back what the node serves. Not to fetch it would tell that its rows made
+	// it refuse the release in between.
+	if body, ok := f.savedModel(rel.Model, v); ok && !f.Trainer.HidesRows() {
+		return body, nil
+	}
+	if body, _ := f.Cache.Find(v.Blob[:]); body != nil {
+		return body, nil
+	}
+	disk.KeepOnly(hex.EncodeToString(v.Blob[:]))
+	return f.Client.Fetch(ctx, &transport.Download{ID: v.Blob[:], Disk: disk, Tail: f.Cache.FrozenTensors(rel.Job)})
+}
+
+// variantOf returns the configured variant of a release, or if that was not published, int8 or
+// float32.
+func (f *Follower) variantOf(rel *audit.Released) (*audit.Variant, error) {
+	for _, name := range []string{f.Variant, model.VariantInt8, model.VariantFloat32} {
+		i := slices.IndexFunc(rel.Variants, func(v audit.Variant) bool {
+			return v.Name == name && v.Published
+		})
+		if i >= 0 {
+			return &rel.Variants[i], nil
+		}
+	}
+	for _, v := range rel.Variants {
+		if v.Name == f.Variant {
+			return nil, transport.Final(fmt.Errorf("variant %s was withheld: %s", v.Name, v.Reason))
+		}
+	}
+	return nil, transport.Final(fmt.Errorf("the release has no variant %s", f.Variant))
+}
+
+// committed returns the record of a release. The proof must show that the record is in the log
+// signed by a majority of the coordinators in the node's roster, which a single coordinator cannot
+// forge.
+func (f *Follower) committed(
+	ctx context.Context, proof []byte, ref *choirv1.ReleaseRef,
+) (*audit.Released, error) {
+	if len(proof) == 0 {
+		return nil, errors.New("there is no proof that the release was committed")
+	}
+	record, err := f.Witness.Verify(ctx, proof)
+	if err != nil {
+		return nil, fmt.Errorf("the proof of the release is wrong: %w", err)
+	}
+	rel, ok := record.(*audit.Released)
+	if !ok || rel.Model != ref.Model || rel.Version != ref.Version {
+		return nil, fmt.Errorf("the proof is for another record: %s", record.Kind())
+	}
+	return rel, nil
+}
+
+// install saves a verified model file and uses it. It refuses a model that does worse here than the
+// one in use, except in a rollback, which people order because they know more.
+func (f *Follower) install(
+	ctx context.Context, ref *choirv1.ReleaseRef, body []byte, variant string, rollback bool,
+) error {
+	defer memory.Release(len(body))
+	m, err := model.DecodeAny(body)
+	switch {
+	case err != nil:
+		return transport.Final(refusal.Because(err, "its program cannot read the release"))
+	case m.Schema == nil:
+		return transport.Final(errNoSchema)
+	}
+	if m.Name != ref.Model || m.Variant != variant {
+		return transport.Final(fmt.Errorf("the file holds variant %s of model %q", m.Variant, m.Name))
+	}
+	if m, err = f.Trainer.Runnable(m, training.ProbeNew(ctx), f.Log); errors.Is(err, training.ErrNoTrainer) {
+		return transport.Final(err)
+	} else if err != nil {
+		return err
+	}
+	// The file is written before the model is verified, so that a full disk tells nothing about rows.
+	id, path := blob.ID(body), f.savedPath(m.Name, variant)
+	version := binary.BigEndian.AppendUint64(nil, ref.Version)
+	if err := seal.WriteParts(path+".new", version, id[:], body); err != nil {
+		return err
+	}
+	defer os.Remove(path + ".new")
+	f.offers.verify(ref)
+	if err := f.verify(m, ref.Version, rollback); err != nil {
+		return err
+	}
+	if err := f.checkNotRecalled(m.Name, ref.Version, id); err != nil { // verifying takes time
+		return errors.Join(err, shred.File(path+".new"))
+	}
+	// If a crash undoes the rename, the node fetches again.
+	if err := osfile.Rename(path+".new", path); err != nil {
+		return err
+	}
+	f.swap(m, ref, id)
+	return nil
+}
+
+// worseReason tells coordinators why a node keeps an older release.
+const worseReason = "it does worse on the node's validation rows than the release in use"
+
+// verify  refuses a model that fails its self-test, or does worse than the one in use.
+func (f *Follower) verify(m *model.Model, version uint64, rollback bool) error {
+	if err := f.Server.SelfTest(m); err != nil {
+		return transport.Final(refusal.Because(fmt.Errorf("its self-test: %w", err), "it fails the node's self-test"))
+	}
+	if rollback {
+		return nil
+	}
+	if err := f.checkLabel(m); err != nil {
+		return transport.Final(refusal.Because(err, "it predicts another label than the release in use"))
+	}
+	if err := f.Evaluator.CheckWorse(m, version); err != nil {
+		return transport.Final(refusal.Because(err, worseReason))
+	}
+	return nil
+}
+
+// checkLabel refuses a model whose answers applications would take for something else.
+func (f *Follower) checkLabel(m *model.Model) error {
+	old, version := f.Server.Model(m.Name)
+	if old == nil {
+		return nil
+	}
+	was, is := old.Schema.LabelColumn(), m.Schema.LabelColumn()
+	if was.Name == is.Name && was.Kind == is.Kind {
+		return nil
+	}
+	return fmt.Errorf("it predicts %s (%s), but version %d predicts %s (%s); "+
+		"release it under another model name", is.Name, is.Kind, version, was.Name, was.Kind)
+}
+
+// swap serves a saved model.
+func (f *Follower) swap(m *model.Model, ref *choirv1.ReleaseRef, id [32]byte) {
+	for _, path := range []string{f.releasePath(m.Name), f.replacementPath(m.Name)} {
+		if path != f.savedPath(m.Name, m.Variant) {
+			_ = os.Remove(path) // of an older release; if it stays, the node fetches the newer one again
+		}
+	}
+	f.Server.Swap(m, ref.Version, id)
+	f.Evaluator.ForgetRefused(m.Name)
+	if f.Released != nil {
+		f.Released(m.Name, ref.Version, m.Variant)
+	}
+}

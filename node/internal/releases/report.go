@@ -1,0 +1,88 @@
+package releases
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"choir.example/node/internal/refusal"
+	"choir.example/node/internal/transport"
+	"choir.example/node/store"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// publicReason tells coordinators why a release was not taken.
+func publicReason(err error) string {
+	if why, ok := errors.AsType[*refusal.Error](err); ok {
+		return why.Public
+	}
+	if store.IsDiskFull(err) {
+		return "its disk is full"
+	}
+	return "it cannot install the release; its log says why"
+}
+
+// Trouble explains why the node cannot take releases, nil if it can. That one release does not
+// suit the node is no such trouble, nor is a single failure.
+func (f *Follower) Trouble() *refusal.Error {
+	all, _ := f.offers.list()
+	for _, one := range all {
+		if one.failures > 1 && !transport.IsFinal(one.err) {
+			return refusal.New(fmt.Sprintf("release %d of %s: %v", one.Version, one.Model, one.err),
+				publicReason(one.err))
+		}
+	}
+	return nil
+}
+
+// ModelReports tells operators which releases the node serves, sorted by model.
+func (f *Follower) ModelReports() (reports []*choirv1.ModelReport) {
+	if f.Server == nil {
+		return nil
+	}
+	all, verified := f.offers.list()
+	offered := map[string]*offer{}
+	for name := range f.Server.Versions() {
+		offered[name] = nil
+	}
+	for _, o := range f.Recalls() {
+		if len(f.lostRecalls(o.Model)) > 0 {
+			offered[o.Model] = nil
+		}
+	}
+	for _, one := range all {
+		if f.serves(one.Model) {
+			offered[one.Model] = &one
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(offered)) {
+		reports = append(reports, f.modelReport(name, offered[name], verified[name]))
+	}
+	return reports
+}
+
+// modelReport says which release of a model the node serves, and why not a newer one. That it kept an
+// older release says something about its rows. So where these are protected, it names the release
+// that it verified.
+func (f *Follower) modelReport(name string, newer *offer, verified uint64) *choirv1.ModelReport {
+	m := &choirv1.ModelReport{Model: name, VerifiedOnly: f.Trainer.HidesRows(),
+		Recalled: f.lostRecalls(name)}
+	_, m.Version = f.Server.Model(name)
+	if worse := f.Evaluator.Refused(name); worse != nil {
+		m.Offered, m.Reason, verified = worse.Release, worseReason, max(verified, worse.Release)
+	}
+	if newer != nil {
+		m.Offered, m.Reason = newer.Version, ""
+		if newer.err != nil {
+			m.Reason = publicReason(newer.err)
+		}
+	}
+	if m.VerifiedOnly {
+		m.Version = max(m.Version, verified)
+	}
+	if m.Offered <= m.Version {
+		m.Offered, m.Reason = 0, ""
+	}
+	return m
+}

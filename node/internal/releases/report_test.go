@@ -1,0 +1,50 @@
+package releases
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"choir.example/node/internal/fedtest"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// A node says that it kept an older release, unless its rows are protected. Then its report and its
+// readiness are those of a node without rows, also after a restart.
+func TestReportHidesProtectedRows(t *testing.T) {
+	t.Parallel()
+	good, bad := fedtest.GoodAndBadModel(t)
+	hidden := &choirv1.ModelReport{Model: "toy", Version: 2, VerifiedOnly: true}
+	for _, c := range []struct {
+		rows    int
+		epsilon float64
+		want    *choirv1.ModelReport
+	}{
+		{0, 0, &choirv1.ModelReport{Model: "toy", Version: 2}},
+		{200, 0, &choirv1.ModelReport{Model: "toy", Version: 1, Offered: 2, Reason: worseReason}},
+		{0, 8, hidden}, {200, 8, hidden},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newShop(t, c.rows, good)
+			s.Add(t, bad, 2)
+			for _, restarted := range []bool{false, true} {
+				n := s.start(false)
+				n.Trainer.Policy.Epsilon = c.epsilon
+				if !restarted {
+					s.offer(t, n, 2)
+				}
+				if r := n.ModelReports(); n.Trouble() != nil || !proto.Equal(r[0], c.want) {
+					t.Errorf("%d rows, epsilon %v, restarted %v: %v", c.rows, c.epsilon, restarted, r)
+				}
+				_ = n.Close()
+			}
+		})
+	}
+}
+
+// offer lets a node hear of a release and try it.
+func (s *shop) offer(t *testing.T, n *testNode, version uint64) {
+	n.offers.take(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy", version)}}, 1)
+	n.followNext(t.Context())
+}

@@ -1,0 +1,140 @@
+package releases
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"choir.example/internal/canon/blob"
+	"choir.example/model"
+	"choir.example/node/internal/training"
+	"choir.example/privacy/audit"
+)
+
+// The release of each served model is saved in release-NAME.choir, where NAME is in hexadecimal
+// digits. The file has the version in eight bytes, the blob's id and the model file. It is not
+// sealed, because releases are public within the federation.
+const (
+	releasePrefix = "release-"
+	releaseSuffix = ".choir"
+)
+
+func (f *Follower) releasePath(model string) string {
+	return filepath.Join(f.Dir, releasePrefix+hex.EncodeToString([]byte(model))+releaseSuffix)
+}
+
+// replacementPath is where a variant is saved that replaces the configured one, because the release
+// lacks that. The name has the configured variant: if that changes, the node fetches the new one.
+func (f *Follower) replacementPath(model string) string {
+	return strings.TrimSuffix(f.releasePath(model),
+		releaseSuffix) + "." + f.Variant + releaseSuffix
+}
+
+// savedPath is where a variant of a model is saved.
+func (f *Follower) savedPath(model, variant string) string {
+	if variant == f.Variant {
+		return f.releasePath(model)
+	}
+	return f.replacementPath(model)
+}
+
+// savedModel returns the saved file of a model if it is this variant.
+func (f *Follower) savedModel(model string, v *audit.Variant) (body []byte, ok bool) {
+	path := f.savedPath(model, v.Name)
+	if _, id := releaseHeader(path); id != v.Blob {
+		return nil, false
+	}
+	file, err := os.ReadFile(path)
+	if err != nil || len(file) < 40 || blob.ID(file[40:]) != v.Blob {
+		return nil, false
+	}
+	return file[40:], true
+}
+
+// LoadSaved uses the saved releases that are valid and have the configured variant. Others are
+// fetched again.
+func (f *Follower) LoadSaved() {
+	if f.Server == nil {
+		return
+	}
+	entries, err := os.ReadDir(f.Dir)
+	if err != nil {
+		f.Log.Warn("saved releases cannot be listed", "error", err)
+	}
+	for _, e := range entries {
+		if !strings.HasPrefix(e.Name(), releasePrefix) || !strings.HasSuffix(e.Name(), releaseSuffix) {
+			continue
+		}
+		if err := f.loadRelease(filepath.Join(f.Dir, e.Name())); err != nil {
+			f.Log.Warn("saved release not used; fetching it again", "file", e.Name(), "error", err)
+		}
+	}
+	f.skipRefused()
+}
+
+// skipRefused skips the releases that did worse here than those in use, unless the owner wants them
+// now.
+func (f *Follower) skipRefused() {
+	for _, used := range f.Server.InUse() {
+		if r := f.Evaluator.Refused(used.Name); r != nil && !f.Evaluator.ServeWorse {
+			f.Server.Skip(used.Name, r.Release)
+		}
+	}
+}
+
+func (f *Follower) loadRelease(path string) error {
+	file, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	if len(file) < 40 || blob.ID(file[40:]) != [32]byte(file[8:40]) {
+		return errors.New("it is damaged")
+	}
+	m, err := model.Decode(file[40:])
+	if err != nil {
+		return err
+	}
+	version, id := binary.BigEndian.Uint64(file), [32]byte(file[8:40])
+	if err := f.checkNotRecalled(m.Name, version, id); err != nil {
+		return err
+	}
+	if !f.serves(m.Name) {
+		return nil // the file stays, in case the owner wants the model again
+	}
+	if path != f.savedPath(m.Name, m.Variant) {
+		return fmt.Errorf("it holds variant %s of model %q", m.Variant, m.Name)
+	}
+	if m, err = f.Trainer.Runnable(m, training.ProbeSaved, f.Log); err != nil {
+		return err
+	}
+	if err := f.Server.SelfTest(m); err != nil {
+		return fmt.Errorf("its self-test: %w", err)
+	}
+	f.Server.Swap(m, version, id)
+	return nil
+}
+
+// releaseHeader returns the version and blob id with which a saved release begins.
+func releaseHeader(path string) (version uint64, id [32]byte) {
+	var header [40]byte
+	if f, err := os.Open(path); err == nil {
+		_, _ = io.ReadFull(f, header[:]) // a shorter file holds no model
+		f.Close()
+	}
+	return binary.BigEndian.Uint64(header[:]), [32]byte(header[8:])
+}
+
+// SavedBlob returns a blob if it is the saved release of a model, otherwise nil. A node whose rows
+// are protected fetches it all the same, so as not to tell which release it serves.
+func (f *Follower) SavedBlob(model string, id [32]byte) []byte {
+	if f.Trainer.HidesRows() {
+		return nil
+	}
+	body, _ := f.savedModel(model, &audit.Variant{Name: f.Variant, Blob: id})
+	return body
+}

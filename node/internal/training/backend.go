@@ -1,0 +1,164 @@
+package training
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/internal/capability"
+	"choir.example/internal/family"
+	outside "choir.example/internal/job/trainer"
+	"choir.example/internal/metrics/reported"
+	"choir.example/internal/protocol"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/node/internal/refusal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// backend is what runs a job's models on a node: choir's own code, or the node's trainer.
+type backend interface {
+	// check refuses a job that it has no program or no examples for. schema may be nil.
+	check(w *Trainer, job *Spec, schema *data.Schema) error
+	// bound limits the time of a task.
+	bound(ctx context.Context, t *choirv1.Task) (context.Context, context.CancelFunc)
+	// stage is what the node reports while it computes.
+	stage() choirv1.Stage
+	open(w *Trainer, t *choirv1.Task, s *ParsedJob, m *model.Model) (runner, error)
+}
+
+// runner has one model for a task.
+type runner interface {
+	predictor(ctx context.Context) func(x, out []float32) error
+	// evaluateOwn measures the model on the runner's own examples, in a job without a schema.
+	evaluateOwn(ctx context.Context) (model.Evaluation, error)
+	update(ctx context.Context, client *fedavg.Client, work fedavg.Work) (*fedavg.Update, error)
+	// trained returns the runner's own metrics of that update.
+	trained() []reported.Metric
+	close()
+}
+
+// handOver gives the model of a task to a new runner.
+func (w *Trainer) handOver(t *choirv1.Task, s *ParsedJob, m *model.Model) (err error) {
+	w.takeBack()
+	w.runner, err = s.spec.backend.open(w, t, s, m)
+	return err
+}
+
+// takeBack closes the runner, if there is one.
+func (w *Trainer) takeBack() {
+	if w.runner != nil {
+		w.runner.close()
+		w.runner = nil
+	}
+}
+
+// byChoir is the backend of choir's own models. With a model it is their runner.
+type byChoir struct{ model *model.Model }
+
+func (byChoir) check(_ *Trainer, job *Spec, schema *data.Schema) error {
+	if schema == nil {
+		return refusal.New(fmt.Sprintf("job %s trains on tensors, but this node has rows", job.Name),
+			"it has no tensors")
+	}
+	return nil
+}
+
+func (byChoir) bound(ctx context.Context, _ *choirv1.Task) (context.Context, context.CancelFunc) {
+	return ctx, func() {}
+}
+
+func (byChoir) stage() choirv1.Stage       { return choirv1.Stage_STAGE_COMPUTING }
+func (byChoir) trained() []reported.Metric { return nil }
+func (byChoir) close()                     {}
+
+func (byChoir) open(_ *Trainer, _ *choirv1.Task, _ *ParsedJob, m *model.Model) (runner, error) {
+	return byChoir{m}, capability.Check(family.Part(m.Network.Family()),
+		capability.Part{Name: "this job", Needs: capability.Native, Instead: "evaluate it in a job of its own"})
+}
+
+func (r byChoir) predictor(context.Context) func(x, out []float32) error {
+	p := r.model.Predictor()
+	return func(x, out []float32) error { p.Predict(x, out); return nil }
+}
+
+func (byChoir) evaluateOwn(context.Context) (model.Evaluation, error) {
+	return model.Evaluation{}, errors.New("the job has no schema, so there are no rows to evaluate")
+}
+
+func (byChoir) update(
+	ctx context.Context, client *fedavg.Client, work fedavg.Work,
+) (*fedavg.Update, error) {
+	work.Spend = true // each task decodes its own model
+	return client.Update(ctx, work)
+}
+
+// byTrainer is the backend of external models. With a session it is their runner.
+type byTrainer struct {
+	w       *Trainer
+	session *outside.Session
+}
+
+func (byTrainer) check(w *Trainer, _ *Spec, _ *data.Schema) error {
+	if w.Programs.rounds == nil {
+		return ErrNoTrainer
+	}
+	return nil // without a schema the trainer has data of its own
+}
+
+// bound leaves a little of the round, to tell the coordinators of a trainer that hangs.
+func (byTrainer) bound(ctx context.Context, t *choirv1.Task) (context.Context, context.CancelFunc) {
+	left := time.Duration(min(cmp.Or(t.RemainingMs, maxRoundMs), maxRoundMs)) * time.Millisecond
+	return context.WithTimeout(ctx, left-left/20)
+}
+
+func (byTrainer) open(w *Trainer, t *choirv1.Task, s *ParsedJob, m *model.Model) (runner, error) {
+	if len(t.Candidates) > 0 && t.Job.Imported && family.Part(m.Network.Family()).Has(capability.Native) {
+		return byChoir{m}, nil // a variant of the trainer's model
+	}
+	if err := s.fits(t.Model, m.Network); err != nil {
+		return nil, err
+	}
+	program := cmp.Or(w.slot.Trainer, w.Programs.of(t.GetJob().GetModel()).rounds)
+	session, err := w.session(program, m, t.Key.GetRound())
+	if err != nil {
+		return nil, err
+	}
+	session.Settings = []byte(s.spec.Declared.Settings)
+	session.Reports = s.Reports() && t.Protocol >= protocol.V3 // older coordinators cannot read them
+	return byTrainer{w, session}, nil
+}
+
+func (r byTrainer) trained() []reported.Metric { return r.session.Trained }
+
+func (byTrainer) stage() choirv1.Stage { return choirv1.Stage_STAGE_TRAINER }
+
+// close also drops the client, which holds the model's memory.
+func (r byTrainer) close() {
+	r.session.Close()
+	r.w.ownSlot.client = nil
+}
+
+func (r byTrainer) predictor(ctx context.Context) func(x, out []float32) error {
+	return func(x, out []float32) error { return r.session.Predict(ctx, x, out) }
+}
+
+func (r byTrainer) evaluateOwn(ctx context.Context) (model.Evaluation, error) {
+	return r.session.Evaluate(ctx)
+}
+
+func (r byTrainer) update(
+	ctx context.Context, client *fedavg.Client, work fedavg.Work,
+) (*fedavg.Update, error) {
+	s := r.session
+	s.X, s.Y, s.Source = work.X, work.Y, work.Source
+	work.Trainer, work.Spend = s, r.w.Algorithm == nil
+	u, err := client.Update(ctx, work)
+	if err != nil || len(s.Personal) == 0 {
+		return u, err
+	}
+	return u, r.w.StrategyState.write(personalFile(s.Job()), s.Personal)
+}

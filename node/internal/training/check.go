@@ -1,0 +1,156 @@
+package training
+
+import (
+	"errors"
+	"fmt"
+
+	"choir.example/fedavg"
+	"choir.example/internal/rpc"
+	"choir.example/model/data"
+	"choir.example/node/internal/examples"
+	"choir.example/node/internal/refusal"
+	"choir.example/node/store"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Check refuses a task that this node cannot or may not do, before any work.
+func (w *Trainer) Check(t Task) (*ParsedJob, error) {
+	switch {
+	case t.Job == nil:
+		return nil, errors.New("the task has no job")
+	case t.Job.WeightCap < 1 || t.Job.WeightCap > fedavg.MaxWeight:
+		return nil, fmt.Errorf("job %s: weight_cap is %d, want 1 to %d", t.Job.Name, t.Job.WeightCap,
+			fedavg.MaxWeight)
+	case rpc.KindName(t.Kind) == "unknown":
+		return nil, fmt.Errorf("this version does not know rounds of kind %v", t.Kind)
+	}
+	s, err := w.parseJob(t.Spec)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.CheckSteps(t.Steps); err != nil {
+		return nil, fmt.Errorf("job %s: %w", t.Job.Name, err)
+	}
+	if err := w.admit(s.spec); err != nil {
+		return s, err
+	}
+	if s.Schema == nil && w.Tensors != nil && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
+		if _, absent := w.Tensors(t.Job.Name, t.Key.GetRound()); absent != "" {
+			return s, refusal.New(absent, absent)
+		}
+		return s, nil
+	}
+	if err := w.checkData(s.spec, s.Schema); err != nil {
+		return s, err
+	}
+	if s.Schema == nil && t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
+		return s, fmt.Errorf("job %s has no schema to gather statistics of", t.Job.Name)
+	}
+	return s, refusalOf(w.Examples.Budget().CheckModel(memoryFor(t.Task, s),
+		w.Sessions.Held(t.Job.Name)))
+}
+
+// checkData explains why the node's data do not suit a job. schema is the job's, nil if it needs
+// tensors.
+func (w *Trainer) checkData(job *Spec, schema *data.Schema) error {
+	if err := job.backend.check(w, job, schema); err != nil || schema == nil {
+		return err
+	}
+	if err := w.checkTable(job, schema); err != nil {
+		return err
+	}
+	return job.guard.checkCount(w, job, schema)
+}
+
+// countRows returns the number of rows that a job's schema can use.
+func (w *Trainer) countRows(schema *data.Schema, part store.Part) (int, error) {
+	table, err := w.table(schema)
+	if err != nil {
+		return 0, err
+	}
+	n, err := table.CountAs(schema, part)
+	if err != nil {
+		return 0, unreadable(err)
+	}
+	return n, nil
+}
+
+// errNoExamples says that the node has no training examples.
+var errNoExamples = refusal.New("the node has no training examples; import some",
+	"it has no training examples")
+
+// unreadable says that the node cannot read its own rows.
+func unreadable(err error) error {
+	return refusal.New(err.Error()+"; choir node status says what to do", "its data are damaged")
+}
+
+// refusalOf turns an error about the node's rows or memory into a refusal.
+func refusalOf(err error) error {
+	var short *examples.ShortError
+	var read *examples.ReadError
+	switch {
+	case errors.Is(err, store.ErrErased):
+		return err
+	case errors.Is(err, examples.ErrNone):
+		return errNoExamples
+	case errors.As(err, &short):
+		public := "the job does not fit into its memory"
+		if short.Figures != "" {
+			public += ": " + short.Figures
+		}
+		return refusal.New(short.Error(), public)
+	case errors.As(err, &read):
+		return unreadable(read)
+	}
+	return err
+}
+
+// table returns the table of a schema.
+func (w *Trainer) table(schema *data.Schema) (*store.Store, error) {
+	table, err := w.Tables.For(schema)
+	if errors.Is(err, store.ErrNoTable) {
+		return nil, refusal.New(err.Error(), store.Shorten("it has no table "+schema.Name, refusal.MaxReason))
+	} else if err != nil {
+		return nil, unreadable(err)
+	}
+	return table, nil
+}
+
+// checkTable refuses a job unless a table has its schema, or one that has grown from it. A node
+// with one table of another name says how that differs.
+func (w *Trainer) checkTable(job *Spec, schema *data.Schema) error {
+	table, err := w.table(schema)
+	if err != nil {
+		switch all, damage := w.Tables.All(); {
+		case damage != nil || len(all) > 1:
+			return err
+		case len(all) == 0:
+			return refusal.New(fmt.Sprintf("job %s is for schema %s, but this node has no data", job.Name,
+				schema.Name), "it has no data")
+		default:
+			table = all[0]
+		}
+	}
+	if own := table.Schema(); !own.Covers(schema) {
+		return w.otherSchema(job, own, schema)
+	}
+	return w.Policy.AllowsSchema(table, schema)
+}
+
+// otherSchema refuses a job whose schema the node's does not cover.
+func (w *Trainer) otherSchema(job *Spec, own, want *data.Schema) error {
+	how := store.SchemaDifference(own, want, "job")
+	text := fmt.Sprintf("job %s is for schema %s, which this node's data do not match: %s",
+		job.Name, want.Name, how)
+	how = job.guard.tell(w, how)
+	if job.Declared.Masks.On {
+		how = askTheOwner
+	}
+	return refusal.New(text, store.Shorten("its data are of another schema: "+how, refusal.MaxReason))
+}
+
+// CheckFile refuses a model's file that does not fit into the node's memory. The job does not tell
+// how large a file's frozen tensors are, and they are copied out of it.
+func (w *Trainer) CheckFile(bytes int64) error {
+	return refusalOf(w.Examples.Budget().CheckModel(2*bytes, 0))
+}

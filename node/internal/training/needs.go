@@ -1,0 +1,72 @@
+package training
+
+import (
+	"cmp"
+	"errors"
+
+	"choir.example/internal/job/footprint"
+	"choir.example/model/data"
+	"choir.example/node/internal/refusal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Needs is what a job needs of the node's data.
+type Needs struct {
+	job    *Spec
+	schema *data.Schema // of the job; nil if it needs tensors
+	memory int64        // bytes that its model takes
+}
+
+// checkExamples explains why the node cannot work for a job with its present data.
+func (w *Trainer) checkExamples(of Needs) error {
+	if err := cmp.Or(w.admit(of.job), w.checkData(of.job, of.schema),
+		refusalOf(w.Examples.Budget().CheckModel(of.memory, 0))); err != nil || of.schema == nil {
+		return err
+	}
+	return of.job.guard.checkRows(w, of)
+}
+
+// memoryFor estimates what the model of a task takes. A statistics round already asks for what
+// training will take.
+func memoryFor(t *choirv1.Task, s *ParsedJob) int64 {
+	if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
+		return footprint.Evaluation(s.Algorithm)
+	}
+	return footprint.Node(s.Algorithm, max(t.Key.GetRound(), 1))
+}
+
+// HeldBytes is the memory for a task's update and its payload in a session; 0 without masks. The
+// payload is made only after the training.
+func HeldBytes(s *ParsedJob, t *choirv1.Task) (bytes int64) {
+	if s.Masks().On {
+		shape := s.ShapeOf(t.Kind, t.Key.GetRound(), len(t.Candidates))
+		bytes = 16*int64(shape.Scalars) + 40<<10*int64(shape.Evaluations)
+		for _, length := range shape.Vectors {
+			bytes += 8 * int64(length)
+		}
+	}
+	return bytes
+}
+
+// NeedsOf returns what a task's job needs of the node, for WhyUnfit.
+func (w *Trainer) NeedsOf(t Task) (Needs, error) {
+	s, err := w.parseJob(t.Spec)
+	if err != nil {
+		return Needs{}, err
+	}
+	return Needs{t.Spec, s.Schema, memoryFor(t.Task, s)}, nil
+}
+
+// Job returns the name of the job.
+func (of Needs) Job() string { return of.job.Name }
+
+// WhyUnfit tells coordinators why the node's present data, budget or policy do not suit a job. It
+// returns nil if they do. It changes nothing.
+func (w *Trainer) WhyUnfit(of Needs) *choirv1.Unfit {
+	spent := w.checkBudget(of.job, w.today())
+	why, unfit := errors.AsType[*refusal.Error](cmp.Or(spent, w.checkExamples(of)))
+	if !unfit {
+		return nil
+	}
+	return &choirv1.Unfit{Job: of.job.Name, Reason: why.Public, Spent: spent != nil}
+}

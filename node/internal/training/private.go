@@ -1,0 +1,213 @@
+package training
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/mechanism"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/node/internal/budget"
+	"choir.example/node/internal/examples"
+	"choir.example/node/internal/refusal"
+	"choir.example/node/store"
+	"choir.example/privacy/dp"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// private is the guard of a job with differential privacy. It reads its rows by examples.Private
+// alone, and they reach the outside only through package protect. No refusal depends on them
+// other than by the noised count, so checkCount leaves that to admit.
+type private struct{}
+
+func (private) checkCount(*Trainer, *Spec, *data.Schema) error { return nil }
+
+func (private) checkRows(w *Trainer, of Needs) error {
+	return w.checkImports(of.job, of.schema)
+}
+
+func (private) tell(*Trainer, string) string { return askTheOwner }
+
+// mark keeps out state without noise, which an earlier job of the same name may have left.
+func (private) mark(job *Spec) []byte { return []byte(privateMark + budget.AccountKey(job.JobSpec)) }
+
+// admit lets a node begin only a job that it can afford to the end.
+func (private) admit(w *Trainer, job *Spec) error {
+	if err := cmp.Or(mechanism.Check(job.privacy), job.Declared.CheckWindow(job.JobSpec)); err != nil {
+		return err
+	}
+	return w.Ledger.Admit(w.priced(job, job.privacy), w.today())
+}
+
+func (w *Trainer) priced(job *Spec, p fedavg.Privacy) budget.Job {
+	return budget.Job{Spec: job.JobSpec, Privacy: p, Policy: w.Policy}
+}
+
+// today returns the day by the node's time.
+func (w *Trainer) today() dp.Day {
+	if w.Now == nil {
+		return dp.DayOf(time.Now())
+	}
+	return dp.DayOf(w.Now())
+}
+
+// mostLate is how many days a task's window may end before today. A round lasts at most a week.
+const mostLate = 8
+
+// checkDay refuses a window that is far from the node's time. Privacy does not rest on this, since
+// the days that are read are the days that pay. It keeps a coordinator from spending the budget of
+// rows to come.
+func (w *Trainer) checkDay(t *choirv1.Task, p fedavg.Privacy) error {
+	today := int64(w.today())
+	if p.Window == 0 || t.Day >= max(today-mostLate, int64(p.Window)) && t.Day <= today+1 {
+		return nil
+	}
+	return fmt.Errorf("the window of job %s ends on %v, and today is %v; check this machine's clock "+
+		"and those of the coordinators", t.Job.Name, dp.Day(min(max(t.Day, 0), 1e6)), w.today())
+}
+
+// checkBudget refuses a further round on a day, if it would pass the owner's epsilon or the job's.
+func (w *Trainer) checkBudget(job *Spec, day dp.Day) error {
+	if job.malformed != nil {
+		return nil // admit refuses it
+	}
+	return w.Ledger.CheckRound(w.priced(job, job.privacy), day)
+}
+
+// checkImports refuses a private job that the node's imports do not suit. The job's own schema has
+// its user as a required owner, so rows from before the table had that column are left out.
+func (w *Trainer) checkImports(job *Spec, schema *data.Schema) error {
+	table, err := w.table(schema)
+	if err != nil {
+		return err
+	}
+	if job.Declared.Privacy.Window > 0 && !table.Schema().Keyed() {
+		return unusable(examples.ErrNoKey)
+	}
+	return unusable(table.CheckStableSplit())
+}
+
+// unusable turns an error of the store into a refusal.
+func unusable(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, store.ErrUnstableSplit):
+		return refusal.New(err.Error(), "one of its imports cannot be used in a private job")
+	case errors.Is(err, examples.ErrNoKey):
+		return refusal.New(err.Error(), "its table has no key, which a job with a window needs")
+	}
+	return unreadable(err)
+}
+
+// privateRows returns the rows of a private job's round; nil without a schema.
+func (w *Trainer) privateRows(t *choirv1.Task, s *ParsedJob) (*examples.Private, error) {
+	if s.Schema == nil {
+		return nil, nil
+	}
+	if err := cmp.Or(protect.CheckSchema(s.Privacy, s.Schema), w.checkDay(t, s.Privacy),
+		w.checkImports(s.spec, s.Schema)); err != nil {
+		return nil, err
+	}
+	days := protect.Window(s.Privacy, dp.Day(t.Day))
+	rows, err := w.rows.Private(s.Privacy, protect.PlacesIn(days))
+	return rows, unusable(err)
+}
+
+// enter returns the node's noised count and statistics in a job. It draws and pays them the first
+// time.
+func (w *Trainer) enter(
+	t *choirv1.Task, s *ParsedJob, rows *examples.Private,
+) (protect.Entry, error) {
+	draw := func() (protect.Entry, error) {
+		if s.Schema == nil {
+			return protect.Enter(s.Privacy, len(w.slot.X)/s.Network.Inputs(), nil, w.Rand), nil
+		}
+		return rows.Enter(w.Rand)
+	}
+	e, fresh, err := w.Ledger.Enter(w.priced(s.spec, s.Privacy), dp.Day(t.Day), draw)
+	if fresh {
+		err = w.admit(s.spec) // by the noised count
+	}
+	return e, err
+}
+
+func (private) compute(
+	ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob,
+) (*fedavg.Update, error) {
+	if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
+		return nil, errors.New("a private job measures nothing on a node's rows")
+	}
+	rows, err := w.privateRows(t, s)
+	if err != nil {
+		return nil, err
+	}
+	var e protect.Entry
+	statistics := t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS
+	if statistics || s.Privacy.Window == 0 {
+		if e, err = w.enter(t, s, rows); err != nil {
+			return nil, err
+		}
+	}
+	if statistics {
+		return e.Update(t.Job.WeightCap), nil
+	}
+	if u, err := w.paidUpdate(t, s); u != nil || err != nil {
+		return u, err
+	}
+	u, err := w.train(ctx, t, s, func(work *fedavg.Work) (none model.Evaluation, err error) {
+		return none, w.beginPrivate(ctx, t, s, e, rows, work)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return u, w.keepPaid(t, s, (&fedavg.Payload{Update: *u}).Encode(),
+		fedavg.EncodeState(w.slot.client.Memory()))
+}
+
+// beginPrivate prepares DP-SGD. A round with a window counts its own units; its price covers that.
+func (w *Trainer) beginPrivate(
+	ctx context.Context, t *choirv1.Task, s *ParsedJob, e protect.Entry, rows *examples.Private,
+	work *fedavg.Work,
+) error {
+	if err := w.checkBudget(s.spec, dp.Day(t.Day)); err != nil {
+		return err
+	}
+	m, err := w.globalModel(ctx, t, s)
+	if err != nil {
+		return err
+	}
+	if s.Privacy.Window > 0 {
+		if e, err = rows.Count(t.Key.Round, w.Rand); err != nil {
+			return err
+		}
+	}
+	work.Global = m.Params
+	if s.Schema == nil {
+		work.X, work.Y = w.slot.X, w.slot.Y
+		e.Train(work, s.Algorithm, nil, w.Rand)
+	} else if err := rows.Train(e, s.Algorithm, m.Statistics, work, w.Rand); err != nil {
+		return err
+	}
+	return w.handOver(t, s, m)
+}
+
+// settle pays for a training before its outcome is stored or told, and returns that outcome. A
+// failure costs as much as an update, because it says something about the noised gradients. A
+// training that was stopped says nothing.
+func (private) settle(
+	ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob, outcome error,
+) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if err := w.Ledger.PayRound(w.priced(s.spec, s.Privacy), dp.Day(t.Day)); err != nil || outcome == nil {
+		return err
+	}
+	return cmp.Or(w.keepPaid(t, s, nil, []byte(outcome.Error())), outcome)
+}

@@ -1,0 +1,215 @@
+package training
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"choir.example/fedavg"
+	"choir.example/internal/platform/shred"
+	"choir.example/internal/sealedfile"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// StrategyState is what strategies keep on the node between rounds, such as SCAFFOLD's c_i. It is
+// sealed, with a file for each job. New state from an update is saved in another file, named after
+// the attempt. It replaces the old state only if the attempt closes with the update counted.
+type StrategyState struct {
+	dir string
+	box *seal.Box
+	// by job: the attempt with new state that is not settled yet
+	unsettled map[string]*choirv1.RoundKey
+
+	mu      sync.Mutex // held while state is written or dropped; guards the fields below
+	erasing bool       // between dropAll and its resume
+	stale   bool       // the present task may have read rows that are erased
+}
+
+// OpenStrategyState opens the directory. Only one process may have it open.
+func OpenStrategyState(dir string, box *seal.Box) (*StrategyState, error) {
+	c := &StrategyState{dir: dir, box: box, unsettled: map[string]*choirv1.RoundKey{}}
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return c, nil // created with the first state
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open what strategies keep: %w", err)
+	}
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), ".") { // an incomplete file that a crash left
+			if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
+				return nil, fmt.Errorf("open what strategies keep: %w", err)
+			}
+			continue
+		}
+		if key := attemptOfFile(e.Name()); key != nil {
+			c.unsettled[key.Job] = key
+		}
+	}
+	return c, nil
+}
+
+// attemptOfFile returns the attempt for a file name, nil if the file is a job's state.
+func attemptOfFile(name string) *choirv1.RoundKey {
+	job, attempt, _ := strings.Cut(name, ".")
+	key := &choirv1.RoundKey{}
+	if n, err := fmt.Sscanf(attempt, "%d.%d", &key.Round, &key.Attempt); err != nil || n != 2 {
+		return nil
+	}
+	b, err := hex.DecodeString(job)
+	if err != nil {
+		return nil
+	}
+	key.Job = string(b)
+	return key
+}
+
+func jobFile(job string) string { return hex.EncodeToString([]byte(job)) }
+
+func attemptFile(k *choirv1.RoundKey) string {
+	return fmt.Sprintf("%s.%d.%d", jobFile(k.Job), k.Round, k.Attempt)
+}
+
+// privateMark begins the state of a private job.
+const privateMark = "private "
+
+// load returns the state for a job: n vectors of a length. It returns nil if there is none.
+func (c *StrategyState) load(job *Spec, n, length int) ([][]float32, error) {
+	body, err := c.read(jobFile(job.Name))
+	body, own := bytes.CutPrefix(body, job.guard.mark(job))
+	if err != nil || body == nil || !own || isNoised(body) {
+		return nil, err
+	}
+	vectors, err := fedavg.DecodeState(body, n, length)
+	if err != nil {
+		return nil, fmt.Errorf("what the strategy of job %s keeps: %w", job.Name, err)
+	}
+	return vectors, nil
+}
+
+// savePending saves new state from an attempt's update until the attempt is settled.
+func (c *StrategyState) savePending(k *choirv1.RoundKey, job *Spec, vectors [][]float32) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	body := append(job.guard.mark(job), fedavg.EncodeState(vectors)...)
+	if err := c.Discard(k.Job); err != nil || c.stale && !isNoised(body) {
+		return err
+	}
+	if err := c.write(attemptFile(k), body); err != nil {
+		return err
+	}
+	c.unsettled[k.Job] = k
+	return nil
+}
+
+func isNoised(state []byte) bool { return bytes.HasPrefix(state, []byte(privateMark)) }
+
+// BeginTask is called before a task reads rows.
+func (c *StrategyState) BeginTask() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stale = c.erasing
+}
+
+// DropAll destroys the state of all jobs, because rows are about to be erased; strategies then
+// start from zero. Tasks that begin before resume is called save none. The state of private jobs
+// stays with their paid updates: it is noised, and dropping it would tell whether a customer had
+// rows. So do personal tensors, which are part of a model.
+func (c *StrategyState) DropAll() (resume func(), err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.erasing, c.stale = true, true
+	entries, err := os.ReadDir(c.dir)
+	if errors.Is(err, os.ErrNotExist) {
+		err = nil
+	}
+	for _, e := range entries {
+		if name := e.Name(); !strings.HasPrefix(name, personalFile("")) &&
+			!strings.HasPrefix(name, paidFile("")) && name[0] != '.' {
+			if state, _ := c.read(name); !isNoised(state) { // a damaged file goes, too
+				err = errors.Join(err, shred.File(filepath.Join(c.dir, name)))
+			}
+		}
+	}
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.erasing = false
+	}, err
+}
+
+// UnsettledKeys returns the attempts with unsettled state, sorted by job.
+func (c *StrategyState) UnsettledKeys() (keys []*choirv1.RoundKey) {
+	for _, k := range c.unsettled {
+		keys = append(keys, k)
+	}
+	slices.SortFunc(keys, func(a, b *choirv1.RoundKey) int { return strings.Compare(a.Job, b.Job) })
+	return keys
+}
+
+// Commit replaces a job's state by the unsettled one.
+func (c *StrategyState) Commit(job string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	body, err := c.read(attemptFile(c.unsettled[job]))
+	if err == nil && body != nil {
+		err = c.write(jobFile(job), body)
+	}
+	if err != nil {
+		return err
+	}
+	return c.Discard(job)
+}
+
+// Discard removes a job's unsettled state.
+func (c *StrategyState) Discard(job string) error {
+	k := c.unsettled[job]
+	if k == nil {
+		return nil
+	}
+	if err := os.Remove(filepath.Join(c.dir, attemptFile(k))); err != nil &&
+		!errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("forget for the strategy: %w", err)
+	}
+	delete(c.unsettled, job)
+	return nil
+}
+
+func (c *StrategyState) write(name string, body []byte) error {
+	if err := os.MkdirAll(c.dir, 0o700); err != nil {
+		return fmt.Errorf("keep for the strategy: %w", err)
+	}
+	return c.file(name).Write(body)
+}
+
+// read returns the contents of a file, nil if there is none.
+func (c *StrategyState) read(name string) ([]byte, error) {
+	body, _, err := c.file(name).Read()
+	if err != nil {
+		return nil, fmt.Errorf("read state of a strategy: %w; remove %s to start again without it", err,
+			filepath.Join(c.dir, name))
+	}
+	return body, nil
+}
+
+func (c *StrategyState) file(name string) sealedfile.File {
+	return sealedfile.File{Path: filepath.Join(c.dir, name), Box: c.box, Label: "carry|" + name}
+}
+
+// Unsettled returns the attempt whose new state for a job is not settled yet, nil if there is none.
+func (c *StrategyState) Unsettled(job string) *choirv1.RoundKey { return c.unsettled[job] }
+
+// DiscardAttempt removes the unsettled state of an update that was refused.
+func (c *StrategyState) DiscardAttempt(h fedavg.Header) error {
+	if k := c.unsettled[h.Job]; k.GetRound() != h.Round || k.GetAttempt() != h.Attempt {
+		return nil
+	}
+	return c.Discard(h.Job)
+}

@@ -1,0 +1,41 @@
+package training
+
+import (
+	"testing"
+
+	"choir.example/node/internal/budget"
+	"choir.example/node/internal/nodetest"
+)
+
+// A training may have been admitted before the node retired or restored; it then cannot pay, and so
+// sends nothing.
+func TestEstateStopsAJobThatHasBegun(t *testing.T) {
+	t.Parallel()
+	for want, estate := range map[string]budget.Estate{
+		"privacy ledger to n2": {Successor: "n2"},
+		"count as spent":       {Holds: []budget.Hold{{Until: 1}}},
+	} {
+		b := newPrivateTrainer(t, 200, 1)
+		b.do(b.round(0, 1))
+		b.ok(b.Ledger.Change(func(p *budget.Portable) error {
+			p.Estate = estate
+			return nil
+		}))
+		b.restart()
+		b.refuses(b.round(0, 2), want)
+		b.refuses(b.round(1, 1), want)
+		nodetest.WantError(t, b.Ledger.PayRound(budget.Job{Spec: b.round(1, 1).Job,
+			Privacy: b.settings.Privacy}, b.today()), want)
+	}
+}
+
+// The coordinators charge a job's entry once, so a successor must not draw it again.
+func TestJobEnteredOnALostMachineIsDeclined(t *testing.T) {
+	t.Parallel()
+	b := newPrivateTrainer(t, 200, 1)
+	b.ok(b.Ledger.Change(func(p *budget.Portable) error {
+		p.Estate.Entered = []string{b.round(1, 1).Job.Name}
+		return nil
+	}))
+	b.refuses(b.round(1, 1), "entered this job on a lost machine")
+}

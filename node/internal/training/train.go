@@ -1,0 +1,239 @@
+package training
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"reflect"
+
+	"choir.example/fedavg"
+	"choir.example/internal/canon/seeds"
+	"choir.example/internal/platform/memory"
+	"choir.example/internal/protocol"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/model/task"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// statistics sums up what preprocessing needs to know about the training rows.
+func (w *Trainer) statistics(job *choirv1.JobSpec) (*fedavg.Update, error) {
+	sums, rows, err := w.rows.Statistics(job.WeightCap)
+	if err != nil {
+		return nil, err
+	}
+	return &fedavg.Update{Scalars: sums, Weight: rows}, nil
+}
+
+// train trains on the model and the examples that begin puts into the work, and has measured. It
+// returns the difference on the job's grid, and what else the strategy sends. The job's guard
+// settles the outcome before anything is kept or told.
+func (w *Trainer) train(
+	ctx context.Context, t *choirv1.Task, s *ParsedJob,
+	begin func(*fedavg.Work) (model.Evaluation, error),
+) (*fedavg.Update, error) {
+	w.epochTimes.begin(w.EpochClock)
+	work := fedavg.Work{Seed: NodeSeed(t, w.Name), Round: t.Key.Round, Steps: t.Steps, Pause: w.Pause}
+	before, err := begin(&work)
+	if err != nil {
+		return nil, err
+	}
+	if work.Shared, err = w.shared(ctx, t, s); err != nil {
+		return nil, err
+	}
+	needs := s.Strategy.Needs()
+	if needs.Memory > 0 {
+		if work.Memory, err = w.StrategyState.load(s.spec, needs.Memory, s.Size()); err != nil {
+			return nil, err
+		}
+	}
+	client, err := w.slot.clientFor(s)
+	if err != nil {
+		return nil, err
+	}
+	work.Epochs = cmp.Or(w.epochTimes.plan(t, s), work.Epochs)
+	u, err := w.runner.update(ctx, client, work)
+	if w.rows != nil && w.rows.Err() != nil {
+		return nil, w.rows.Err() // the outcome is dropped unseen, so it costs nothing
+	}
+	if err := s.spec.guard.settle(ctx, w, t, s, err); err != nil {
+		return nil, err
+	}
+	w.epochTimes.end(t.Job.Name)
+	if t.Protocol >= protocol.V2 {
+		u.Cut = fedavg.Cut{Updates: 1, Coordinates: int64(client.Saturated())}
+	}
+	if needs.Memory > 0 {
+		if err := w.StrategyState.savePending(t.Key, s.spec, client.Memory()); err != nil {
+			return nil, err
+		}
+	}
+	before.Add(model.Evaluation{Reported: w.runner.trained()})
+	u.Evaluations = []model.Evaluation{before}
+	return u, nil
+}
+
+// NodeSeed returns the seed for all random choices of a node in a round.
+func NodeSeed(t *choirv1.Task, node string) uint64 {
+	return seeds.Derive("choir/node/v1", t.Seed, node, t.Key.Round)
+}
+
+// fromRows prepares training on the node's rows, and evaluates the model on the validation part.
+func (w *Trainer) fromRows(
+	ctx context.Context, t *choirv1.Task, s *ParsedJob, work *fedavg.Work,
+) (before model.Evaluation, err error) {
+	m, err := w.globalModel(ctx, t, s)
+	if err != nil {
+		return before, err
+	}
+	if err := w.rows.Train(m.Statistics, work, s.Counts(t.Key.Round)); err != nil {
+		return before, err
+	}
+	work.Global = m.Params
+	return w.measure(ctx, t, s, m)
+}
+
+// measure evaluates a model on the validation part, or on the trainer's own data. The model stays
+// with the runner.
+func (w *Trainer) measure(
+	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model,
+) (e model.Evaluation, err error) {
+	if err := w.handOver(t, s, m); err != nil {
+		return e, err
+	}
+	if s.Schema == nil {
+		return w.runner.evaluateOwn(ctx)
+	}
+	measured, err := task.OfModel(&model.Model{Network: m.Network, Schema: s.Schema,
+		Statistics: m.Statistics})
+	if err != nil {
+		return e, err
+	}
+	p := &task.Asking{Ask: w.runner.predictor(ctx)}
+	e, err = w.rows.Evaluate(m.Statistics, measured, p, m.Network.Outputs())
+	if t.Protocol < protocol.V2 {
+		e.Sums = nil // an older coordinator cannot read them
+	}
+	return e, cmp.Or(err, p.Err())
+}
+
+// globalModel fetches the model to train. In protocol V1 a model of several classes has its
+// statistics in another blob.
+func (w *Trainer) globalModel(
+	ctx context.Context, t *choirv1.Task, s *ParsedJob,
+) (*model.Model, error) {
+	m, err := w.model(ctx, t.Model, s.Schema)
+	switch {
+	case err != nil:
+		return nil, err
+	case m.Params == nil:
+		return nil, fmt.Errorf("model %x has no float parameters to train", t.Model)
+	case m.Statistics == nil && s.Schema != nil:
+		body, err := w.fetch(ctx, t.Statistics)
+		if err != nil {
+			return nil, err
+		}
+		if m.Statistics, err = data.DecodeStatistics(s.Schema, body); err != nil {
+			return nil, fmt.Errorf("statistics %x: %w", t.Statistics, err)
+		}
+	}
+	return m, s.fits(t.Model, m.Network)
+}
+
+// fromTensors prepares training on the slot's examples, which have no validation part, or
+// on a trainer's own data.
+func (w *Trainer) fromTensors(
+	ctx context.Context, t *choirv1.Task, s *ParsedJob, work *fedavg.Work,
+) (none model.Evaluation, err error) {
+	m, err := w.globalModel(ctx, t, s)
+	if err != nil {
+		return none, err
+	}
+	work.Global, work.X, work.Y, work.Cache = m.Params, w.slot.X, w.slot.Y, &w.cache
+	if w.Tensors == nil {
+		return w.measure(ctx, t, s, m)
+	}
+	work.Epochs, _ = w.Tensors(t.Job.Name, t.Key.Round)
+	return none, w.handOver(t, s, m)
+}
+
+// fits refuses a model with another architecture than the job's.
+func (s *ParsedJob) fits(id []byte, network *model.Network) error {
+	if !reflect.DeepEqual(network.Spec(), s.Network.Spec()) {
+		return fmt.Errorf("model %x does not have the job's architecture", id)
+	}
+	return nil
+}
+
+// shared fetches the server state that the strategy shares with nodes.
+func (w *Trainer) shared(ctx context.Context, t *choirv1.Task, s *ParsedJob) ([][]float32, error) {
+	needs := s.Strategy.Needs()
+	if needs.Shared == 0 {
+		return nil, nil
+	}
+	if len(t.StrategyState) == 0 {
+		return s.Shared(s.FirstState()), nil
+	}
+	body, err := w.fetch(ctx, t.StrategyState)
+	if err != nil {
+		return nil, err
+	}
+	state, err := fedavg.DecodeState(body, len(s.FirstState()), s.Size())
+	if err != nil {
+		return nil, fmt.Errorf("state %x of the strategy: %w", t.StrategyState, err)
+	}
+	return s.Shared(state), nil
+}
+
+// evaluate evaluates each candidate on the validation part.
+func (w *Trainer) evaluate(
+	ctx context.Context, t *choirv1.Task, s *ParsedJob,
+) (*fedavg.Update, error) {
+	if n := len(t.Candidates); n < 1 || n > fedavg.MaxParts {
+		return nil, fmt.Errorf("%d candidates to evaluate, want 1 to %d", n, fedavg.MaxParts)
+	}
+	u := &fedavg.Update{}
+	for _, id := range t.Candidates {
+		w.takeBack() // one model at a time
+		memory.Release(4 * s.Network.Size())
+		m, err := w.model(ctx, id, s.Schema)
+		if err == nil && m.Schema == nil && s.Schema != nil {
+			err = fmt.Errorf("model %x has no schema", id)
+		}
+		if err != nil {
+			return nil, err
+		}
+		e, err := w.measure(ctx, t, s, m)
+		if err != nil {
+			return nil, err
+		}
+		u.Evaluations = append(u.Evaluations, e)
+		u.Weight = min(max(e.Examples, 1), t.Job.WeightCap)
+	}
+	return u, nil
+}
+
+// model fetches a model. If the model has a schema, it must be the job's.
+func (w *Trainer) model(
+	ctx context.Context, id []byte, schema *data.Schema,
+) (*model.Model, error) {
+	body, err := w.fetch(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	defer memory.Release(len(body))
+	m, err := model.DecodeAny(body)
+	if err != nil {
+		return nil, fmt.Errorf("model %x: %w", id, err)
+	}
+	if m.Schema != nil && (schema == nil || m.Schema.Digest() != schema.Digest()) {
+		return nil, fmt.Errorf("model %x is for schema %s, which differs from the job's", id,
+			m.Schema.Name)
+	}
+	return m, nil
+}
+
+// fetch returns a blob of the present task.
+func (w *Trainer) fetch(ctx context.Context, id []byte) ([]byte, error) {
+	return w.Fetch(ctx, id, &w.lastJob.Job)
+}

@@ -1,0 +1,105 @@
+package worker
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"choir.example/internal/rpc"
+	"choir.example/node/internal/training"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+const MaxDeclined = 100
+
+// Progress is what the node is doing. The zero value is ready, and safe for concurrent use.
+type Progress struct {
+	mu          sync.Mutex // guards the fields below
+	doing       string
+	stage       choirv1.Stage
+	computing   choirv1.Stage // the task's stage between transfers
+	done, total uint64        // bytes of the transfer
+	fetched     uint64        // bytes of the task's finished downloads
+	declined    []Declined
+}
+
+func (p *Progress) begin(t training.Task) (end func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.doing = fmt.Sprintf("round %d of job %s, attempt %d: %s", t.Key.GetRound(), t.Key.GetJob(),
+		t.Key.GetAttempt(), rpc.KindName(t.Kind))
+	p.computing = t.Spec.Stage()
+	p.stage, p.done, p.total, p.fetched = p.computing, 0, 0, 0
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.doing = ""
+	}
+}
+
+func (p *Progress) decline(key *choirv1.RoundKey, now time.Time, why error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	d := Declined{key.GetJob(), key.GetRound(), key.GetAttempt(), now.UTC(), why.Error()}
+	p.declined = append(p.declined[max(0, len(p.declined)-MaxDeclined+1):], d)
+}
+
+// in returns a function that records how far a transfer is.
+func (p *Progress) in(stage choirv1.Stage) func(done, total uint64) {
+	return func(done, total uint64) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.stage, p.done, p.total = stage, done, total
+	}
+}
+
+// Downloading records how far a download is.
+func (p *Progress) Downloading(done, total uint64) {
+	p.in(choirv1.Stage_STAGE_DOWNLOADING)(done, total)
+}
+
+// Computing records that a transfer has ended.
+func (p *Progress) Computing() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.stage == choirv1.Stage_STAGE_DOWNLOADING {
+		p.fetched += p.done
+	}
+	p.stage, p.done, p.total = p.computing, 0, 0
+}
+
+// Of returns the progress for coordinators. It counts no training steps, which would tell the number
+// of rows. A task's downloads add up, or many small ones would look like one that has stalled.
+func (p *Progress) Of(key *choirv1.RoundKey) *choirv1.Progress {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	before := uint64(0)
+	if p.stage == choirv1.Stage_STAGE_DOWNLOADING {
+		before = p.fetched
+	}
+	return &choirv1.Progress{Key: key, Stage: p.stage, Done: before + p.done, Total: before + p.total}
+}
+
+// Status returns the task under way and the declined ones, for the owner.
+func (p *Progress) Status() (doing string, declined []Declined) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if doing = p.doing; doing != "" && p.total > 0 {
+		verb := "downloaded"
+		if p.stage == choirv1.Stage_STAGE_UPLOADING {
+			verb = "uploaded"
+		}
+		doing += fmt.Sprintf(", %d of %d bytes %s", p.done, p.total, verb)
+	}
+	return doing, slices.Clone(p.declined)
+}
+
+// Declined is a task that the node declined.
+type Declined struct {
+	Job     string    `json:"job"`     // name of the job
+	Round   uint64    `json:"round"`   // of the job
+	Attempt uint32    `json:"attempt"` // at the round
+	Time    time.Time `json:"time"`    // when it was declined, on the node's clock
+	Reason  string    `json:"reason"`  // for the owner
+}

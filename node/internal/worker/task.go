@@ -1,0 +1,153 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
+	"choir.example/internal/platform/memory"
+	"choir.example/node/internal/outbox"
+	"choir.example/node/internal/refusal"
+	"choir.example/node/internal/training"
+	"choir.example/node/store"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// ErrRoundOver is the cause with which the caller ends a task whose attempt takes no more updates.
+var ErrRoundOver = errors.New("the round ended before this node was done")
+
+// Do does a task and reports whether it succeeded. If earlier updates have no answer yet,
+// it asks for them afterwards.
+func (w *Worker) Do(ctx context.Context, arrived *choirv1.Task) bool {
+	t := training.NewTask(arrived)
+	defer w.Progress.begin(t)()
+	disk := w.Fetcher.Cache.TransfersFor(arrived)
+	whole, err := w.Fetcher.Begin(ctx, arrived)
+	if err == nil {
+		t = t.With(whole)
+		err = w.perform(ctx, t)
+		w.Fetcher.End()
+	} else {
+		w.Decline(ctx, t, err)
+	}
+	over := errors.Is(context.Cause(ctx), ErrRoundOver)
+	switch {
+	case err != nil && over:
+		err = ErrRoundOver // the next attempt may need the same model, so its download stays
+	case err != nil && ctx.Err() != nil && len(disk.Files()) > 0:
+		w.interrupted = w.Progress.Of(t.Key)
+	case err != nil && ctx.Err() != nil:
+		w.queueDecline(&choirv1.Decline{Key: t.Key, Reason: StoppedReason})
+	case err == nil:
+		disk.KeepOnly()
+		if w.Observe.Done != nil {
+			w.Observe.Done(t.Spec)
+		}
+	}
+	if err == nil && w.Outbox.Unanswered && !over {
+		err = w.Outbox.Resume(ctx)
+	}
+	if !t.Grouped { // otherwise it was counted when the node trained
+		w.Metrics.task(t.Kind, err)
+	}
+	if err != nil && (ctx.Err() == nil || over) {
+		w.Progress.decline(t.Key, w.Now(), err)
+		w.Log.Warn("task not done", "job", t.Key.GetJob(), "round", t.Key.GetRound(), "attempt",
+			t.Key.GetAttempt(), "error", err)
+	}
+	return err == nil
+}
+
+// perform does a task.
+func (w *Worker) perform(ctx context.Context, t training.Task) error {
+	h, to, err := w.Outbox.VerifyTask(t.Task)
+	if err != nil {
+		return err
+	}
+	_, inSession := w.Sessions.Find(t.Key)
+	var payload []byte
+	err = w.Schedule.UntilPause(ctx, func(ctx context.Context) (err error) {
+		payload, err = w.payload(ctx, t, h)
+		return err
+	})
+	if err != nil {
+		w.Decline(ctx, t, err)
+	}
+	if payload == nil || err != nil {
+		return err
+	}
+	defer memory.Release(len(payload))
+	got, err := w.send(ctx, t, h, payload, to, w.Progress.in(choirv1.Stage_STAGE_UPLOADING))
+	if err != nil {
+		w.Outbox.Unanswered = true
+		if store.IsDiskFull(err) {
+			w.Decline(ctx, t, err)
+		}
+		return fmt.Errorf("deliver update; it stays in the spool: %w", err)
+	}
+	if t.Grouped && !inSession && got.Receipt != nil {
+		w.declineLost(t.Key)
+	}
+	return w.Outbox.Record(h, payload, got)
+}
+
+// send delivers a spooled payload, and returns the answer.
+func (w *Worker) send(
+	ctx context.Context, t training.Task, h fedavg.Header, payload []byte, to []string,
+	progress func(done, total uint64),
+) (*outbox.Answer, error) {
+	declared := t.Spec.Declared
+	p := outbox.Protection{Noise: declared.Protection.Noise, Clip: t.Spec.Clip(),
+		Masked: declared.Masks.On}
+	if t.Grouped {
+		round, _ := w.Sessions.Find(t.Key)
+		p.Among, p.Threshold = round.Among, round.Threshold
+	}
+	return w.Outbox.Send(ctx, outbox.Delivery{Task: t.Task, TimeLeft: t.TimeLeft(), Header: h,
+		Payload: payload, To: to, Protection: p, Disk: w.Fetcher.Cache.TransfersFor(t.Task),
+		Progress: progress})
+}
+
+// payload returns the attempt's signed payload. It uses the one in the spool, so that the same
+// bytes are sent after a restart. If there is none, it makes one and saves it first. In a masked
+// round a session does that later, and payload returns nil.
+func (w *Worker) payload(ctx context.Context, t training.Task, h fedavg.Header) ([]byte, error) {
+	masks := t.Spec.Declared.Masks
+	if err := w.Trainer.Policy.AllowsUpdates(masks); err != nil { // also for a spooled payload
+		return nil, err
+	}
+	if masks.On {
+		return w.maskedPayload(ctx, t, h)
+	}
+	payload, err := w.Outbox.Spool.Get(h)
+	if err != nil || payload != nil {
+		return payload, err
+	}
+	if err := w.beforeWork(ctx, t); err != nil {
+		return nil, err
+	}
+	err = w.Trainer.Work(ctx, t, func(u *fedavg.Update, e encoding.Encoding) (err error) {
+		payload, err = e.Encode(h, u)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	memory.Release(len(payload))
+	defer memory.Release(len(payload))
+	return payload, w.Outbox.Spool.Put(h, payload)
+}
+
+// beforeWork is called before a task reads rows.
+func (w *Worker) beforeWork(ctx context.Context, t training.Task) error {
+	if why := w.Schedule.Rests(); why != "" {
+		return refusal.New(why, "it rests")
+	}
+	if err := w.awaitStrategyState(ctx, t.Task); err != nil {
+		return err
+	}
+	w.Trainer.StrategyState.BeginTask()
+	return nil
+}

@@ -1,0 +1,62 @@
+package worker
+
+import (
+	"testing"
+
+	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/outbox"
+	"choir.example/node/internal/refusal"
+	"choir.example/node/internal/storetest"
+	"choir.example/node/internal/training"
+	"choir.example/node/store"
+)
+
+// A node with only validation rows does evaluations, and declines the other rounds one by one.
+func TestValidationRowsAreGoodForEvaluations(t *testing.T) {
+	t.Parallel()
+	p := newTestFederation(t, "test")
+	w := p.worker(t.TempDir(), outbox.Observer{})
+	if err := w.Store().SetSchema(nodetest.Schema(t)); err != nil {
+		t.Fatal(err)
+	}
+	wants := func(what, want string) {
+		t.Helper()
+		w.Decline(t.Context(), toyTask(p),
+			refusal.New("no examples", "no examples"))
+		got := ""
+		if _, told := w.checkUnfitJobs(); len(told) > 0 {
+			got = told[0].Reason
+		}
+		if got != want {
+			t.Errorf("%s: %q, want %q", what, got, want)
+		}
+	}
+	wants("no rows", "it has no training examples")
+	storetest.Import(t, w.Store(), store.Validation, nodetest.CSV(3))
+	wants("validation rows", "")
+}
+
+// The operator and the owner of the data get the same description.
+func TestSchemaDifferenceIsReported(t *testing.T) {
+	t.Parallel()
+	p := newTestFederation(t, "test")
+	w := p.worker(t.TempDir(), outbox.Observer{})
+	own := nodetest.Schema(t)
+	own.Columns[2].Categories = own.Columns[2].Categories[:2]
+	if err := w.Store().SetSchema(own); err != nil {
+		t.Fatal(err)
+	}
+	_, err := w.Trainer.Check(toyTask(p))
+	nodetest.WantError(t, err,
+		"job job is for schema toy, which this node's data do not match: column colour lacks blue, which the job wants")
+	w.Decline(t.Context(), toyTask(p), err)
+	_, told := w.checkUnfitJobs()
+	want := "its data are of another schema: column colour lacks blue, which the job wants"
+	if len(told) != 1 || told[0].Reason != want || w.declined[0].Reason != want {
+		t.Errorf("told %v and %v, want %q", told, w.declined, want)
+	}
+}
+
+func toyTask(p *testFederation) training.Task {
+	return training.NewTask(p.StatisticsTask(p.Certify("coordinator", "c1"), "c1"))
+}

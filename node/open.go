@@ -1,0 +1,236 @@
+package node
+
+import (
+	"context"
+	"path/filepath"
+	"time"
+
+	"choir.example/internal/metrics/scrape"
+	"choir.example/node/inference"
+	"choir.example/node/internal/blobs"
+	"choir.example/node/internal/budget"
+	"choir.example/node/internal/compare"
+	"choir.example/node/internal/erasure"
+	"choir.example/node/internal/examples"
+	"choir.example/node/internal/masking"
+	"choir.example/node/internal/membership"
+	"choir.example/node/internal/orders"
+	"choir.example/node/internal/outbox"
+	"choir.example/node/internal/releases"
+	"choir.example/node/internal/schedule"
+	"choir.example/node/internal/training"
+	"choir.example/node/internal/transport"
+	"choir.example/node/internal/witness"
+	"choir.example/node/internal/worker"
+	"choir.example/node/store"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// open opens files and ports, and connects the parts. It opens the tables first, because only one
+// process can: from then on the directory belongs to this process.
+func (n *Node) open(dataKey *seal.Box) (err error) {
+	machine := n.deps.Now
+	limits, err := n.cfg.budget()
+	if err != nil {
+		return err
+	}
+	if n.tables, err = store.OpenTablesLogged(n.cfg.Dir, dataKey, n.deps.Log); err != nil {
+		return err
+	}
+	if err := n.openClient(); err != nil {
+		return err
+	}
+	if err := n.openWitness(); err != nil {
+		return err
+	}
+	if err := n.openTrainer(dataKey, limits); err != nil {
+		return err
+	}
+	if err := n.openOutbox(dataKey); err != nil {
+		return err
+	}
+	if err := n.openOrders(); err != nil {
+		return err
+	}
+	if err := n.openServer(limits); err != nil {
+		return err
+	}
+	n.openReleases()
+	n.connectWorker()
+	if err := n.openErasure(machine); err != nil {
+		return err
+	}
+	return n.openMonitoring()
+}
+
+// openClient makes the node tell the time by its identity's clock, and prepares its calls.
+func (n *Node) openClient() error {
+	if err := n.id.OpenClock(n.cfg.Dir, n.box, n.deps.Now); err != nil {
+		return err
+	}
+	if n.id.Clock.IsDoubted() {
+		n.deps.Log.Warn("this machine's clock must be wrong; using a later time", "clock", n.deps.Now(),
+			"taken", n.id.Clock.Now())
+	}
+	n.deps.Now = n.id.Clock.Now
+	bandwidth, err := transport.ParseBandwidth(n.cfg.Bandwidth)
+	if err != nil {
+		return err
+	}
+	n.client = transport.New(n.id, transport.Options{Log: n.deps.Log, Dial: n.deps.Dial,
+		Now: n.deps.Now, Bandwidth: bandwidth, IgnoreSilence: !n.env.probeSilence})
+	n.member, err = membership.Open(n.id, n.client, n.deps.membership(n.cfg.Dir, n.box))
+	return err
+}
+
+// openWitness reads the heads of the audit log that the node has seen.
+func (n *Node) openWitness() error {
+	n.witness = &witness.Witness{Log: n.deps.Log, Now: n.deps.Now, Roots: n.id.Roots.Lineage,
+		Roster: n.id.Roster.Latest, Ask: n.client.ProveHead, IsRevoked: n.client.IsRevoked}
+	return n.witness.Open(n.cfg.Dir)
+}
+
+// openOrders reads the orders that the node has verified.
+func (n *Node) openOrders() error {
+	n.orders = &orders.Follower{Node: n.id.Name, Key: n.id.Key, Log: n.deps.Log, Now: n.deps.Now,
+		Roots: n.id.Roots.Lineage, Sync: n.client.SyncOrders,
+		Committed: n.witness.Verify, Obey: map[string]orders.Handler{}}
+
+	return n.orders.Open(n.cfg.Dir, n.box)
+}
+
+// openTrainer opens what training needs: the ledger, the strategies' state, the owner's trainer
+// programs and the records of masked rounds.
+func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error) {
+	w := &training.Trainer{
+		Name: n.id.Name, Key: n.id.Public(), Policy: n.cfg.rules(), Now: n.deps.Now,
+		Tables: n.tables, Examples: examples.NewPool(limits),
+		Rand: n.deps.Chance, Algorithm: n.deps.Algorithm, Host: n.env.host, Tensors: n.env.tensors,
+	}
+	if n.env.timeEpochs {
+		w.EpochClock = n.deps.Now
+	}
+	n.trainer = w
+	if w.Ledger, err = budget.OpenLedger(n.cfg.Dir, n.box); err != nil {
+		return err
+	}
+	n.budget = newBudget(n.id, w.Ledger, w.Policy, n.tables, n.deps.Now)
+	n.budget.ask = n.askSuccession
+	w.StrategyState, err = training.OpenStrategyState(filepath.Join(n.cfg.Dir, "carry"),
+		dataKey.Sub("carry"))
+	if err != nil {
+		return err
+	}
+	if w.Programs, err = training.OpenPrograms(n.deps.Trainer, n.cfg.Dir); err != nil {
+		return err
+	}
+	w.Records, err = masking.OpenRecords(n.cfg.Dir, dataKey.Sub(masking.Dir),
+		n.id.Root.Subject.CommonName, n.env.durable)
+	return err
+}
+
+func (n *Node) openOutbox(dataKey *seal.Box) (err error) {
+	observe := n.deps.Observe
+	n.outbox, err = outbox.Open(n.cfg.Dir, dataKey, n.env.durable, outbox.Deps{
+		ID: n.id, Client: n.client, State: n.trainer.StrategyState, Metrics: n.metrics.updates,
+		Log: n.deps.Log, Now: n.deps.Now,
+		Observe: outbox.Observer{Sending: observe.Sending, Receipt: observe.Receipt,
+			Refused: observe.Refused},
+	})
+	if err != nil {
+		return err
+	}
+	n.trainer.Ledger.SentPlain = n.outbox.Journal.PlainJobs
+	return nil
+}
+
+// openServer opens the prediction server, if the node has one.
+func (n *Node) openServer(limits examples.Budget) (err error) {
+	if n.cfg.HTTP == "" && !n.cfg.InProcess {
+		return nil
+	}
+	n.server, err = inference.New(n.cfg.server(), inference.Deps{Log: n.deps.Log, Now: n.deps.Now,
+		Rand: n.deps.Rand, Tables: n.tables, Metrics: n.metrics.predictions,
+		Replies: n.deps.Replies, Listener: n.deps.Listener,
+		HistoryRows: limits.HistoryRows(), RememberedBytes: limits.RememberedBytes()})
+	if err != nil {
+		return err
+	}
+	n.trainer.Pause = n.server.Pauser()
+	return nil
+}
+
+// openReleases prepares what brings releases to the prediction server, and recalls them.
+func (n *Node) openReleases() {
+	n.cache = blobs.NewCache(n.cfg.Dir, n.box, n.env.keepTransfers)
+	n.evaluator = &compare.Evaluator{
+		ServeWorse: n.cfg.ServeWorse, TrainAlone: n.cfg.Alone && n.server != nil,
+		Server: n.server, Tables: n.tables, Examples: n.trainer.Examples, IsBusy: n.trainer.IsBusy,
+		Log: n.deps.Log,
+	}
+	n.evaluator.Open(n.cfg.Dir, n.box)
+	n.releases = releases.New(
+		releases.Config{Dir: n.cfg.Dir, Variant: n.cfg.Variant, Models: n.cfg.models()},
+		releases.Deps{
+			Server: n.server, Client: n.client, Witness: n.witness, Recalls: n.orders.Recalls,
+			Cache: n.cache, Trainer: n.trainer, Evaluator: n.evaluator,
+			Log: n.deps.Log, Refusals: n.metrics.refusedReleases, Released: n.deps.Observe.Released,
+		})
+	n.orders.Obey[audit.OrderRecall] = n.releases.ObeyRecall
+}
+
+// connectWorker joins the parts through which a task passes.
+func (n *Node) connectWorker() {
+	n.schedule = &schedule.Schedule{Hours: n.cfg.Hours, OnlyOnPower: n.cfg.OnlyOnPower,
+		Now: n.deps.Now, Fork: n.witness.Fork}
+	progress := &worker.Progress{}
+	fetcher := &blobs.Fetcher{Cache: n.cache, Client: n.client, Releases: n.releases,
+		Progress: progress, Fits: n.trainer.CheckFile, Log: n.deps.Log, KeepAll: n.env.keepAllBlobs}
+	n.worker = &worker.Worker{
+		Trainer: n.trainer, Fetcher: fetcher, Outbox: n.outbox, Schedule: n.schedule,
+		Progress: progress, Metrics: n.metrics.tasks, Log: n.deps.Log, Now: n.deps.Now,
+		ReportUnfit: n.env.reportUnfit,
+		Observe: worker.Observer{Holding: n.deps.Observe.Holding, Masked: n.deps.Observe.Masked,
+			Done: func(job *training.Spec) { n.evaluator.KeepJob(job.JobSpec, job.Declared) }},
+	}
+	n.sessions = masking.New(masking.Deps{
+		Key: n.id.Key, Rand: n.deps.Rand, Log: n.deps.Log, Records: n.trainer.Records,
+		Ended: n.worker.SessionEnded, Step: n.observeStep, Masked: n.observeMasked,
+		Exchange: func(ctx context.Context, r *choirv1.ExchangeRequest) (*choirv1.ExchangeReply, error) {
+			return n.client.Exchange(ctx, r, n.cfg.Poll)
+		},
+	})
+	n.worker.Sessions, n.trainer.Sessions, n.trainer.Fetch = n.sessions, n.sessions, fetcher.Fetch
+}
+
+// openErasure sets the tables' clocks, and joins the parts of the node that hold something of the
+// rows. machine is the machine's own clock.
+func (n *Node) openErasure(machine func() time.Time) error {
+	n.eraser = &erasure.Eraser{Tables: n.tables, Server: n.server, Log: n.deps.Log, Now: n.deps.Now,
+		Busy:      func() bool { return n.trainer.IsBusy() || n.sessions.Held("") > 0 },
+		DropState: n.trainer.StrategyState.DropAll}
+	n.erasures = &erasure.Queue{Config: n.cfg.Erasures, Rows: n.eraser, Log: n.deps.Log,
+		Confirm: n.orders.Confirm}
+	n.orders.Obey[audit.OrderErase] = n.erasures.Take
+	if err := n.erasures.Open(n.cfg.Dir, n.box); err != nil {
+		return err
+	}
+	return n.tables.SetKeep(store.Keep{All: n.cfg.Keep, Tables: n.deps.KeepTables, Now: n.deps.Now,
+		Machine: machine})
+}
+
+// openMonitoring opens the ports for health and metrics.
+func (n *Node) openMonitoring() (err error) {
+	if n.cfg.Health != "" || n.cfg.Metrics != (scrape.Config{}) {
+		n.metrics.observe(n)
+	}
+	if n.cfg.Health != "" {
+		if n.health, err = n.newHealth(n.cfg.Health); err != nil {
+			return err
+		}
+	}
+	n.scraped, err = scrape.Listen(n.cfg.Metrics, n.metrics.registry, seal.ReadPrivate)
+	return err
+}

@@ -1,0 +1,111 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/node/internal/fedtest"
+	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/storetest"
+	"choir.example/node/store"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// The payload is saved before its first byte is sent. If the node restarts before the answer, it
+// sends the same bytes, even if its data have changed. It removes them only with the receipt.
+func TestSameBytesAfterARestart(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p, dir := newTestFederation(t, "test"), t.TempDir()
+		s := &fedtest.Service{}
+		cred := p.Coordinator("c1", s)
+		task := p.StatisticsTask(cred, "c1")
+		s.OnPoll = func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
+			if r.Done.GetJob() == "" {
+				return &choirv1.PollReply{Task: task}, nil
+			}
+			return fedtest.Hold(ctx, r)
+		}
+		s.OnOutcome = func(*choirv1.OutcomeRequest) (*choirv1.Outcome, error) { return fedtest.PendingOutcome, nil }
+		var digests [][32]byte
+		answered := make(chan bool, 1)
+		s.OnUpload = func(stream choirv1.Nodes_UploadServer) error {
+			h, _, err := fedtest.Drain(stream)
+			if err != nil {
+				return err
+			}
+			digests = append(digests, [32]byte(h.Update))
+			select {
+			case <-answered:
+				return stream.Send(fedtest.AnswerWith(fedtest.SignedReceipt(cred, "c1",
+					fedtest.ReceiptFor(fedtest.Header("node-01"), [32]byte(h.Update)))))
+			default:
+				return status.Error(codes.Unavailable, "the leader is gone")
+			}
+		}
+		spoolPath := filepath.Join(dir, "spool", "6a6f62.3.1")
+		var sent [][]byte
+		run := func(until func(cancel func()) Observer) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			n := p.node(dir, func(_ *Config, d *Deps) { d.Observe = until(cancel) }, "c1")
+			if n.Store().Schema() == nil {
+				if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			storetest.Import(t, n.Store(), store.Train, nodetest.CSV(5))
+			if err := n.Run(ctx); err != nil {
+				t.Fatal(err)
+			}
+			if err := n.Close(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		run(func(cancel func()) Observer {
+			return Observer{Sending: func(_ string, _ uint64, _ uint32, payload []byte) {
+				if _, err := os.Stat(spoolPath); err != nil {
+					t.Errorf("sent before it was kept: %v", err)
+				}
+				sent = append(sent, payload)
+				time.AfterFunc(20*time.Second, cancel) // of the bubble
+			}}
+		})
+		if _, err := os.Stat(spoolPath); err != nil || len(digests) < 5 {
+			t.Fatalf("after %d tries without an answer: %v", len(digests), err)
+		}
+		answered <- true
+		run(func(cancel func()) Observer {
+			return Observer{
+				Sending: func(_ string, _ uint64, _ uint32, payload []byte) { sent = append(sent, payload) },
+				Receipt: func(r audit.Receipt, payload []byte) {
+					if r.Update != seal.UpdateDigest(payload) {
+						t.Error("the receipt is for other bytes")
+					}
+					time.AfterFunc(time.Second, cancel)
+				},
+			}
+		})
+		if len(sent) != 2 || !bytes.Equal(sent[0], sent[1]) {
+			t.Errorf("sent %d payloads, which differ", len(sent))
+		}
+		for _, d := range digests {
+			if d != seal.UpdateDigest(sent[0]) {
+				t.Error("another update was sent")
+			}
+		}
+		if _, err := os.Stat(spoolPath); !os.IsNotExist(err) {
+			t.Errorf("kept although it was answered: %v", err)
+		}
+	})
+}

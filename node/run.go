@@ -1,0 +1,169 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"choir.example/internal/platform/sockets"
+	"choir.example/node/internal/outbox"
+	"choir.example/node/internal/transport"
+	"choir.example/node/store"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Run works until ctx ends or the node leaves. It first finishes interrupted work, then polls for
+// tasks and releases. After ctx ends it returns nil, within half a second, in which it tells a
+// coordinator that it stops. An update under way stays in the spool.
+func (n *Node) Run(ctx context.Context) error {
+	if p := n.cfg.rules(); p.Protects() && p.Epsilon == 0 {
+		n.deps.Log.Warn("the policy admits private jobs of any epsilon; policy.epsilon sets a limit")
+	}
+	n.schedule.CheckPower(n.deps.Log)
+	if err := n.cfg.rules().CheckPeers(n.id.Public(), n.deps.Log); err != nil {
+		return fmt.Errorf("run node %s: %w", n.id.Name, err)
+	}
+	ctx, quit := context.WithCancel(ctx)
+	defer quit()
+	n.quit.Store(&quit)
+	defer n.quit.Store(nil)
+	defer context.AfterFunc(ctx, n.trainer.Programs.StopStarting)()
+	defer n.keepRows(ctx)()
+	n.releases.FinishRecalls()
+	n.releases.LoadSaved()
+	stop, err := n.serveAll()
+	if err != nil {
+		return fmt.Errorf("run node %s: %w", n.id.Name, err)
+	}
+	defer stop()
+	if f := n.deps.Observe.Started; f != nil {
+		f()
+	}
+	defer n.startBackground(ctx)()
+	defer n.releases.Start(ctx)()
+	defer n.followOrders(ctx)()
+	n.client.OnPollFailure = transport.PollFailure{Recover: n.member.RenewIfDue,
+		IsStranded: n.member.IsStranded, Revoked: n.orders.Inquire}
+	n.member.RenewIfDue(ctx)
+	defer n.settleClaims(ctx)()
+	stopSessions := n.sessions.Start(ctx)
+	finished, err := n.takeTasks(ctx)
+	stopSessions()
+	if err != nil {
+		return fmt.Errorf("run node %s: %w", n.id.Name, err)
+	}
+	n.sayGoodbye(ctx, finished)
+	return nil
+}
+
+// takeTasks polls and works until ctx ends. It returns the last finished attempt of each job.
+func (n *Node) takeTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ error) {
+	if err := n.worker.Start(ctx); err != nil {
+		return nil, err
+	}
+	// coordinators that replay their log offer old rounds again
+	finished = n.outbox.Journal.Finished(n.id.Root.NotBefore)
+	for ctx.Err() == nil {
+		if t := n.sessions.Upload(); t != nil {
+			n.work(ctx, t, finished)
+			n.sessions.Uploaded(t)
+			continue
+		}
+		sameMode := n.schedule.Unchanged()
+		reply, err := n.poll(ctx, finished)
+		if err != nil {
+			continue // ctx ended, or the request is out of date; poll retries all other errors
+		}
+		if err := n.worker.SettleStrategyState(reply.Ended); store.IsDiskFull(err) {
+			// coordinators report the end of the attempt again
+			n.deps.Log.Warn("state of a strategy not saved", "error", err)
+		} else if err != nil {
+			return nil, err
+		}
+		n.worker.SettleDoubts(reply.Task)
+		busy := false
+		if reply.Task != nil {
+			finished = outbox.Finish(finished, reply.Task.Key)
+			release := n.sessions.Claim(reply.Task)
+			busy = n.work(ctx, reply.Task, finished)
+			release()
+		}
+		if !busy {
+			n.rest(ctx, sameMode, reply)
+		}
+	}
+	return finished, nil
+}
+
+// serveAll serves on all ports and sockets until the returned function is called.
+func (n *Node) serveAll() (stop func(), err error) {
+	var stops []func()
+	if n.cfg.Control {
+		switch control, err := n.startControl(); {
+		case sockets.LacksUnix(err):
+			n.deps.Log.Warn("this Windows has no Unix sockets, so commands cannot reach the running " +
+				"node; stop it for them, or upgrade to Windows 10 version 1803")
+		case err != nil:
+			return nil, err
+		default:
+			stops = append(stops, control.serve(n))
+		}
+	}
+	if n.server != nil {
+		stops = append(stops, n.server.Start())
+	}
+	if n.health != nil {
+		stops = append(stops, n.health.start(n.deps.Log))
+	}
+	if n.scraped != nil {
+		stops = append(stops, n.startScraped())
+	}
+	return func() {
+		for _, stop := range stops {
+			stop()
+		}
+	}, nil
+}
+
+// sayGoodbye tells a coordinator that the node stops, so that no round waits for it, unless it has a
+// slow transfer to resume.
+func (n *Node) sayGoodbye(ctx context.Context, finished []*choirv1.RoundKey) {
+	if !n.env.sayGoodbye {
+		return
+	}
+	req := n.request(finished)
+	req.WaitMs, req.Leaving, req.Working = 0, true, n.worker.Interrupted()
+	req.Resting = true // for older coordinators, which do not know Leaving
+	n.client.Goodbye(context.WithoutCancel(ctx), req)
+}
+
+// followOrders obeys orders, and follows the heads that prove them, until ctx ends or the returned
+// function is called.
+func (n *Node) followOrders(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() { n.orders.Run(ctx) })
+	wg.Go(func() { n.witness.Run(ctx) })
+	return func() {
+		cancel()
+		wg.Wait()
+	}
+}
+
+// startBackground scrubs the store and compares releases with a model trained alone, until ctx ends
+// or the returned function is called.
+func (n *Node) startBackground(ctx context.Context) (stop func()) {
+	if !n.env.maintainRows {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() { n.scrub(ctx) })
+	if n.evaluator.TrainAlone {
+		wg.Go(func() { n.evaluator.Run(ctx, n.schedule) })
+	}
+	return func() {
+		cancel()
+		wg.Wait()
+	}
+}
