@@ -115,14 +115,14 @@ func (n *Node) settleClaims(ctx context.Context) (stop func()) {
 
 // serveBudget adds the handlers for Retire and Succeed.
 func (n *Node) serveBudget(mux *http.ServeMux) {
-	mux.HandleFunc("POST /v1/budget/retire", answering(func(r *http.Request) (any, error) {
+	mux.HandleFunc("POST /v1/budget/retire", jsonHandler(func(r *http.Request) (any, error) {
 		var successor string
 		if err := json.NewDecoder(r.Body).Decode(&successor); err != nil {
 			return nil, err
 		}
 		return n.budget.Retire(r.Context(), successor)
 	}))
-	mux.HandleFunc("POST /v1/budget/succeed", answering(func(r *http.Request) (any, error) {
+	mux.HandleFunc("POST /v1/budget/succeed", jsonHandler(func(r *http.Request) (any, error) {
 		var c Claim
 		if err := json.NewDecoder(r.Body).Decode(&c); err != nil {
 			return nil, err

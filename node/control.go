@@ -1,12 +1,8 @@
 package node
 
 import (
-	"bytes"
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -15,7 +11,6 @@ import (
 	"time"
 
 	"choir.example/internal/platform/osfile"
-	"choir.example/internal/platform/sockets"
 	"choir.example/model/data"
 	"choir.example/node/inference"
 )
@@ -82,9 +77,9 @@ func (c *control) serve(n *Node) (stop func()) {
 func (n *Node) controlHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/status",
-		answering(func(*http.Request) (any, error) { return n.runningStatus() }))
-	mux.HandleFunc("POST /v1/feedback", answering(n.takeFeedback))
-	mux.HandleFunc("POST /v1/leave", answering(n.takeLeave))
+		jsonHandler(func(*http.Request) (any, error) { return n.runningStatus() }))
+	mux.HandleFunc("POST /v1/feedback", jsonHandler(n.takeFeedback))
+	mux.HandleFunc("POST /v1/leave", jsonHandler(n.takeLeave))
 	n.serveData(mux)
 	n.serveRetention(mux)
 	n.serveBudget(mux)
@@ -113,8 +108,8 @@ func (n *Node) runningStatus() (*Status, error) {
 	return s, err
 }
 
-// answering returns a handler that replies with the result of f, or with its error.
-func answering(f func(*http.Request) (any, error)) http.HandlerFunc {
+// jsonHandler returns a handler that replies with the result of f, or with its error.
+func jsonHandler(f func(*http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v, err := f(r)
 		if err != nil {
@@ -127,122 +122,10 @@ func answering(f func(*http.Request) (any, error)) http.HandlerFunc {
 	}
 }
 
-// ErrNotRunning says that no node runs in a directory.
-var ErrNotRunning = errors.New("no node runs in this directory")
-
-var errOlderNode = errors.New("it runs an older version of choir; restart it with this one")
-
-// Controller sends commands to a running node.
-type Controller struct {
-	dir   string
-	http  *http.Client
-	table string // empty: the only one
-}
-
-// Control connects to the node that runs in a directory. If there is none, the error is
-// ErrNotRunning, and the caller can open the store.
-func Control(ctx context.Context, dir string) (*Controller, error) {
-	c := &Controller{dir: dir}
-	c.http = &http.Client{Transport: &http.Transport{
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return c.dial(ctx) },
-	}}
-	conn, err := c.dial(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return c, conn.Close()
-}
-
-// dial connects to the socket. Its error distinguishes a node that does not run from one that
-// cannot be reached.
-func (c *Controller) dial(ctx context.Context) (net.Conn, error) {
-	path := filepath.Join(c.dir, controlSocket)
-	dir, short, err := shortPath(path)
-	if err == nil {
-		defer dir.Close()
-		var d net.Dialer
-		var conn net.Conn
-		if conn, err = d.DialContext(ctx, "unix", short); err == nil {
-			return conn, nil
-		}
-	}
-	_, missing := os.Lstat(path) // Windows does not say so when it dials
-	if errors.Is(err, os.ErrNotExist) || errors.Is(missing, os.ErrNotExist) || sockets.IsRefused(err) {
-		return nil, fmt.Errorf("%s: %w", c.dir, ErrNotRunning)
-	}
-	return nil, fmt.Errorf("reach the node in %s: %w", c.dir, err)
-}
-
-// call sends a request and decodes the reply into out.
-func (c *Controller) call(ctx context.Context, method, path string, body io.Reader, out any) error {
-	resp, err := c.send(ctx, method, path, body)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	return json.NewDecoder(resp.Body).Decode(out)
-}
-
-// send sends a request and returns the response if it is good. Otherwise it returns the error in
-// the reply.
-func (c *Controller) send(
-	ctx context.Context, method, path string, body io.Reader,
-) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, "http://node"+path, body)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := c.http.Do(req)
-	if err != nil {
-		return nil, fmt.Errorf("ask the node in %s: %w", c.dir, err)
-	}
-	if resp.StatusCode == http.StatusOK {
-		return resp, nil
-	}
-	defer resp.Body.Close()
-	var said inference.ErrorReply
-	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&said); err != nil ||
-		said.Error == "" {
-		if resp.StatusCode == http.StatusNotFound {
-			return nil, fmt.Errorf("the node in %s answered %s: %w", c.dir, resp.Status, errOlderNode)
-		}
-		return nil, fmt.Errorf("the node in %s answered %s", c.dir, resp.Status)
-	}
-	return nil, said.Err()
-}
-
-// Status returns the node's status.
-func (c *Controller) Status(ctx context.Context) (*Status, error) {
-	s := &Status{}
-	return s, c.call(ctx, http.MethodGet, "/v1/status", nil, s)
-}
-
-// Schema returns the schema of the node's data, nil if there is none.
-func (c *Controller) Schema(ctx context.Context) (*data.Schema, error) {
-	var raw json.RawMessage
-	if err := c.call(ctx, http.MethodGet, c.path("schema"), nil, &raw); err != nil ||
-		string(raw) == "null" {
-		return nil, err
-	}
-	return data.ParseSchema(raw)
-}
-
 // takeFeedback handles POST /v1/feedback.
 func (n *Node) takeFeedback(r *http.Request) (any, error) {
 	if n.server == nil {
 		return nil, errors.New("this node serves no predictions")
 	}
 	return n.server.TakeFeedback(r.Body)
-}
-
-// Feedback sends the true outcome of a prediction to the node.
-func (c *Controller) Feedback(
-	ctx context.Context, f inference.Feedback,
-) (*inference.FeedbackTaken, error) {
-	body, err := json.Marshal(f)
-	if err != nil {
-		return nil, err
-	}
-	taken := &inference.FeedbackTaken{}
-	return taken, c.call(ctx, http.MethodPost, "/v1/feedback", bytes.NewReader(body), taken)
 }

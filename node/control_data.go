@@ -3,16 +3,12 @@ package node
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
-	"strings"
 
-	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node/inference"
 	"choir.example/node/store"
@@ -51,17 +47,17 @@ func (o Order) source() store.Source {
 // an older node would ignore the name.
 func (n *Node) serveData(mux *http.ServeMux) {
 	for _, at := range []string{" /v1/data/", " /v1/table/"} {
-		mux.HandleFunc("GET"+at+"schema", answering(n.giveSchema))
-		mux.HandleFunc("POST"+at+"schema", answering(n.takeSchema))
-		mux.HandleFunc("GET"+at+"list", answering(n.listImports))
-		mux.HandleFunc("POST"+at+"delete", answering(n.deleteImport))
-		mux.HandleFunc("POST"+at+"import", answering(n.takeImport))
+		mux.HandleFunc("GET"+at+"schema", jsonHandler(n.giveSchema))
+		mux.HandleFunc("POST"+at+"schema", jsonHandler(n.takeSchema))
+		mux.HandleFunc("GET"+at+"list", jsonHandler(n.listImports))
+		mux.HandleFunc("POST"+at+"delete", jsonHandler(n.deleteImport))
+		mux.HandleFunc("POST"+at+"import", jsonHandler(n.takeImport))
 		mux.HandleFunc("POST"+at+"backup", n.giveBackup)
-		mux.HandleFunc("POST"+at+"restore", answering(n.takeBackup))
-		mux.HandleFunc("POST"+at+"drop", answering(n.dropTable))
+		mux.HandleFunc("POST"+at+"restore", jsonHandler(n.takeBackup))
+		mux.HandleFunc("POST"+at+"drop", jsonHandler(n.dropTable))
 	}
 	mux.HandleFunc("GET /v1/data/tables",
-		answering(func(*http.Request) (any, error) { return n.tables.List(), nil }))
+		jsonHandler(func(*http.Request) (any, error) { return n.tables.List(), nil }))
 }
 
 // tableOf returns the name of a request's table; empty for the only one.
@@ -209,146 +205,4 @@ func (n *Node) takeBackup(r *http.Request) (any, error) {
 		return nil, err
 	}
 	return n.tables.Restore(r.Context(), tableOf(r), file, o.Unlock)
-}
-
-// order returns the body of a request.
-func order(what any, file io.Reader) (io.Reader, error) {
-	b, err := json.Marshal(what)
-	if err != nil {
-		return nil, err
-	}
-	return io.MultiReader(bytes.NewReader(append(b, '\n')), file), nil
-}
-
-// Table returns a controller for the data of a named table. Without a name, commands are for the
-// only table, and backups for all.
-func (c *Controller) Table(name string) *Controller {
-	named := *c
-	named.table = name
-	return &named
-}
-
-// path returns the path and query of a command on data.
-func (c *Controller) path(command string) string {
-	if c.table == "" {
-		return "/v1/data/" + command + "?"
-	}
-	return "/v1/table/" + command + "?table=" + url.QueryEscape(c.table)
-}
-
-// Tables describes the node's tables. See Tables.List.
-func (c *Controller) Tables(ctx context.Context) (all []store.Table, err error) {
-	err = c.call(ctx, http.MethodGet, "/v1/data/tables", nil, &all)
-	if !errors.Is(err, errOlderNode) {
-		return all, err
-	}
-	s, err := c.Status(ctx)
-	if err != nil || s.Schema == "" {
-		return []store.Table{}, err
-	}
-	return []store.Table{{Name: s.Schema, Rows: s.Rows, Damaged: s.Damaged}}, nil
-}
-
-// Drop destroys the table. See Tables.Drop.
-func (c *Controller) Drop(ctx context.Context) (gone store.Table, err error) {
-	err = c.call(ctx, http.MethodPost, c.path("drop"), nil, &gone)
-	return gone, err
-}
-
-// DropEmpty destroys the table if it has no imports. See Tables.DropEmpty.
-func (c *Controller) DropEmpty(ctx context.Context) (gone store.Table, err error) {
-	err = c.call(ctx, http.MethodPost, c.path("drop")+"&empty", nil, &gone)
-	return gone, err
-}
-
-// SetSchema sets the schema of a table. See Tables.SetSchema.
-func (c *Controller) SetSchema(ctx context.Context, schema *data.Schema) error {
-	err := c.call(ctx, http.MethodPost, c.path("schema"), bytes.NewReader(schema.Encode()),
-		&struct{}{})
-	// A node of an earlier version answers a field such as key with this text, and with no code.
-	if err != nil && strings.Contains(err.Error(), "parse schema: unknown field") {
-		return fmt.Errorf("the node in %s answered %w: %w", c.dir, err, errOlderNode)
-	}
-	return err
-}
-
-// List returns the imports. See Store.List.
-func (c *Controller) List(ctx context.Context) ([]store.Import, error) {
-	var out []store.Import
-	return out, c.call(ctx, http.MethodGet, c.path("list"), nil, &out)
-}
-
-// Delete deletes an import by its id or the start of the id. See Store.Delete.
-func (c *Controller) Delete(ctx context.Context, id string) (store.Import, error) {
-	var out store.Import
-	return out, c.call(ctx, http.MethodPost, c.path("delete")+"&id="+url.QueryEscape(id), nil, &out)
-}
-
-// Import imports a file. See Store.Import. It does not call the source's Progress.
-func (c *Controller) Import(
-	ctx context.Context, file io.Reader, src store.Source,
-) (store.Imported, error) {
-	return c.transfer(ctx, file, src, 0)
-}
-
-// ImportIDX imports images and their labels. length is the size of the images in bytes. See
-// Store.ImportIDX.
-func (c *Controller) ImportIDX(
-	ctx context.Context, images io.Reader, length int64, labels io.Reader,
-	src store.Source) (store.Imported, error) {
-	b, err := readLabels(labels)
-	if err != nil {
-		return store.Imported{}, err
-	}
-	if len(b) == 0 {
-		return store.Imported{},
-			errkind.Of(fmt.Errorf("import %s: the label file %s is empty", src.Name, src.Labels),
-				store.ErrNotImported)
-	}
-	return c.transfer(ctx, io.MultiReader(bytes.NewReader(b), io.LimitReader(images, length)), src,
-		int64(len(b)))
-}
-
-func (c *Controller) transfer(
-	ctx context.Context, file io.Reader, src store.Source, labels int64,
-) (out store.Imported, err error) {
-	body, err := order(Order{Name: src.Name, LabelsName: src.Labels, Part: src.Part,
-		Shares: src.Shares, Format: src.Format, CSV: src.CSV, Positive: src.Positive, Size: src.Size,
-		Labels: labels, Overlap: src.Overlap}, file)
-	if err != nil {
-		return out, err
-	}
-	return out, c.call(ctx, http.MethodPost, c.path("import"), body, &out)
-}
-
-// Backup writes a backup of the store to w. See Store.Backup.
-func (c *Controller) Backup(ctx context.Context, w io.Writer, lock seal.Lock) error {
-	body, err := order(lock, http.NoBody)
-	if err != nil {
-		return err
-	}
-	resp, err := c.send(ctx, http.MethodPost, c.path("backup"), body)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if _, err := io.Copy(w, resp.Body); err != nil {
-		return fmt.Errorf("the backup stopped early; the node's log says why: %w", err)
-	}
-	return nil
-}
-
-// Restore restores a backup into the node's store. See Store.Restore.
-func (c *Controller) Restore(
-	ctx context.Context, file io.Reader, unlock seal.Unlock, size int64,
-) ([]store.Import, error) {
-	body, err := order(struct {
-		Unlock seal.Unlock
-		Size   int64
-	}{unlock, size}, file)
-	if err != nil {
-		return nil, err
-	}
-	var out []store.Import
-	return out, c.call(ctx, http.MethodPost, c.path("restore"), body, &out)
 }

@@ -38,7 +38,8 @@ func TestDeclineIsTold(t *testing.T) {
 		// by round: a poll that the change of data ends says what the next one repeats
 		told := map[uint64]string{}
 		changed := false
-		s := &fedtest.Service{OnPoll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply,
+		s := &fedtest.Service{OnPoll: func(ctx context.Context,
+			r *choirv1.PollRequest) (*choirv1.PollReply,
 			error) {
 			mu.Lock()
 			defer mu.Unlock() // one node polls once at a time

@@ -176,7 +176,8 @@ func TestEnrolRefusesBadTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
 		p.Coordinator("c1",
-			&fedtest.Service{OnEnrol: func(context.Context, *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
+			&fedtest.Service{OnEnrol: func(context.Context, *choirv1.EnrolRequest) (*choirv1.EnrolReply,
+				error) {
 				t.Error("a coordinator was asked")
 				return nil, errors.New("no")
 			}})
@@ -229,47 +230,54 @@ func TestEnrolTrustsTheTokenOnly(t *testing.T) {
 		}, "the server is node n"},
 		"reply with another root": {func(p, foreign *testFederation) {
 			p.Coordinator("c1",
-				&fedtest.Service{OnEnrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
+				&fedtest.Service{OnEnrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply,
+					error) {
 					return &choirv1.EnrolReply{Chain: certify(foreign, r.Name, r.PublicKey),
 						Root: foreign.Root.Certificate().Raw}, nil
 				}})
 		}, "reply's root is neither the token's"},
 		"certificate of another root": {func(p, foreign *testFederation) {
 			p.Coordinator("c1",
-				&fedtest.Service{OnEnrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
+				&fedtest.Service{OnEnrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply,
+					error) {
 					return &choirv1.EnrolReply{Chain: certify(foreign, r.Name, r.PublicKey),
 						Root: p.Root.Certificate().Raw}, nil
 				}})
 		}, "c1: "},
 		"certificate for another name": {func(p, _ *testFederation) {
 			p.Coordinator("c1",
-				&fedtest.Service{OnEnrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
+				&fedtest.Service{OnEnrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply,
+					error) {
 					return &choirv1.EnrolReply{Chain: certify(p, "node-02", r.PublicKey),
 						Root: p.Root.Certificate().Raw}, nil
 				}})
 		}, "certificate is for node node-02"},
 		"certificate for another key": {func(p, _ *testFederation) {
 			p.Coordinator("c1",
-				&fedtest.Service{OnEnrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
+				&fedtest.Service{OnEnrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply,
+					error) {
 					return &choirv1.EnrolReply{Chain: certify(p, r.Name, fedtest.Public(p.Key())),
 						Root: p.Root.Certificate().Raw}, nil
 				}})
 		}, "certificate is for node node-01"},
 		"no certificate": {func(p, _ *testFederation) {
 			p.Coordinator("c1",
-				&fedtest.Service{OnEnrol: func(context.Context, *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
+				&fedtest.Service{OnEnrol: func(context.Context, *choirv1.EnrolRequest) (*choirv1.EnrolReply,
+					error) {
 					return &choirv1.EnrolReply{Root: p.Root.Certificate().Raw}, nil
 				}})
 		}, "c1: "},
 		"refusal": {func(p, _ *testFederation) {
 			p.Coordinator("c1",
-				&fedtest.Service{OnEnrol: func(context.Context, *choirv1.EnrolRequest) (*choirv1.EnrolReply, error) {
+				&fedtest.Service{OnEnrol: func(context.Context, *choirv1.EnrolRequest) (*choirv1.EnrolReply,
+					error) {
 					return nil, status.Error(codes.PermissionDenied, "the token is not known")
 				}})
 		}, "the token is not known"},
 		"silence": {func(p, _ *testFederation) {
 			p.Coordinator("c1",
-				&fedtest.Service{OnEnrol: func(ctx context.Context, _ *choirv1.EnrolRequest) (*choirv1.EnrolReply,
+				&fedtest.Service{OnEnrol: func(ctx context.Context,
+					_ *choirv1.EnrolRequest) (*choirv1.EnrolReply,
 					error) {
 					<-ctx.Done()
 					return nil, ctx.Err()

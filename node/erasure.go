@@ -82,7 +82,7 @@ type forgetRequest struct {
 // serveRetention adds the handlers that show, erase and expire rows.
 func (n *Node) serveRetention(mux *http.ServeMux) {
 	handle := func(name string, f func(context.Context, forgetRequest) (any, error)) {
-		mux.HandleFunc("POST /v1/data/"+name, answering(func(r *http.Request) (any, error) {
+		mux.HandleFunc("POST /v1/data/"+name, jsonHandler(func(r *http.Request) (any, error) {
 			var q forgetRequest
 			if _, _, err := ordered(r, &q); err != nil {
 				return nil, err

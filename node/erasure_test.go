@@ -44,7 +44,8 @@ func TestALyingCoordinatorErasesNothing(t *testing.T) {
 				&fedtest.Service{Register: func(r *grpc.Server) { choirv1.RegisterOrdersServer(r, liar) }})
 			s.Open(p.Federation, "c2", "c3")
 			n := p.node(t.TempDir(), func(c *Config, _ *Deps) { c.Erasures.Delay = 5 * time.Minute }, "c1")
-			n.member.UpdateRoster(t.Context(), &choirv1.PollReply{Roster: fedtest.RosterOf(1, s.Coordinators, "c1", "c2")})
+			n.member.UpdateRoster(t.Context(),
+				&choirv1.PollReply{Roster: fedtest.RosterOf(1, s.Coordinators, "c1", "c2")})
 			table := fedtest.Customers(t, n.tables, 1, 1)
 
 			secret, _ := ownerid.Pack("1")

@@ -36,12 +36,14 @@ func (w *withdrawals) Withdraw(
 func TestALyingCoordinatorGivesNoReceipt(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p, s, liar, dir := newTestFederation(t, "test"), fedtest.NewPublisher(), &withdrawals{}, t.TempDir()
+		p, s, liar, dir := newTestFederation(t, "test"), fedtest.NewPublisher(), &withdrawals{},
+			t.TempDir()
 		s.Coordinators["c1"] = p.Coordinator("c1",
 			&fedtest.Service{Register: func(r *grpc.Server) { choirv1.RegisterWithdrawalsServer(r, liar) }})
 		s.Open(p.Federation, "c2", "c3")
 		n := p.node(dir, nil, "c1", "c2")
-		n.member.UpdateRoster(t.Context(), &choirv1.PollReply{Roster: fedtest.RosterOf(1, s.Coordinators, "c1", "c2")})
+		n.member.UpdateRoster(t.Context(),
+			&choirv1.PollReply{Roster: fedtest.RosterOf(1, s.Coordinators, "c1", "c2")})
 		table := fedtest.Customers(t, n.tables, 1, 1)
 		for lie, prove := range map[string]func(*audit.Withdrawn) audit.Proof{
 			"a majority is 2": func(w *audit.Withdrawn) audit.Proof { return s.Prove(w, "c1") },

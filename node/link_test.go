@@ -16,7 +16,8 @@ import (
 func TestEagerNodeLeavesASilentCoordinator(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p, one, two := newTestFederation(t, "test"), &fedtest.PollRecorder{Later: make(chan *choirv1.Task)}, &fedtest.PollRecorder{}
+		p, one, two := newTestFederation(t, "test"),
+			&fedtest.PollRecorder{Later: make(chan *choirv1.Task)}, &fedtest.PollRecorder{}
 		var asked atomic.Int64
 		cred := p.Certify("coordinator", "c1")
 		s := one.Service(p.StatisticsTask(cred, "c1"))
@@ -24,7 +25,8 @@ func TestEagerNodeLeavesASilentCoordinator(t *testing.T) {
 		p.Serve("c1", cred, p.Root, s)
 		p.Coordinator("c2", two.Service())
 		halt := &fedtest.Halt{}
-		n := p.node(t.TempDir(), func(_ *Config, d *Deps) { d.Dial = halt.Over(d.Dial, "c1") }, "c1", "c2")
+		n := p.node(t.TempDir(), func(_ *Config, d *Deps) { d.Dial = halt.Over(d.Dial, "c1") }, "c1",
+			"c2")
 		defer started(t, n)()
 		time.Sleep(transport.EagerTime + time.Second)
 		if got := asked.Load(); got < 25 || got > 30 {

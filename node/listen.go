@@ -18,9 +18,9 @@ const (
 	progressEvery = 5 * time.Second        // in a long task; at first more often
 )
 
-// work does a task and reports whether to poll again at once. Meanwhile the node goes on polling: it
-// tells its progress, follows releases, sends the masked updates of other rounds, and stops the task
-// when its round is over.
+// work does a task and reports whether to poll again at once. Meanwhile the node goes on polling:
+// it tells its progress, follows releases, sends the masked updates of other rounds, and stops the
+// task when its round is over.
 func (n *Node) work(ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey) (ok bool) {
 	defer n.client.NoteTaskEnd()
 	if !n.env.pollDuringTask {

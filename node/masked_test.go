@@ -181,7 +181,8 @@ func TestGuardPinnedNodeAmongStrangers(t *testing.T) {
 			c.offer(task, victim)
 			c.wantDecline(victim, task, stepKeys, text)
 		}
-		if m := fedtest.Must(victim.Status()).Masks; m.Peers != 1 || !strings.Contains(m.Trouble, "needs 2") {
+		if m := fedtest.Must(victim.Status()).Masks; m.Peers != 1 ||
+			!strings.Contains(m.Trouble, "needs 2") {
 			t.Errorf("%+v", m)
 		}
 	})
@@ -253,7 +254,8 @@ func TestPolicyHoldsBackAPlainSpool(t *testing.T) {
 		m, masked := all[0], c.task(1, 1, 1)
 		plain, h := proto.CloneOf(masked), m.header(masked)
 		fedtest.WithSettings(func(s *fedavg.Settings) { s.Privacy.Updates = "" })(plain)
-		c.ok(m.outbox.Spool.Put(h, (&fedavg.Payload{Header: h, Update: fedavg.Update{Weight: 1}}).Encode()))
+		c.ok(m.outbox.Spool.Put(h, (&fedavg.Payload{Header: h,
+			Update: fedavg.Update{Weight: 1}}).Encode()))
 		m.tune = func(cfg *Config, _ *Deps) { cfg.Policy.Updates = "masked" }
 		c.restart(m)
 		c.offer(plain, m)
@@ -291,7 +293,8 @@ func TestGuardUsedRoundAfterARestore(t *testing.T) {
 		task := c.task(6, 2, 1)
 		c.offer(task, m)
 		c.wantDecline(m, task, stepKeys, "unmasked rounds is damaged")
-		if why := fedtest.Must(m.Status()).Declined[0].Reason; !strings.Contains(why, "a copy of "+record) {
+		if why := fedtest.Must(m.Status()).Declined[0].Reason; !strings.Contains(why,
+			"a copy of "+record) {
 			t.Error(why)
 		}
 	})
@@ -354,7 +357,8 @@ func TestRecurringSumsMayLoseANode(t *testing.T) {
 	})
 }
 
-// The round after a void one has the same model. Nodes that helped to unmask do not measure it again.
+// The round after a void one has the same model. Nodes that helped to unmask do not measure it
+// again.
 func TestNoSecondEvaluationAfterAVoidRound(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
@@ -448,7 +452,8 @@ func TestGuardAnswersDuringAnotherJob(t *testing.T) {
 				t.Fatalf("%v: answers of %03b", step, a.all(step).Senders())
 			}
 		}
-		if s := fedtest.Must(all[0].Status()); !strings.Contains(s.Doing, "job other") || s.Resting == "" {
+		if s := fedtest.Must(all[0].Status()); !strings.Contains(s.Doing, "job other") ||
+			s.Resting == "" {
 			t.Errorf("it does %q, and rests: %q", s.Doing, s.Resting)
 		}
 		a.unmask()
@@ -555,7 +560,10 @@ func TestMaskedStrategyStateFollowsTheNode(t *testing.T) {
 	t.Parallel()
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		task := c.task(1, 1, 1)
-		fedtest.WithSettings(func(s *fedavg.Settings) { s.Strategy.Name, s.Privacy.Clip = "scaffold", 0 })(task)
+		fedtest.WithSettings(func(s *fedavg.Settings) {
+			s.Strategy.Name, s.Privacy.Clip = "scaffold",
+				0
+		})(task)
 		c.offer(task, all[3]) // it is in no group
 		a := c.open(task, stepUnmask, all[:3]...)
 		a.unmask()
@@ -639,7 +647,8 @@ func TestStartChecksPeers(t *testing.T) {
 		p, path := newTestFederation(t, "test"), filepath.Join(t.TempDir(), "peers")
 		n := p.node(t.TempDir(), func(c *Config, _ *Deps) { c.Policy.Peers = path }, "c1")
 		nodetest.WantError(t, n.Run(t.Context()), path, "choir node fingerprint")
-		if err := os.WriteFile(path, []byte(masking.Fingerprint(fedtest.Public(p.Key()))), 0o600); err != nil {
+		if err := os.WriteFile(path, []byte(masking.Fingerprint(fedtest.Public(p.Key()))),
+			0o600); err != nil {
 			t.Fatal(err)
 		}
 		started(t, n)()

@@ -42,7 +42,8 @@ func (a *attempt) prepare(t *choirv1.Task) *attempt {
 		announced = append(announced,
 			fedtest.Must(secagg.ReadKeys(work, m.name, m.key, a.message(m, early.Task, stepKeys))))
 	}
-	early.roster, _ = secagg.Arrange(a.Key.Job, work, encoding.Terms(jobspec.Declare(a.Job).Masks), announced, nil)
+	early.roster, _ = secagg.Arrange(a.Key.Job, work, encoding.Terms(jobspec.Declare(a.Job).Masks),
+		announced, nil)
 	for _, m := range a.in {
 		a.ask(m, early.Task, stepShares, early.roster.Groups[0].Message())
 	}
@@ -148,7 +149,8 @@ func TestGuardAdoptedRoundBindsModelAndWeight(t *testing.T) {
 			c.ask(m, a.Task, stepConfirm, survivors)
 		}
 		c.settle()
-		c.ask(victim, a.Task, stepUnmask, fedtest.Must(a.roster.Groups[0].Certificate(a.all(stepConfirm))))
+		c.ask(victim, a.Task, stepUnmask,
+			fedtest.Must(a.roster.Groups[0].Certificate(a.all(stepConfirm))))
 		c.settle()
 		c.wantDecline(victim, a.Task, stepUnmask, "it refuses to unmask")
 	})

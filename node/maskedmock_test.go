@@ -93,7 +93,8 @@ func newPuppet(t *testing.T, nodes int, tune func(*Config, *Deps)) *puppet {
 	c := &puppet{t: t, p: newTestFederation(t, "test"), changed: make(chan struct{}),
 		models: map[string][]byte{}, messages: map[slot][]byte{},
 		replies: map[slot]*choirv1.ExchangeReply{}, closed: map[slot]bool{}}
-	c.service = &fedtest.Service{OnPoll: c.poll, OnUpload: c.upload, OnOutcome: c.outcome, OnBlob: c.blob, Masking: c}
+	c.service = &fedtest.Service{OnPoll: c.poll, OnUpload: c.upload, OnOutcome: c.outcome,
+		OnBlob: c.blob, Masking: c}
 	c.cred = c.p.Coordinator("c1", c.service)
 	c.epoch = fedtest.Must(seal.NewEpochKey(1))
 	for i := range nodes {
@@ -399,11 +400,13 @@ func (a *attempt) unmask() *fedavg.Sum {
 		fedtest.Must(sum.AddFrom(bytes.NewReader(payload), int64(len(payload))))
 		answers[i] = a.shares(m)
 		plain = append(plain,
-			fedtest.Must(round.Hold(&fedtest.Must(fedavg.DecodePayload(m.held)).Update, training.NodeSeed(a.Task, m.name))))
+			fedtest.Must(round.Hold(&fedtest.Must(fedavg.DecodePayload(m.held)).Update,
+				training.NodeSeed(a.Task, m.name))))
 	}
 	total, _, err := masked.Unmask(a.t.Context(), 0, sum, a.all(stepShares), answers)
 	a.ok(err)
-	want := fedtest.Must(round.Unmasked(a.roster.Unit, a.roster.Groups[0].Evaluates(sharers), plain...))
+	want := fedtest.Must(round.Unmasked(a.roster.Unit, a.roster.Groups[0].Evaluates(sharers),
+		plain...))
 	if fmt.Sprint(total) != fmt.Sprint(want) {
 		a.t.Errorf("the sum is\n%v, want\n%v", total, want)
 	}

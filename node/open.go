@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"path/filepath"
 	"time"
 
@@ -25,7 +24,6 @@ import (
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
-	choirv1 "choir.example/proto/choir/v1"
 )
 
 // open opens files and ports, and connects the parts. It opens the tables first, because only one
@@ -198,9 +196,7 @@ func (n *Node) connectWorker() {
 	n.sessions = masking.New(masking.Deps{
 		Key: n.id.Key, Rand: n.deps.Rand, Log: n.deps.Log, Records: n.trainer.Records,
 		Ended: n.worker.SessionEnded, Step: n.observeStep, Masked: n.observeMasked,
-		Exchange: func(ctx context.Context, r *choirv1.ExchangeRequest) (*choirv1.ExchangeReply, error) {
-			return n.client.Exchange(ctx, r, n.cfg.Poll)
-		},
+		Exchange: n.exchange,
 	})
 	n.worker.Sessions, n.trainer.Sessions, n.trainer.Fetch = n.sessions, n.sessions, fetcher.Fetch
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/binary"
 	"encoding/hex"
 	"os"
 	"path/filepath"
@@ -73,14 +74,18 @@ func newRecallScene(t *testing.T) *recallScene {
 	}
 	s.rel = s.Add(t, nodetest.Model(t, "toy", 1), 1)
 	s.n = s.follower(s.Publisher, t.TempDir(), "c1", "c2", "c3")
-	if !s.n.releases.Take(t.Context(), fedtest.Ref("toy", 1)) {
-		t.Fatalf("release 1 is not served:\n%s", s.Log)
-	}
+	// It has the release from an earlier run, and has seen no head of the log.
+	id := s.rel.Variants[0].Blob
+	nodetest.WriteFile(t, releaseFile(s.n),
+		slices.Concat(binary.BigEndian.AppendUint64(nil, 1), id[:], s.Blobs[string(id[:])]))
+	s.n.releases.LoadSaved()
+	serves(t, s.n, nodetest.Model(t, "toy", 1), 1)
 	return s
 }
 
 func (s *recallScene) recallBy(name string, who *seal.Credential) *audit.Order {
-	o := &audit.Order{Cluster: "test", Number: 1, Action: audit.OrderRecall, Reason: "why", Model: "toy",
+	o := &audit.Order{Cluster: "test", Number: 1, Action: audit.OrderRecall, Reason: "why",
+		Model:   "toy",
 		Version: 1, Job: s.rel.Job, Blobs: s.rel.Blobs(), By: name, TimeMS: time.Now().UnixMilli()}
 	o.Sign(who)
 	return o
@@ -104,7 +109,10 @@ func (s *recallScene) hearFor(d time.Duration) {
 func TestForgedOrdersAreRefused(t *testing.T) {
 	t.Parallel()
 	for name, lie := range map[string]func(s *recallScene) audit.Proof{
-		"one coordinator signed the head": func(s *recallScene) audit.Proof { return s.Prove(s.recall(), "c1") },
+		"one coordinator signed the head": func(s *recallScene) audit.Proof {
+			return s.Prove(s.recall(),
+				"c1")
+		},
 		"it is not in the log": func(s *recallScene) audit.Proof {
 			p := s.Prove(s.rel)
 			p.Record = audit.Encode(s.recall())
@@ -174,7 +182,8 @@ func TestRecallPassesALiarAndLasts(t *testing.T) {
 		write(slices.Concat(copies, others)...)
 		s.hearFor(time.Minute)
 		for _, name := range slices.Concat(copies, others, []string{"release-746f79.choir"}) {
-			if _, err := os.Stat(filepath.Join(n.cfg.Dir, name)); (err == nil) != slices.Contains(others, name) {
+			if _, err := os.Stat(filepath.Join(n.cfg.Dir, name)); (err == nil) != slices.Contains(others,
+				name) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
@@ -226,7 +235,8 @@ func TestRecallInterruptsADownload(t *testing.T) {
 		synctest.Wait()
 		s.n.orders.Hear(oneOrder)
 		synctest.Wait()
-		if _, confirmed := slow.Orders.(*orderDesk).seen(); len(confirmed) != 1 || len(s.n.server.InUse()) > 0 {
+		if _, confirmed := slow.Orders.(*orderDesk).seen(); len(confirmed) != 1 ||
+			len(s.n.server.InUse()) > 0 {
 			t.Errorf("confirmed %v, serves %v", confirmed, s.n.server.InUse())
 		}
 	})

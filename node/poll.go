@@ -25,7 +25,8 @@ func (n *Node) request(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 func (n *Node) requestDuringTask(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 	req := &choirv1.PollRequest{
 		Finished: finished, WaitMs: uint64(n.cfg.Poll.Milliseconds()), Versions: n.releases.Versions(),
-		Resting: n.schedule.Rests() != "", Protocol: protocol.Current, Serving: n.releases.CanarySums(), Report: n.report(),
+		Resting: n.schedule.Rests() != "", Protocol: protocol.Current,
+		Serving: n.releases.CanarySums(), Report: n.report(),
 		Declined: n.sessions.Declines(), LastOrder: n.orders.LastHeard(),
 	}
 	req.Roster = n.member.KnownRoster()
@@ -54,8 +55,8 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) (*choirv1
 	return reply, err
 }
 
-// forgetEnded removes the kept blobs of jobs that have ended. While the node has a release to take it
-// waits, because that is usually one of the candidates.
+// forgetEnded removes the kept blobs of jobs that have ended. While the node has a release to take
+// it waits, because that is usually one of the candidates.
 func (n *Node) forgetEnded(req *choirv1.PollRequest, reply *choirv1.PollReply) {
 	if n.releases.HasQueued() {
 		return
@@ -116,7 +117,7 @@ func (n *Node) rest(ctx, sameMode context.Context, reply *choirv1.PollReply) {
 }
 
 // idle returns how long to wait after a poll without finished work: as long as the coordinator
-// asked, but at least firstBackoff, so that the node does not spin.
+// asked, but at least transport.FirstBackoff, so that the node does not spin.
 func idle(reply *choirv1.PollReply) time.Duration {
 	return max(time.Duration(min(reply.ComeBackMs, 30_000))*time.Millisecond, transport.FirstBackoff)
 }

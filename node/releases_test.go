@@ -28,7 +28,8 @@ import (
 func (p *testFederation) follower(s *fedtest.Publisher, dir string, addresses ...string) *Node {
 	n := p.node(dir, func(c *Config, _ *Deps) { c.Variant, c.HTTP = "float32", "127.0.0.1:0" },
 		addresses...)
-	n.member.UpdateRoster(context.Background(), &choirv1.PollReply{Roster: fedtest.RosterOf(1, s.Coordinators, slices.Sorted(maps.Keys(s.Coordinators))...)})
+	n.member.UpdateRoster(context.Background(), &choirv1.PollReply{Roster: fedtest.RosterOf(1,
+		s.Coordinators, slices.Sorted(maps.Keys(s.Coordinators))...)})
 	return n
 }
 
@@ -38,7 +39,8 @@ func serves(t testing.TB, n *Node, m *model.Model, version uint64) {
 	_, id := nodetest.Encode(t, m)
 	want := inference.ModelInUse{Name: m.Name, Version: version, Variant: m.Variant,
 		Digest: hex.EncodeToString(id[:])}
-	if got := n.server.InUse(); !slices.Contains(got, want) || n.releases.Versions()[m.Name] != version {
+	if got := n.server.InUse(); !slices.Contains(got, want) ||
+		n.releases.Versions()[m.Name] != version {
 		t.Errorf("serves %+v, holds %v, want %+v", got, n.releases.Versions(), want)
 	}
 }
@@ -87,13 +89,15 @@ func (s *shop) release(t *testing.T, n *Node, m *model.Model, version uint64) {
 
 // offer lets a node hear of a release and try it. It needs virtual time.
 func (s *shop) offer(t *testing.T, n *Node, version uint64) {
-	n.releases.Hear(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy", version)},
+	n.releases.Hear(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy",
+		version)},
 		Canaries: s.canaries})
 	defer n.releases.Start(t.Context())()
 	synctest.Wait()
 }
 
-// A node that cannot take a release is not ready and serves the old one, until the offer is withdrawn.
+// A node that cannot take a release is not ready and serves the old one, until the offer is
+// withdrawn.
 func TestNotReadyWithoutReleases(t *testing.T) {
 	t.Parallel()
 	good, _ := fedtest.GoodAndBadModel(t)

@@ -36,7 +36,10 @@ func TestSameBytesAfterARestart(t *testing.T) {
 			}
 			return fedtest.Hold(ctx, r)
 		}
-		s.OnOutcome = func(*choirv1.OutcomeRequest) (*choirv1.Outcome, error) { return fedtest.PendingOutcome, nil }
+		s.OnOutcome = func(*choirv1.OutcomeRequest) (*choirv1.Outcome,
+			error) {
+			return fedtest.PendingOutcome, nil
+		}
 		var digests [][32]byte
 		answered := make(chan bool, 1)
 		s.OnUpload = func(stream choirv1.Nodes_UploadServer) error {

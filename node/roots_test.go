@@ -92,7 +92,8 @@ func TestForgedRootIsNotLearnt(t *testing.T) {
 	p, other := newTestFederation(t, "test"), newTestFederation(t, "test")
 	n := p.node(t.TempDir(), nil, "c1")
 	other.Rotate()
-	p.Serve("forged", other.Certify(seal.RoleCoordinator, "c1"), other.Root, fedtest.NewPublisher().Service())
+	p.Serve("forged", other.Certify(seal.RoleCoordinator, "c1"), other.Root,
+		fedtest.NewPublisher().Service())
 	if err := n.handshake(t, p, "forged"); !errors.Is(err, seal.ErrForeign) {
 		t.Errorf("a stranger: %v", err)
 	}

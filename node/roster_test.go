@@ -53,7 +53,8 @@ func TestNodeThatRefusesARosterIsQuiet(t *testing.T) {
 				p.ServeRosters(name, &fedtest.RosterServer{Cred: cred, Chain: chain})
 			}
 			var line slowline.Line
-			n := p.holding(old.Link(5, all), func(_ *Config, deps *Deps) { deps.Dial = line.Over(deps.Dial) })
+			n := p.holding(old.Link(5, all),
+				func(_ *Config, deps *Deps) { deps.Dial = line.Over(deps.Dial) })
 			time.Sleep(x.age)
 			ctx, cancel := context.WithTimeout(t.Context(), day)
 			defer cancel()

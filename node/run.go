@@ -125,8 +125,8 @@ func (n *Node) serveAll() (stop func(), err error) {
 	}, nil
 }
 
-// sayGoodbye tells a coordinator that the node stops, so that no round waits for it, unless it has a
-// slow transfer to resume.
+// sayGoodbye tells a coordinator that the node stops, so that no round waits for it, unless it has
+// a slow transfer to resume.
 func (n *Node) sayGoodbye(ctx context.Context, finished []*choirv1.RoundKey) {
 	if !n.env.sayGoodbye {
 		return

@@ -54,13 +54,15 @@ func TestGoodbyeIsShort(t *testing.T) {
 	for name, c := range map[string]struct {
 		second bool // answers
 		want   time.Duration
-	}{"the second hears it": {true, transport.GoodbyeTimeout}, "nobody does": {false, 2 * transport.GoodbyeTimeout}} {
+	}{"the second hears it": {true, transport.GoodbyeTimeout},
+		"nobody does": {false, 2 * transport.GoodbyeTimeout}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := newTestFederation(t, "test")
 				var heard atomic.Int64
 				silent := func(answers bool) *fedtest.Service {
-					return &fedtest.Service{OnPoll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply,
+					return &fedtest.Service{OnPoll: func(ctx context.Context,
+						r *choirv1.PollRequest) (*choirv1.PollReply,
 						error) {
 						if !r.Leaving {
 							return fedtest.Hold(ctx, r)

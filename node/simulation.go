@@ -9,9 +9,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Simulation is the world of the nodes of an experiment. Its nodes run in one process, have no data of their own and
-// take turns in a few slots. The Simulation decides what time and data decide in a deployment. Nodes call
-// it concurrently.
+// Simulation supplies the nodes of an experiment. They run in one process, have no data
+// of their own and take turns in a few slots. The Simulation decides what time and data decide in a
+// deployment. Nodes call it concurrently.
 type Simulation interface {
 	// Part returns how many local epochs a node trains in a round, 0 for as many as the job wants. If
 	// absent is not empty, the node sends nothing, and absent says why.
@@ -20,8 +20,8 @@ type Simulation interface {
 	// until it calls Return.
 	Take(ctx context.Context, node string) (*Slot, error)
 	// Computed receives each update that a node computes in a training round, or the error. It may
-	// read u until it returns. If substitute is nil, the node sends u. Otherwise it returns its slot and
-	// sends the result of substitute, which may wait for other nodes.
+	// read u until it returns. If substitute is nil, the node sends u. Otherwise it returns its slot
+	// and sends the result of substitute, which may wait for other nodes.
 	Computed(node string, round uint64, u *fedavg.Update,
 		err error) (substitute func(ctx context.Context) (*fedavg.Update, error))
 	// Return frees a slot.
@@ -52,8 +52,8 @@ type Lab = Simulation
 // Deprecated: Use Slot.
 type Place = Slot
 
-// environment has all that differs between a deployment and a simulation. New makes it once; no part
-// of the node asks which of the two it is in.
+// environment has all that differs between a deployment and a simulation. New makes it once; no
+// part of the node asks which of the two it is in.
 type environment struct {
 	host       training.Host
 	tensors    training.Tensors
@@ -74,8 +74,9 @@ type environment struct {
 
 // newEnvironment returns the environment of a node. s is nil in a deployment.
 //
-// Simulated nodes are many, and share one process. Their rounds wait for all of them, the simulation
-// decides who takes part, and one that continues after a stop works as if it had never stopped.
+// Simulated nodes are many, and share one process. Their rounds wait for all of them, the
+// simulation decides who takes part, and one that continues after a stop works as if it had never
+// stopped.
 func newEnvironment(s Simulation, node string) environment {
 	if s == nil {
 		return environment{timeEpochs: true, durable: true, keepTransfers: true, keepAllBlobs: true,

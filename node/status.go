@@ -54,7 +54,7 @@ type Status struct {
 	Masks *MaskPolicy `json:"masks,omitempty"`
 	// masked rounds that the node is in now
 	Masking []MaskedRound `json:"masking,omitempty"`
-	// what the federation's models are worth to this node; stays on this machine
+	// how the federation's models do on this node's rows; stays on this machine
 	Worth []LocalEvaluation `json:"worth,omitempty"`
 	// what the node tells coordinators about its predictions, while they try out a release on some
 	// nodes
@@ -88,7 +88,8 @@ func (n *Node) Status() (*Status, error) {
 		CertificateExpires: n.client.Leaf().NotAfter,
 		Damaged:            n.tables.Damage(), Trainer: n.trainer.Programs.Describe(),
 		Spent:   n.budget.spent(),
-		Resting: n.schedule.Rests(), Sent: n.outbox.Journal.All(), Worth: localEvaluations(n.evaluator.Results()),
+		Resting: n.schedule.Rests(), Sent: n.outbox.Journal.All(),
+		Worth: localEvaluations(n.evaluator.Results()),
 	}
 	if only, err := n.tables.Find(""); err == nil {
 		s.Schema = only.Schema().Name
@@ -108,7 +109,8 @@ func (n *Node) Status() (*Status, error) {
 	if n.server != nil {
 		s.Models, s.Serving = n.server.InUse(), n.releases.Servings()
 	}
-	s.Jobs, s.Masks, s.Masking = jobParts(s.Sent), n.cfg.rules().MaskPolicy(n.id.Public()), n.sessions.Rounds()
+	s.Jobs = jobParts(s.Sent)
+	s.Masks, s.Masking = n.cfg.rules().MaskPolicy(n.id.Public()), n.sessions.Rounds()
 	s.Doing, s.Declined = n.worker.Progress.Status()
 	return s, err
 }

@@ -101,7 +101,8 @@ func TestUnfitIsQuietAndBounded(t *testing.T) {
 		defer started(t, n)()
 		time.Sleep(time.Second)
 		last := heard.Last()
-		if len(last.Unfit) != worker.MaxUnfit || last.Unfit[worker.MaxUnfit-1].Job != fmt.Sprint("job-", worker.MaxUnfit+5) {
+		if len(last.Unfit) != worker.MaxUnfit ||
+			last.Unfit[worker.MaxUnfit-1].Job != fmt.Sprint("job-", worker.MaxUnfit+5) {
 			t.Errorf("it speaks of %d jobs", len(last.Unfit))
 		}
 		before := len(heard.All())

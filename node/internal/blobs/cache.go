@@ -1,10 +1,10 @@
-// Package blobs gets the models, statistics and schemas that tasks name, with as little traffic as it
-// can.
+// Package blobs gets the models, statistics and schemas that tasks name, with as little traffic as
+// it can.
 //
-// A node keeps what it has fetched for a job until the job ends: the model that it last trained from
-// with what came along, and the candidates of the last evaluation. The next model may then come as
-// differences, or without its frozen tensors. Files are named by their blob ids. One that is damaged,
-// or had no room, is fetched again.
+// A node keeps what it has fetched for a job until the job ends: the model that it last trained
+// from with what came along, and the candidates of the last evaluation. The next model may then
+// come as differences, or without its frozen tensors. Files are named by their blob ids. One that
+// is damaged, or had no room, is fetched again.
 package blobs
 
 import (
@@ -30,8 +30,8 @@ type Cache struct {
 	resumable partial.Dir // has transfers and catalogues; zero if they are not kept
 }
 
-// NewCache returns the cache in a node's directory. Unless it keeps transfers, they begin again after
-// a restart.
+// NewCache returns the cache in a node's directory. Unless it keeps transfers, they begin again
+// after a restart.
 func NewCache(dir string, box *seal.Box, keepTransfers bool) *Cache {
 	c := &Cache{dir: dir, box: box}
 	if keepTransfers {
@@ -47,7 +47,9 @@ const (
 )
 
 // Transfers returns the directory of one owner's transfers, such as a release's.
-func (c *Cache) Transfers(owner string) partial.Dir { return c.resumable.Sub("transfers").Sub(owner) }
+func (c *Cache) Transfers(owner string) partial.Dir {
+	return c.resumable.Sub("transfers").Sub(owner)
+}
 
 // TransfersFor returns the directory of a task's transfers.
 func (c *Cache) TransfersFor(t *choirv1.Task) partial.Dir {

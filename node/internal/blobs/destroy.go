@@ -10,7 +10,8 @@ import (
 	"choir.example/internal/platform/shred"
 )
 
-// Forget removes the blobs of a job that has ended. If that fails, the next poll names the job again.
+// Forget removes the blobs of a job that has ended. If that fails, the next poll names the job
+// again.
 func (c *Cache) Forget(job string) { _ = os.RemoveAll(filepath.Join(c.keptDir(), jobDir(job))) }
 
 // DestroyBlob overwrites and removes all copies of a blob, unfinished ones too.

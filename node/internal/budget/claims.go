@@ -82,7 +82,9 @@ func (k *Succession) Settle(ctx context.Context, ask Ask) (err error) {
 }
 
 // hear takes the answer to a claim, unless the hold has changed since.
-func (k *Succession) hear(h Hold, r *audit.Succeeded, reply *choirv1.SucceedReply, said error) error {
+func (k *Succession) hear(
+	h Hold, r *audit.Succeeded, reply *choirv1.SucceedReply, said error,
+) error {
 	var logged dp.Account
 	if spent := reply.GetSpent(); len(spent) > 0 || said == nil && r.Basis == audit.BasisLog {
 		if err := json.Unmarshal(spent, &logged); err != nil {
@@ -127,8 +129,8 @@ func Answers(said error) bool {
 		codes.FailedPrecondition, codes.InvalidArgument}, status.Code(said))
 }
 
-// refusalReason returns the coordinators' reason for keeping a hold, or the error if they gave no answer.
-// Rows that are not known to be protected need not wait for a log that cannot know them.
+// refusalReason returns the coordinators' reason for keeping a hold, or the error if they gave no
+// answer. Rows that are not known to be protected need not wait for a log that cannot know them.
 func refusalReason(r *audit.Succeeded, said error) (string, error) {
 	switch code := status.Code(said); {
 	case said == nil || !Answers(said):

@@ -15,9 +15,10 @@ import (
 
 // Job is a private job as the ledger prices it.
 type Job struct {
-	Spec    *choirv1.JobSpec
-	Privacy fedavg.Privacy
-	Policy  policy.Rules // of the node's owner
+	Spec     *choirv1.JobSpec
+	Declared jobspec.Declared
+	Privacy  fedavg.Privacy
+	Policy   policy.Rules // of the node's owner
 }
 
 // AccountKey names a job's account. It differs for jobs whose noised statistics or prices differ.
@@ -29,7 +30,8 @@ func AccountKey(job *choirv1.JobSpec) string {
 func (l *Ledger) charges(j Job, day dp.Day) (entry, round charge) {
 	entry.price, round.price = costs(j.Policy, j.Privacy)
 	a, entered := l.current().Jobs[AccountKey(j.Spec)]
-	round.rest = round.price.times(max(jobspec.RoundsOfRow(j.Spec)-a.Rounds, 0))
+	runs, rounds := j.Declared.Runs(j.Spec) // in which one row can be
+	round.rest = round.price.times(max(int64(runs)*int64(rounds)-a.Rounds, 0))
 	if !entered {
 		round.rest = round.rest.add(entry.price)
 	}

@@ -1,5 +1,5 @@
-// Package budget keeps a node's privacy ledger: what its rows have paid in private jobs. It trusts no
-// coordinator. The node computes each price itself, and pays before anything leaves.
+// Package budget keeps a node's privacy ledger: what its rows have paid in private jobs. It trusts
+// no coordinator. The node computes each price itself, and pays before anything leaves.
 //
 // A Succession moves the ledger with its rows, so that no restore gives budget back. Each backup
 // carries a statement of the ledger, and a restore keeps the larger of both. But a backup does not
@@ -45,7 +45,7 @@ type ledgerState struct {
 	// what the rows of single days have paid beyond these two; their Base is unused
 	Days       dp.Account            `json:"days,omitzero"`
 	HonestDays dp.Account            `json:"honest_days,omitzero"`
-	Jobs       map[string]JobAccount `json:"jobs"` // by accountKey
+	Jobs       map[string]JobAccount `json:"jobs"` // by AccountKey
 	// jobs without protection that the journal may forget
 	Unprotected []string `json:"unprotected,omitempty"`
 	Estate      Estate   `json:"estate,omitzero"`
@@ -67,7 +67,8 @@ func (b ledgerState) with(t totals) ledgerState {
 	return b
 }
 
-// OpenLedger reads the ledger. It refuses a damaged file, because a new one would give the budget back.
+// OpenLedger reads the ledger. It refuses a damaged file, because a new one would give the budget
+// back.
 func OpenLedger(dir string, box *seal.Box) (*Ledger, error) {
 	l := &Ledger{file: sealedfile.In(dir, ledgerFile, box)}
 	if err := l.file.ReadJSON(&l.state); err != nil {
@@ -103,8 +104,8 @@ func (l *Ledger) affords(c charge, p policy.Rules) error {
 	if would := all.Pay(c.days, price, 1).Epsilon(p.DeltaOrDefault()); would > p.Epsilon {
 		return policy.Forbidden("allows epsilon %v, and this would make %.2f", p.Epsilon, would)
 	}
-	return policy.Forbidden("allows epsilon %v, and this would pass it at the Rényi order that its first "+
-		"job has fixed", p.Epsilon)
+	return policy.Forbidden("allows epsilon %v, and this would pass it at the Rényi order "+
+		"that its first job has fixed", p.Epsilon)
 }
 
 // pay saves a charge with the job's account.

@@ -20,14 +20,16 @@ func openTestLedger(t *testing.T, dir string) *Ledger {
 	return fedtest.Must(OpenLedger(dir, fedtest.Box(t, dir)))
 }
 
-// privateJob has an epsilon of 3 for a number of rounds, and a window of as many days if it is daily.
+// privateJob has an epsilon of 3 for a number of rounds, and a window of as many days if it is
+// daily.
 func privateJob(name string, rounds int, daily bool) Job {
 	spec := &choirv1.JobSpec{Name: name, Rounds: uint64(rounds)}
 	p := fedavg.Privacy{Protect: "example", Epsilon: 3, Clip: .1, SampleRate: .5, Steps: 1}
 	if daily {
 		p.Window, spec.EveryMs, spec.EveryRounds = 3, 24*3600e3, 1
 	}
-	return Job{Spec: spec, Privacy: fedtest.Must(protect.Plan(p, 3)), Policy: policy.Rules{Epsilon: 3.5}}
+	return Job{Spec: spec, Privacy: fedtest.Must(protect.Plan(p, 3)),
+		Policy: policy.Rules{Epsilon: 3.5}}
 }
 
 func TestLedgerPaysOnceForAnEntryAndStopsAtTheBudget(t *testing.T) {
@@ -61,6 +63,7 @@ func TestLedgerStaysSmallOverYears(t *testing.T) {
 	t.Parallel()
 	l, job, a := openTestLedger(t, t.TempDir()), privateJob("job", 2, true), JobAccount{}
 	job.Spec.Algorithm = fedtest.Must(jobspec.Encode(&fedavg.Settings{Privacy: job.Privacy}))
+	job.Declared = jobspec.Declare(job.Spec)
 	for day := range dp.Day(730) {
 		_, c := l.charges(job, 20_000+day)
 		l.state, a.Days = l.state.with(l.state.totals().pay(c)), a.Days.Add(c.days, 1)

@@ -48,8 +48,9 @@ func (l *Ledger) Spent(p policy.Rules) *Spent {
 		return nil
 	}
 	t := b.totals()
-	s := &Spent{Epsilon: min(t.alone.Epsilon(p.DeltaOrDefault()), math.MaxFloat32), Delta: p.DeltaOrDefault(),
-		Jobs: len(b.Jobs), Policy: policy.Policy(p), Unprotected: len(l.unprotected())}
+	s := &Spent{Epsilon: min(t.alone.Epsilon(p.DeltaOrDefault()), math.MaxFloat32),
+		Delta: p.DeltaOrDefault(),
+		Jobs:  len(b.Jobs), Policy: policy.Policy(p), Unprotected: len(l.unprotected())}
 	if honest := min(t.honest.Epsilon(p.DeltaOrDefault()), math.MaxFloat32); honest < s.Epsilon {
 		s.HonestPeers = honest
 	}

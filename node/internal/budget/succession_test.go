@@ -17,7 +17,8 @@ import (
 func successionOf(name string, b *Portable) *Succession {
 	_, key, _ := ed25519.GenerateKey(nil)
 	return &Succession{Node: name, Key: key, Now: func() time.Time { return time.Unix(1e9, 0) },
-		Read: func() Portable { return *b }, Change: func(edit func(*Portable) error) error { return edit(b) }}
+		Read:   func() Portable { return *b },
+		Change: func(edit func(*Portable) error) error { return edit(b) }}
 }
 
 func TestKeptRowsWaitForTheCoordinators(t *testing.T) {

@@ -96,7 +96,9 @@ func (w *results) all() (all []Result) {
 }
 
 // FormatMetric returns a metric with three digits, such as .904.
-func FormatMetric(value float64) string { return strings.TrimPrefix(fmt.Sprintf("%.3f", value), "0") }
+func FormatMetric(value float64) string {
+	return strings.TrimPrefix(fmt.Sprintf("%.3f", value), "0")
+}
 
 // String says it in a line, such as
 // "questions: accuracy alone .871, with the others .904 (release 2)".

@@ -8,11 +8,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// ReleasesThatLearnt returns those of a node's releases that have a round behind them which read a table
-// after an owner's rows came into it. sent says when the node sent a round's update. Where the table
-// or the time is not known, it names a release rather than miss one.
+// ReleasesThatLearnt returns those of a node's releases that have a round behind them which read a
+// table after an owner's rows came into it. sent says when the node sent a round's update. Where
+// the table or the time is not known, it names a release rather than miss one.
 func ReleasesThatLearnt(
-	o *store.Owned, all []*choirv1.LearntRelease, sent func(job string, round uint64) (time.Time, bool),
+	o *store.Owned, all []*choirv1.LearntRelease,
+	sent func(job string, round uint64) (time.Time, bool),
 ) (releases []store.OwnedRelease) {
 	read := func(l *choirv1.Lesson) bool {
 		at, known := sent(l.Job, l.Round)

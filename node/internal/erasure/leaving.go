@@ -81,7 +81,8 @@ func AllowNewNode(dir, name string) error {
 // Keys are overwritten, and come first: without them nobody can read the rest.
 var (
 	ownKeys  = []string{"identity", "http.token"}
-	ownFiles = []string{"release-*.choir", "kept", "catalogues", "transfers", "spool", "carry", "masks",
+	ownFiles = []string{"release-*.choir", "kept", "catalogues", "transfers", "spool", "carry",
+		"masks",
 		"worth", "last-token", "officers", "roster", "roots", "clock", "orders", "erasures", "heads",
 		"node.sock", ".new-*"}
 
@@ -91,8 +92,8 @@ var (
 	rowFiles = []string{"store.db*", "store.erased", "store.expiry", "tables", "ledger", "sent.log"}
 )
 
-// FinishLeaving destroys the node's files, and returns the note; nil if no node has left the directory. It
-// waits for a node that is still stopping.
+// FinishLeaving destroys the node's files, and returns the note; nil if no node has left the
+// directory. It waits for a node that is still stopping.
 func FinishLeaving(ctx context.Context, dir string) (*Note, error) {
 	n, err := ReadNote(dir)
 	if n == nil || n.Finished {
@@ -107,7 +108,8 @@ func FinishLeaving(ctx context.Context, dir string) (*Note, error) {
 	if !n.KeepRows {
 		keys, files = slices.Concat(rowKeys, keys), slices.Concat(rowFiles, files)
 	}
-	if err := errors.Join(destroyAll(dir, keys, shred.File), destroyAll(dir, files, os.RemoveAll)); err != nil {
+	err = errors.Join(destroyAll(dir, keys, shred.File), destroyAll(dir, files, os.RemoveAll))
+	if err != nil {
 		return n, err
 	}
 	for _, name := range []string{"keys", "trainer"} {

@@ -11,8 +11,8 @@ import (
 // ordersFile is the name of the state in the node's directory.
 const ordersFile = "erasures"
 
-// pendingOrders is the durable state of a Queue. Its times are running times. They count only while the state
-// has entries.
+// pendingOrders is the durable state of a Queue. Its times are running times. They count only while
+// the state has entries.
 type pendingOrders struct {
 	Ran     time.Duration
 	Entries []entry // by arrival

@@ -93,7 +93,8 @@ func (s *shop) set(takes time.Duration, fails error) {
 
 func (s *shop) order(number uint64, id string) {
 	secret, _ := ownerid.Pack(id)
-	if got, err := s.Take(s.t.Context(), &audit.Order{Number: number}, secret); got != "" || err != nil {
+	if got, err := s.Take(s.t.Context(), &audit.Order{Number: number}, secret); got != "" ||
+		err != nil {
 		s.t.Fatal(got, err)
 	}
 }
@@ -105,7 +106,8 @@ func (s *shop) after(wait time.Duration, hidden, story string) {
 	synctest.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if h, got := strings.Join(s.hidden, " "), strings.Join(s.story, ", "); h != hidden || got != story {
+	if h, got := strings.Join(s.hidden, " "), strings.Join(s.story, ", "); h != hidden ||
+		got != story {
 		s.t.Errorf("hides %q after %q; want %q after %q", h, got, hidden, story)
 	}
 	s.story = nil

@@ -49,7 +49,9 @@ func (w *RosterServer) CatchUp(
 		TimeSignature: seal.SignTime(w.Cred.Key, req.Nonce, now)}, nil
 }
 
-func (w *RosterServer) poll(ctx context.Context, req *choirv1.PollRequest) (*choirv1.PollReply, error) {
+func (w *RosterServer) poll(
+	ctx context.Context, req *choirv1.PollRequest,
+) (*choirv1.PollReply, error) {
 	last := w.Chain[len(w.Chain)-1].Roster
 	if DecodedRoster(last).Version > req.Roster {
 		return &choirv1.PollReply{Roster: last}, nil

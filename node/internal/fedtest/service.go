@@ -151,8 +151,8 @@ func Chunks(
 	}
 }
 
-// CountingCoordinator adds a coordinator that answers uploads with a receipt, and sends their digests to a
-// channel.
+// CountingCoordinator adds a coordinator that answers uploads with a receipt, and sends their
+// digests to a channel.
 func (p *Federation) CountingCoordinator(name string, got chan<- [32]byte) *Service {
 	s := &Service{}
 	cred := p.Coordinator(name, s)

@@ -48,7 +48,8 @@ type Clock struct {
 	borrowed clockReading // zero while the machine's clock counts
 }
 
-// clockReading is a time that goes on with the running time, whatever happens to the machine's clock.
+// clockReading is a time that goes on with the running time, whatever happens to the machine's
+// clock.
 type clockReading struct{ was, taken time.Time }
 
 func (r clockReading) now() time.Time { return r.was.Add(time.Since(r.taken)) }

@@ -71,7 +71,8 @@ func TestRosterIsTakenFromAMajority(t *testing.T) {
 		{"older", fedtest.RosterOf(4, some("c1"), "c1"), false, "", 5},
 		{"of the removed alone", fedtest.RosterOf(9, some("c3"), "c3"), false,
 			"not signed by a majority of roster 5", 5},
-		{"of a minority and strangers", fedtest.RosterOf(9, some("c3", "c4", "c5"), "c3", "c4", "c5"), false,
+		{"of a minority and strangers", fedtest.RosterOf(9, some("c3", "c4", "c5"), "c3", "c4", "c5"),
+			false,
 			"not signed by a majority of roster 5", 5},
 		{"one replaced", fedtest.RosterOf(7, some("c1", "c2", "c4"), "c1", "c2"), true, "", 7},
 	} {

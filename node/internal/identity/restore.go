@@ -8,7 +8,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// LaterRestoreError refuses a restore whose number this node already knows from another coordinator.
+// LaterRestoreError refuses a restore whose number this node already knows from another
+// coordinator.
 type LaterRestoreError struct{ restored, Followed uint64 }
 
 func (e *LaterRestoreError) Error() string {

@@ -62,6 +62,7 @@ func (b *Roots) present() *x509.Certificate {
 	return b.roots.Present()
 }
 
+// Lineage returns all roots that the node knows.
 func (b *Roots) Lineage() seal.Lineage {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -20,7 +20,7 @@ var ErrNotListed = errors.New("its key is not in the list of coordinators")
 
 // Roster keeps the newest roster, a list of coordinators that a majority of them signed. The
 // node refuses all other coordinators, even if the root certified them. Before the first roster it
-// accepts every coordinator with a certificate. A nil rosterBook has no roster.
+// accepts every coordinator with a certificate. A nil Roster has no roster.
 type Roster struct {
 	file sealedfile.File
 
@@ -29,7 +29,7 @@ type Roster struct {
 
 	mu       sync.Mutex // guards the fields below
 	current  *audit.Roster
-	unlisted []string // keys that were refused since the roster came, at most maxAddresses
+	unlisted []string // keys that were refused since the roster came, at most MaxAddresses
 }
 
 func openRoster(dir string, box *seal.Box) (*Roster, error) {
@@ -142,7 +142,7 @@ func (b *Roster) Check(who seal.Identity) error {
 var ErrBrokenChain = errors.New("if the coordinators were replaced, start this node with " +
 	"--join-file and a new token; it keeps its data")
 
-// BrokenChain returns errBrokenChain for two versions of the roster.
+// BrokenChain returns ErrBrokenChain for two versions of the roster.
 func BrokenChain(next, held uint64) error {
 	return fmt.Errorf("roster %d is not signed by a majority of roster %d; %w", next, held,
 		ErrBrokenChain)

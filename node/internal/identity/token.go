@@ -23,7 +23,7 @@ func LoadToken(dir string, box *seal.Box) (*seal.Token, error) {
 	return token, nil
 }
 
-// SaveToken keeps a token for loadToken.
+// SaveToken keeps a token for LoadToken.
 func SaveToken(dir string, box *seal.Box, token *seal.Token) error {
 	return sealedfile.In(dir, tokenFile, box).Write([]byte(token.String()))
 }

@@ -43,7 +43,8 @@ type announcement struct {
 // prepareNext begins to prepare the attempt that a task names as the next.
 func (all *Sessions) prepareNext(w *Work) {
 	t := w.Task
-	if t.Next.GetJob() != t.Key.Job || t.Next.Round != t.Key.Round+1 || w.Withheld || !all.isSteady(w) {
+	if t.Next.GetJob() != t.Key.Job || t.Next.Round != t.Key.Round+1 || w.Withheld ||
+		!all.isSteady(w) {
 		return
 	}
 	c := all.config(w)

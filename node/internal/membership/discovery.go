@@ -157,7 +157,8 @@ func (d *discovery) takeRoster(next audit.Roster, from reply, heard []reply, f *
 }
 
 // atMostAddresses reports whether a roster's coordinators answered at most of the addresses with
-// which the node enrolled. Without that, one coordinator could give a node a roster of itself alone.
+// which the node enrolled. Without that, one coordinator could give a node a roster of itself
+// alone.
 func (d *discovery) atMostAddresses(r audit.Roster, heard []reply) bool {
 	names := map[string]bool{}
 	for _, t := range heard {
@@ -200,7 +201,8 @@ func (d *discovery) ask(
 		greeted.Store(&t)
 		return err
 	}
-	conn, err := rpc.Dial(address, transport.DialWithin(patience(transport.InquiryDial), d.deps.Dial), config)
+	conn, err := rpc.Dial(address, transport.DialWithin(patience(transport.InquiryDial), d.deps.Dial),
+		config)
 	if err != nil {
 		return t
 	}

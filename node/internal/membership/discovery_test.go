@@ -67,12 +67,15 @@ func TestTimeNeedsAMajority(t *testing.T) {
 			servers []*fedtest.RosterServer
 			want    time.Duration
 		}{
-			"two of three":     {[]*fedtest.RosterServer{says("c1", day), says("c2", 9*day), says("c3", day)}, day},
-			"one":              {[]*fedtest.RosterServer{says("c1", day)}, 0},
-			"one, twice":       {[]*fedtest.RosterServer{says("c1", day), says("c1", day)}, 0},
-			"two that differ":  {[]*fedtest.RosterServer{says("c1", day), says("c2", 2*day)}, 0},
-			"unlisted":         {[]*fedtest.RosterServer{says("c1", day), says("c4", day), says("c5", day)}, 0},
-			"another nonce":    {[]*fedtest.RosterServer{says("c1", day), {Cred: c["c2"], Off: day, OtherNonce: true}}, 0},
+			"two of three": {[]*fedtest.RosterServer{says("c1", day), says("c2", 9*day),
+				says("c3", day)}, day},
+			"one":             {[]*fedtest.RosterServer{says("c1", day)}, 0},
+			"one, twice":      {[]*fedtest.RosterServer{says("c1", day), says("c1", day)}, 0},
+			"two that differ": {[]*fedtest.RosterServer{says("c1", day), says("c2", 2*day)}, 0},
+			"unlisted": {[]*fedtest.RosterServer{says("c1", day), says("c4", day), says("c5", day)},
+				0},
+			"another nonce": {[]*fedtest.RosterServer{says("c1", day),
+				{Cred: c["c2"], Off: day, OtherNonce: true}}, 0},
 			"after their end":  {[]*fedtest.RosterServer{says("c1", 40*day), says("c2", 40*day)}, 0},
 			"before the bound": {[]*fedtest.RosterServer{says("c1", -day), says("c2", -day)}, 0},
 		} {

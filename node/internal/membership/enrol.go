@@ -98,7 +98,8 @@ func (e *enrolment) join(ctx context.Context) error {
 		}
 	}
 	e.id.Addresses = e.token.Addresses
-	if err := errors.Join(identity.SaveToken(e.deps.Dir, e.deps.Box, e.token), e.id.Save(e.deps.Dir, e.deps.Box)); err != nil {
+	dir, box := e.deps.Dir, e.deps.Box
+	if err := errors.Join(identity.SaveToken(dir, box, e.token), e.id.Save(dir, box)); err != nil {
 		return err
 	}
 	e.deps.Log.Info("node is enrolled")

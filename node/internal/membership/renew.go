@@ -121,7 +121,8 @@ func (m *Member) renewed(ctx context.Context, now time.Time) ([][]byte, error) {
 func (m *Member) renewalAt(
 	ctx context.Context, address string, req *choirv1.RenewRequest,
 ) ([][]byte, error) {
-	conn, err := rpc.Dial(address, transport.DialWithin(m.client.Patience(transport.InquiryDial), m.deps.Dial),
+	conn, err := rpc.Dial(address,
+		transport.DialWithin(m.client.Patience(transport.InquiryDial), m.deps.Dial),
 		m.client.TLS(nil))
 	if err != nil {
 		return nil, err

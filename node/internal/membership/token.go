@@ -54,9 +54,10 @@ func (d *discovery) isOwnFederation(ctx context.Context, token *seal.Token) bool
 	}
 	ask := func(ctx context.Context, at string) reply { return d.ask(ctx, at, unmeasured) }
 	for t := range transport.InquireAll(ctx, token.Addresses, ask) {
+		made := identity.NewestStart(t.shown)
 		for _, root := range t.shown {
 			if t.who.Key != nil && seal.Fingerprint(root.Raw) == token.Root &&
-				seal.LineageFrom(root).Learn(t.shown, identity.NewestStart(t.shown)).Present().Equal(t.roots.Present()) {
+				seal.LineageFrom(root).Learn(t.shown, made).Present().Equal(t.roots.Present()) {
 				return true
 			}
 		}

@@ -48,7 +48,7 @@ type Follower struct {
 	wake chan struct{} // buffers one signal
 
 	mu       sync.Mutex // guards the fields below
-	book     book
+	verified verified
 	news     *choirv1.OrderNews
 	refused  []uint64  // orders in the log whose signers this node cannot verify
 	inquired time.Time // of the last call of Inquire that counted
@@ -58,7 +58,7 @@ type Follower struct {
 // Open reads the orders that the node has verified before.
 func (f *Follower) Open(dir string, box *seal.Box) (err error) {
 	f.wake = make(chan struct{}, 1)
-	f.book, err = openBook(dir, box)
+	f.verified, err = openVerified(dir, box)
 	return err
 }
 
@@ -101,7 +101,7 @@ func (f *Follower) signal() {
 func (f *Follower) Recalls() (all []*audit.Order) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, e := range f.book.entries {
+	for _, e := range f.verified.entries {
 		if e.Recall != nil {
 			all = append(all, e.Recall)
 		}
@@ -114,13 +114,13 @@ func (f *Follower) Recalls() (all []*audit.Order) {
 func (f *Follower) Confirm(number uint64, outcome string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	e := f.book.find(number)
+	e := f.verified.find(number)
 	if e == nil {
 		return fmt.Errorf("confirm order %d: this node does not know it", number)
 	}
 	f.answer(e, outcome)
 	f.signal()
-	return f.book.save()
+	return f.verified.save()
 }
 
 // answer signs an outcome. f.mu must be held.
@@ -166,7 +166,7 @@ func (f *Follower) request() (req *choirv1.SyncOrdersRequest, repeats bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	req = &choirv1.SyncOrdersRequest{Known: f.known()}
-	for _, e := range f.book.entries {
+	for _, e := range f.verified.entries {
 		again := e.Sent && time.Since(e.sentAt) >= resendAfter &&
 			slices.Contains(f.news.GetUnanswered(), e.Number)
 		if e.Answer != nil && (!e.Sent || again) && len(req.Confirmations) < sendAtOnce {
@@ -183,7 +183,7 @@ func (f *Follower) request() (req *choirv1.SyncOrdersRequest, repeats bool) {
 // known returns the orders that the node need not get again, ascending. f.mu must be held.
 func (f *Follower) known() []uint64 {
 	numbers := slices.Clone(f.refused)
-	for _, e := range f.book.entries {
+	for _, e := range f.verified.entries {
 		if e.Taken {
 			numbers = append(numbers, e.Number)
 		}
@@ -281,17 +281,17 @@ func (f *Follower) noteSent(req *choirv1.SyncOrdersRequest) error {
 	defer f.mu.Unlock()
 	for _, b := range req.Confirmations {
 		c, _ := audit.DecodeConfirmation(b) // request has encoded it
-		if e := f.book.find(c.Order); e.Answer.TimeMS == c.TimeMS {
+		if e := f.verified.find(c.Order); e.Answer.TimeMS == c.TimeMS {
 			e.Sent, e.sentAt = true, time.Now()
 		}
 	}
 	if len(req.Confirmations) == 0 {
 		return nil
 	}
-	return f.book.save()
+	return f.verified.save()
 }
 
-// obey verifies an order's signer and calls its handler. The order is in the book before, so that a
+// obey verifies an order's signer and calls its handler. The order is saved before, so that a
 // recall holds from then on, whatever fails.
 func (f *Follower) obey(ctx context.Context, d delivery) error {
 	_, err := d.Verify(f.Roots())
@@ -304,8 +304,8 @@ func (f *Follower) obey(ctx context.Context, d delivery) error {
 			"error", err)
 		return nil
 	}
-	e := f.book.add(d.Order)
-	_ = f.book.save() // on a full disk the handler makes room; the save below reports the rest
+	e := f.verified.add(d.Order)
+	_ = f.verified.save() // on a full disk the handler makes room; the save below reports the rest
 	f.mu.Unlock()
 	outcome, err := handle(ctx, d.Order, d.secret)
 	if err != nil {
@@ -318,7 +318,7 @@ func (f *Follower) obey(ctx context.Context, d delivery) error {
 	if outcome != "" {
 		f.answer(e, outcome)
 	}
-	if err = f.book.save(); err != nil {
+	if err = f.verified.save(); err != nil {
 		*e = before // the node confirms only what it will remember
 	}
 	return err

@@ -1,8 +1,8 @@
 // Package outbox takes a node's updates to the coordinators, and keeps account of them.
 //
 // A payload is durable in the Spool before its first byte leaves, so that a restart sends the same
-// bytes. The Journal names it before that, too. The payload stays until a coordinator's signed answer
-// about exactly this update arrives.
+// bytes. The Journal names it before that, too. The payload stays until a coordinator's signed
+// answer about exactly this update arrives.
 package outbox
 
 import (

@@ -26,8 +26,8 @@ type Delivery struct {
 }
 
 // Send sends a payload until a coordinator returns a signed answer, which the caller passes to
-// Record. It sends the same signed payload each time, to any coordinator. It gives up some time after
-// the round must have ended.
+// Record. It sends the same signed payload each time, to any coordinator. It gives up some time
+// after the round must have ended.
 func (o *Outbox) Send(ctx context.Context, d Delivery) (*Answer, error) {
 	t, h := d.Task, d.Header
 	u := &transport.Upload{Key: t.Key, To: d.To, Resumes: t.Protocol >= protocol.V3, Disk: d.Disk,
@@ -57,7 +57,9 @@ const grace = time.Minute
 
 // settle asks for the outcome of a payload that was sent before a restart. It does not send the
 // payload again: the next task shows whether the round still runs.
-func (o *Outbox) settle(ctx context.Context, h fedavg.Header, payload []byte) (got *Answer, err error) {
+func (o *Outbox) settle(
+	ctx context.Context, h fedavg.Header, payload []byte,
+) (got *Answer, err error) {
 	digest := seal.UpdateDigest(payload)
 	key := &choirv1.RoundKey{Job: h.Job, Round: h.Round, Attempt: h.Attempt}
 	err = o.deps.Client.AskOutcome(ctx, key, digest, func(out *choirv1.Outcome) (err error) {
@@ -68,7 +70,9 @@ func (o *Outbox) settle(ctx context.Context, h fedavg.Header, payload []byte) (g
 }
 
 // ask repeats an upload until it brings a verified answer.
-func (o *Outbox) ask(ctx context.Context, h fedavg.Header, u *transport.Upload) (got *Answer, err error) {
+func (o *Outbox) ask(
+	ctx context.Context, h fedavg.Header, u *transport.Upload,
+) (got *Answer, err error) {
 	err = o.deps.Client.Deliver(ctx, u, func(out *choirv1.Outcome) (err error) {
 		got, err = verifyAnswer(o.deps.ID, o.deps.Now(), h, u.Update, out)
 		if err == nil && got == nil {

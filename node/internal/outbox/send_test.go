@@ -136,7 +136,8 @@ func TestDeliveryEnds(t *testing.T) {
 		if a != nil {
 			t.Errorf("answered by %v", a)
 		}
-		if took := time.Since(start); took < time.Minute+grace || took > time.Minute+grace+2*transport.LastBackoff {
+		if took := time.Since(start); took < time.Minute+grace ||
+			took > time.Minute+grace+2*transport.LastBackoff {
 			t.Errorf("it took %v", took)
 		}
 		if n := p.Log.Count("level=WARN", "all coordinators failed", "is not known"); n != 1 {

@@ -120,7 +120,8 @@ func verifyAnswer(
 }
 
 func verifySigned(
-	id *identity.Identity, now time.Time, domain string, body []byte, sigs []*choirv1.Signature, chain [][]byte,
+	id *identity.Identity, now time.Time, domain string, body []byte, sigs []*choirv1.Signature,
+	chain [][]byte,
 ) error {
 	who, err := id.Coordinator(chain, now)
 	if err != nil {

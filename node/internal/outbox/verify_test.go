@@ -94,8 +94,9 @@ func TestOnlySignedAnswersCount(t *testing.T) {
 			"receipt: "},
 		"of another federation": {fedtest.SignedReceipt(stranger, "c1", receipt), "receipt: "},
 		"signed by a node":      {fedtest.SignedReceipt(other, "c1", receipt), "signed by node c1"},
-		"signed by an operator": {fedtest.SignedReceipt(operator, "c1", receipt), "signed by operator c1"},
-		"in another's name":     {fedtest.SignedReceipt(good, "c2", receipt), "receipt: "},
+		"signed by an operator": {fedtest.SignedReceipt(operator, "c1", receipt),
+			"signed by operator c1"},
+		"in another's name": {fedtest.SignedReceipt(good, "c2", receipt), "receipt: "},
 		"for another update": {changed(func(r *audit.Receipt) { r.Update[0]++ }),
 			"receipt is for another update"},
 		"for another node": {changed(func(r *audit.Receipt) { r.Node = "node-02" }),
@@ -116,7 +117,8 @@ func TestOnlySignedAnswersCount(t *testing.T) {
 		"refusal signed by a node": {fedtest.SignedRefusal(other, "c1", refusal), "signed by node c1"},
 		"refusal signed as a receipt": {func() *choirv1.Outcome {
 			o := fedtest.SignedRefusal(good, "c1", refusal)
-			o.GetRefusal().Signatures = fedtest.Signature(good, "c1", audit.DomainReceipt, o.GetRefusal().Body)
+			o.GetRefusal().Signatures = fedtest.Signature(good, "c1", audit.DomainReceipt,
+				o.GetRefusal().Body)
 			return o
 		}(), "refusal: "},
 		"no receipt at all": {func() *choirv1.Outcome {
@@ -167,11 +169,13 @@ func TestRecipientsAreVerified(t *testing.T) {
 		key *choirv1.EpochKey
 		say string
 	}{
-		"another root":        {fedtest.EpochKey(t, stranger, "test", "c1", nil), "epoch key of c1"},
-		"a node":              {fedtest.EpochKey(t, other, "test", "c1", nil), "certified for node c1"},
-		"another coordinator": {fedtest.EpochKey(t, cred, "test", "c2", nil), "certified for coordinator c1"},
-		"another cluster":     {fedtest.EpochKey(t, cred, "tost", "c1", nil), "epoch key of c1"},
-		"another epoch": {fedtest.EpochKey(t, cred, "test", "c1", func(k *choirv1.EpochKey) { k.Epoch++ }),
+		"another root": {fedtest.EpochKey(t, stranger, "test", "c1", nil), "epoch key of c1"},
+		"a node":       {fedtest.EpochKey(t, other, "test", "c1", nil), "certified for node c1"},
+		"another coordinator": {fedtest.EpochKey(t, cred, "test", "c2", nil),
+			"certified for coordinator c1"},
+		"another cluster": {fedtest.EpochKey(t, cred, "tost", "c1", nil), "epoch key of c1"},
+		"another epoch": {fedtest.EpochKey(t, cred, "test", "c1",
+			func(k *choirv1.EpochKey) { k.Epoch++ }),
 			"epoch key of c1"},
 		"another recipient": {fedtest.EpochKey(t, cred, "test", "c1",
 			func(k *choirv1.EpochKey) { k.Recipient += "x" }), "epoch key of c1"},

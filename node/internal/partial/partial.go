@@ -1,6 +1,6 @@
 // Package partial keeps transfers and fetched blobs on disk, so that they survive a restart. The
-// files are only a cache: nothing is synced and no failure is reported, because what is lost or torn
-// is transferred again.
+// files are only a cache: nothing is synced and no failure is reported, because what is lost or
+// torn is transferred again.
 package partial
 
 import (

@@ -1,5 +1,5 @@
-// Package policy says in which jobs a node's owner lets it take part: with which privacy, which masks
-// and which peers. Package budget counts the epsilon that the policy limits.
+// Package policy says in which jobs a node's owner lets it take part: with which privacy, which
+// masks and which peers. Package budget counts the epsilon that the policy limits.
 package policy
 
 import (
@@ -49,8 +49,8 @@ func (p Policy) Overlap(chosen store.Overlap) store.Overlap {
 	return chosen
 }
 
-// Rules is a Policy with the checks that follow from it. Policy is public as node.Policy, so it does
-// not have them itself.
+// Rules is a Policy with the checks that follow from it. Policy is public as node.Policy, so it
+// does not have them itself.
 type Rules Policy
 
 // Protects reports whether the owner admits only private jobs.

@@ -62,7 +62,8 @@ func TestPeersAreReadForEachJob(t *testing.T) {
 	rules, key := Rules{Peers: filepath.Join(t.TempDir(), "peers")}, make(ed25519.PublicKey, 32)
 	job := fedavg.Privacy{Updates: fedavg.UpdatesMasked}
 	why, _ := errors.AsType[*refusal.Error](rules.AdmitMasks(job, key))
-	if why == nil || !strings.Contains(why.Text, rules.Peers) || strings.Contains(why.Public, rules.Peers) {
+	if why == nil || !strings.Contains(why.Text, rules.Peers) ||
+		strings.Contains(why.Public, rules.Peers) {
 		t.Errorf("without the file: %+v", why)
 	}
 	a, b := strings.Repeat("a", 64), strings.Repeat("b", 64)

@@ -31,7 +31,8 @@ choir.serve({"w": [1]})`
 		Models: map[string]outside.Config{"toy": {Command: right}}}, dir))
 	for name, runs := range map[string]bool{"toy": true, "other": false} {
 		m := nodetest.Model(t, name, 1)
-		e, err := model.Architecture{Model: start}.ReadExternal(model.Head{}, m.Schema.Input(), 1, m.Schema)
+		e, err := model.Architecture{Model: start}.ReadExternal(model.Head{}, m.Schema.Input(), 1,
+			m.Schema)
 		if err != nil {
 			t.Fatal(err)
 		}

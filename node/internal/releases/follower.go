@@ -1,7 +1,7 @@
 // Package releases brings released models to a node's prediction server. Polls bring offers. A
-// Follower has each release proven against the audit log, downloads and tests it, saves it and swaps
-// it in. It also obeys recalls, and tells coordinators what the node serves, as far as that reveals
-// nothing about protected rows.
+// Follower has each release proven against the audit log, downloads and tests it, saves it and
+// swaps it in. It also obeys recalls, and tells coordinators what the node serves, as far as that
+// reveals nothing about protected rows.
 package releases
 
 import (
@@ -166,7 +166,8 @@ func (f *Follower) betweenDownloads(ctx context.Context, do func() error) error 
 	}
 }
 
-var errNoSchema = refusal.New("without a schema nobody knows its inputs", "the release has no schema")
+var errNoSchema = refusal.New("without a schema nobody knows its inputs",
+	"the release has no schema")
 
 // Take fetches a release and uses it. It reports whether the release is settled: in use, or
 // unusable, so that it is not fetched again.

@@ -32,7 +32,7 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	}
 	var rel *audit.Released
 	rollback, head := false, f.Witness.Request()
-	err := f.Client.AskRelease(ctx, ref, head, func(answer *choirv1.Release, address string) (err error) {
+	take := func(answer *choirv1.Release, address string) (err error) {
 		rollback = answer.From > 0
 		ctx := witness.WithReply(ctx, head, answer.Head)
 		if rel, err = f.committed(ctx, answer.Proof, ref); err != nil {
@@ -40,8 +40,8 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 				"error", err)
 		}
 		return err
-	})
-	if err != nil {
+	}
+	if err := f.Client.AskRelease(ctx, ref, head, take); err != nil {
 		return refusal.Because(err, "no coordinator proves the release to it")
 	}
 	if err := f.checkNotRecalled(rel.Model, rel.Version, rel.Blobs()...); err != nil {
@@ -84,7 +84,8 @@ func (f *Follower) fetchRelease(
 		return body, nil
 	}
 	disk.KeepOnly(hex.EncodeToString(v.Blob[:]))
-	return f.Client.Fetch(ctx, &transport.Download{ID: v.Blob[:], Disk: disk, Tail: f.Cache.FrozenTensors(rel.Job)})
+	return f.Client.Fetch(ctx, &transport.Download{ID: v.Blob[:], Disk: disk,
+		Tail: f.Cache.FrozenTensors(rel.Job)})
 }
 
 // variantOf returns the configured variant of a release, or if that was not published, int8 or
@@ -142,7 +143,8 @@ func (f *Follower) install(
 	if m.Name != ref.Model || m.Variant != variant {
 		return transport.Final(fmt.Errorf("the file holds variant %s of model %q", m.Variant, m.Name))
 	}
-	if m, err = f.Trainer.Runnable(m, training.ProbeNew(ctx), f.Log); errors.Is(err, training.ErrNoTrainer) {
+	m, err = f.Trainer.Runnable(m, training.ProbeNew(ctx), f.Log)
+	if errors.Is(err, training.ErrNoTrainer) {
 		return transport.Final(err)
 	} else if err != nil {
 		return err
@@ -175,7 +177,8 @@ const worseReason = "it does worse on the node's validation rows than the releas
 // verify  refuses a model that fails its self-test, or does worse than the one in use.
 func (f *Follower) verify(m *model.Model, version uint64, rollback bool) error {
 	if err := f.Server.SelfTest(m); err != nil {
-		return transport.Final(refusal.Because(fmt.Errorf("its self-test: %w", err), "it fails the node's self-test"))
+		return transport.Final(refusal.Because(fmt.Errorf("its self-test: %w", err),
+			"it fails the node's self-test"))
 	}
 	if rollback {
 		return nil

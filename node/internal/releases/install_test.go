@@ -184,8 +184,10 @@ func TestBadReleasesLeaveTheOldOne(t *testing.T) {
 		"a flipped bit": {func(s *fedtest.Publisher, rel *audit.Released) {
 			s.Blobs[string(rel.Variants[0].Blob[:])][900] ^= 1
 		}, "another blob than requested", false},
-		"no blob": {func(s *fedtest.Publisher, rel *audit.Released) { clear(s.Blobs) }, "no such blob", false},
-		"no release": {func(s *fedtest.Publisher, rel *audit.Released) { clear(s.Releases) }, "no such release",
+		"no blob": {func(s *fedtest.Publisher, rel *audit.Released) { clear(s.Blobs) }, "no such blob",
+			false},
+		"no release": {func(s *fedtest.Publisher, rel *audit.Released) { clear(s.Releases) },
+			"no such release",
 			false},
 		"another version": {func(s *fedtest.Publisher, rel *audit.Released) { rel.Version = 8 },
 			"the proof is for another record: released", false},
@@ -196,7 +198,10 @@ func TestBadReleasesLeaveTheOldOne(t *testing.T) {
 		}, "withheld: AUC fell", true},
 		"no variants": {func(s *fedtest.Publisher, rel *audit.Released) { rel.Variants = nil },
 			"no variant float32", true},
-		"other variants": {func(s *fedtest.Publisher, rel *audit.Released) { rel.Variants[0].Name = "student" },
+		"other variants": {func(s *fedtest.Publisher,
+			rel *audit.Released) {
+			rel.Variants[0].Name = "student"
+		},
 			"no variant float32", true},
 		"file of another": {func(s *fedtest.Publisher, rel *audit.Released) {
 			rel.Variants[0] = s.AddAs(t,
@@ -265,12 +270,16 @@ func TestALyingCoordinatorReleasesNothing(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
-		lie func(s *fedtest.Publisher, false *audit.Released, stranger *fedtest.Publisher) []byte // the proof with it
+		// the proof with it
+		lie func(s *fedtest.Publisher, false *audit.Released, stranger *fedtest.Publisher) []byte
 		say string
 	}{
 		"no proof": {func(*fedtest.Publisher, *audit.Released, *fedtest.Publisher) []byte { return nil },
 			"there is no proof"},
-		"nonsense": {func(*fedtest.Publisher, *audit.Released, *fedtest.Publisher) []byte { return []byte("x") },
+		"nonsense": {func(*fedtest.Publisher, *audit.Released,
+			*fedtest.Publisher) []byte {
+			return []byte("x")
+		},
 			"decode proof"},
 		"signs alone": {func(s *fedtest.Publisher, f *audit.Released,
 			_ *fedtest.Publisher) []byte {
@@ -288,20 +297,24 @@ func TestALyingCoordinatorReleasesNothing(t *testing.T) {
 			stranger *fedtest.Publisher) []byte {
 			return stranger.Prove(f).Encode()
 		}, "0 of 3 coordinators signed"},
-		"under the true head": {func(s *fedtest.Publisher, f *audit.Released, _ *fedtest.Publisher) []byte {
+		"under the true head": {func(s *fedtest.Publisher, f *audit.Released,
+			_ *fedtest.Publisher) []byte {
 			p := s.Prove(s.Releases["toy"])
 			p.Record = audit.Encode(f)
 			return p.Encode()
 		}, "record 1 is not in the log of 3 records"},
-		"the proof of another model": {func(s *fedtest.Publisher, f *audit.Released, _ *fedtest.Publisher) []byte {
+		"the proof of another model": {func(s *fedtest.Publisher, f *audit.Released,
+			_ *fedtest.Publisher) []byte {
 			f.Model = "tay"
 			return s.Prove(f).Encode()
 		}, "the proof is for another record: released"},
-		"the proof of another version": {func(s *fedtest.Publisher, f *audit.Released, _ *fedtest.Publisher) []byte {
+		"the proof of another version": {func(s *fedtest.Publisher, f *audit.Released,
+			_ *fedtest.Publisher) []byte {
 			f.Version = 1
 			return s.Prove(f).Encode()
 		}, "the proof is for another record: released"},
-		"the proof of something else": {func(s *fedtest.Publisher, _ *audit.Released, _ *fedtest.Publisher) []byte {
+		"the proof of something else": {func(s *fedtest.Publisher, _ *audit.Released,
+			_ *fedtest.Publisher) []byte {
 			return s.Prove(&audit.NodeRevoked{Node: "x"}).Encode()
 		}, "the proof is for another record: node revoked"},
 	} {
@@ -309,7 +322,8 @@ func TestALyingCoordinatorReleasesNothing(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p, dir := newTestFederation(t, "test"), t.TempDir()
 				s := fedtest.NewPublisher().Open(p.Federation, "c1", "c2", "c3")
-				stranger := fedtest.NewPublisher().Open(newTestFederation(t, "test").Federation, "c1", "c2", "c3")
+				stranger := fedtest.NewPublisher().Open(newTestFederation(t, "test").Federation, "c1", "c2",
+					"c3")
 				old, good, bad := nodetest.Model(t, "toy", 1), nodetest.Model(t, "toy", 2),
 					nodetest.Model(t, "toy", 3)
 				n := p.follower(s, dir, "c1")

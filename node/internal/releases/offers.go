@@ -16,20 +16,21 @@ const (
 	lastRefetch = 30 * time.Minute // longest pause before a release is tried again
 )
 
-// offers are the releases that coordinators have offered and the node does not serve. Polls add them,
-// and another goroutine takes them, so that neither a task nor a slow download holds up the other.
-// Polls name an offer as if the node had it, so that they wait for news.
+// offers are the releases that coordinators have offered and the node does not serve. Polls add
+// them, and another goroutine takes them, so that neither a task nor a slow download holds up the
+// other. Polls name an offer as if the node had it, so that they wait for news.
 type offers struct {
 	added chan struct{} // signals a new offer; buffers one
 	chore chan func()   // runs between two downloads; buffers one
 	wants func(model string) bool
 
-	mu        sync.Mutex        // guards the fields below
-	all       []*offer          // one for each model, in the order in which to take them
-	verified  map[string]uint64 // by model: the newest version that the node has proven, downloaded and read
-	roster    uint64            // version at the last poll
-	interrupt func()            // stops the download under way
-	news      func()            // ends the poll under way
+	mu  sync.Mutex // guards the fields below
+	all []*offer   // one for each model, in the order in which to take them
+	// by model: the newest version that the node has proven, downloaded and read
+	verified  map[string]uint64
+	roster    uint64 // version at the last poll
+	interrupt func() // stops the download under way
+	news      func() // ends the poll under way
 }
 
 // offer is a release that the node does not serve.
@@ -51,7 +52,9 @@ func newOffers(wants func(model string) bool) offers {
 var errUnwanted = transport.Final(errors.New("the configuration names other models"))
 
 // isAskedFor reports whether a failed offer waits for a coordinator to repeat it.
-func (o *offer) isAskedFor() bool { return !o.queued && !transport.IsFinal(o.err) && o.again.IsZero() }
+func (o *offer) isAskedFor() bool {
+	return !o.queued && !transport.IsFinal(o.err) && o.again.IsZero()
+}
 
 // onNews sets the function that ends the next poll.
 func (o *offers) onNews(f func()) {
@@ -132,7 +135,8 @@ func (o *offers) next(interrupt func()) (_ *choirv1.ReleaseRef, wait time.Durati
 func (o *offers) forget(model string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.all = slices.DeleteFunc(o.all, func(one *offer) bool { return one.Model == model && !one.queued })
+	o.all = slices.DeleteFunc(o.all,
+		func(one *offer) bool { return one.Model == model && !one.queued })
 	delete(o.verified, model)
 	o.news()
 }
@@ -145,7 +149,9 @@ func (o *offers) verify(ref *choirv1.ReleaseRef) {
 }
 
 // settle records how a try ended.
-func (o *offers) settle(ref *choirv1.ReleaseRef, err error, jitter func(time.Duration) time.Duration) {
+func (o *offers) settle(
+	ref *choirv1.ReleaseRef, err error, jitter func(time.Duration) time.Duration,
+) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	defer o.news()

@@ -16,7 +16,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// recalling returns the verified order that recalls a release or one of its files, nil if none does.
+// recalling returns the verified order that recalls a release or one of its files, nil if none
+// does.
 func (f *Follower) recalling(model string, version uint64, ids ...[32]byte) *audit.Order {
 	for _, o := range f.Recalls() {
 		if o.Recalls(model, version, ids...) {
@@ -102,7 +103,8 @@ func (f *Follower) destroyCopies(o *audit.Order) (err error) {
 	return err
 }
 
-// RefuseRecalled returns an error for a blob of a recalled release, and destroys the release's copies.
+// RefuseRecalled returns an error for a blob of a recalled release, and destroys the release's
+// copies.
 func (f *Follower) RefuseRecalled(id [32]byte) error {
 	o := f.recalling("", 0, id)
 	if o == nil {

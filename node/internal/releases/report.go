@@ -62,9 +62,9 @@ func (f *Follower) ModelReports() (reports []*choirv1.ModelReport) {
 	return reports
 }
 
-// modelReport says which release of a model the node serves, and why not a newer one. That it kept an
-// older release says something about its rows. So where these are protected, it names the release
-// that it verified.
+// modelReport says which release of a model the node serves, and why not a newer one. That it kept
+// an older release says something about its rows. So where these are protected, it names the
+// release that it verified.
 func (f *Follower) modelReport(name string, newer *offer, verified uint64) *choirv1.ModelReport {
 	m := &choirv1.ModelReport{Model: name, VerifiedOnly: f.Trainer.HidesRows(),
 		Recalled: f.lostRecalls(name)}

@@ -45,6 +45,7 @@ func TestReportHidesProtectedRows(t *testing.T) {
 
 // offer lets a node hear of a release and try it.
 func (s *shop) offer(t *testing.T, n *testNode, version uint64) {
-	n.offers.take(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy", version)}}, 1)
+	n.offers.take(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy",
+		version)}}, 1)
 	n.followNext(t.Context())
 }

@@ -22,8 +22,8 @@ const (
 	Ready                // train whatever hours and power say
 )
 
-// Schedule decides when a node trains. Fill in the exported fields before the first call. It is safe
-// for concurrent use.
+// Schedule decides when a node trains. Fill in the exported fields before the first call. It is
+// safe for concurrent use.
 type Schedule struct {
 	Hours       string // such as "22-6"; empty: all. See CheckHours.
 	OnlyOnPower bool
@@ -64,7 +64,7 @@ func (s *Schedule) Rests() string {
 		return fmt.Sprintf("it is outside this node's hours, %s", s.Hours)
 	}
 	if s.OnlyOnPower {
-		if battery, _ := power.OnBattery(); battery { // checkPower has told of an error
+		if battery, _ := power.OnBattery(); battery { // CheckPower has told of an error
 			return "the machine runs on battery"
 		}
 	}
@@ -102,7 +102,7 @@ func (s *Schedule) Unchanged() context.Context {
 }
 
 // UntilPause runs work with a context that a pause ends. If work fails after that, the error is
-// errPaused. Work that begins during a pause runs on: it may only have an update to deliver.
+// ErrPaused. Work that begins during a pause runs on: it may only have an update to deliver.
 func (s *Schedule) UntilPause(ctx context.Context, work func(context.Context) error) error {
 	s.mu.Lock()
 	working := s.working.get()

@@ -77,7 +77,8 @@ func (byChoir) close()                     {}
 
 func (byChoir) open(_ *Trainer, _ *choirv1.Task, _ *ParsedJob, m *model.Model) (runner, error) {
 	return byChoir{m}, capability.Check(family.Part(m.Network.Family()),
-		capability.Part{Name: "this job", Needs: capability.Native, Instead: "evaluate it in a job of its own"})
+		capability.Part{Name: "this job", Needs: capability.Native,
+			Instead: "evaluate it in a job of its own"})
 }
 
 func (r byChoir) predictor(context.Context) func(x, out []float32) error {
@@ -116,7 +117,8 @@ func (byTrainer) bound(ctx context.Context, t *choirv1.Task) (context.Context, c
 }
 
 func (byTrainer) open(w *Trainer, t *choirv1.Task, s *ParsedJob, m *model.Model) (runner, error) {
-	if len(t.Candidates) > 0 && t.Job.Imported && family.Part(m.Network.Family()).Has(capability.Native) {
+	if len(t.Candidates) > 0 && t.Job.Imported &&
+		family.Part(m.Network.Family()).Has(capability.Native) {
 		return byChoir{m}, nil // a variant of the trainer's model
 	}
 	if err := s.fits(t.Model, m.Network); err != nil {

@@ -109,7 +109,8 @@ func refusalOf(err error) error {
 func (w *Trainer) table(schema *data.Schema) (*store.Store, error) {
 	table, err := w.Tables.For(schema)
 	if errors.Is(err, store.ErrNoTable) {
-		return nil, refusal.New(err.Error(), store.Shorten("it has no table "+schema.Name, refusal.MaxReason))
+		return nil, refusal.New(err.Error(),
+			store.Shorten("it has no table "+schema.Name, refusal.MaxReason))
 	} else if err != nil {
 		return nil, unreadable(err)
 	}

@@ -24,8 +24,8 @@ type Host interface {
 	Return()
 }
 
-// Tensors says how a node trains on its slot's examples in a round: for how many epochs, 0 for as many
-// as the job wants. If absent is not empty, the node declines for that reason.
+// Tensors says how a node trains on its slot's examples in a round: for how many epochs, 0 for as
+// many as the job wants. If absent is not empty, the node declines for that reason.
 type Tensors func(job string, round uint64) (epochs int, absent string)
 
 // ownHost is a machine that one node has to itself. It trains at low priority.

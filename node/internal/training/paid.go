@@ -15,7 +15,8 @@ func paidFile(job string) string { return "paid-" + jobFile(job) }
 
 // paidFor says which tasks an update answers.
 func paidFor(t *choirv1.Task) string {
-	tasks := fmt.Sprintf("%s %d %x %x", budget.AccountKey(t.Job), t.Key.Round, t.Model, t.StrategyState)
+	tasks := fmt.Sprintf("%s %d %x %x", budget.AccountKey(t.Job), t.Key.Round, t.Model,
+		t.StrategyState)
 	if len(t.Steps) > 0 { // its integers mean nothing on another grid
 		tasks += fmt.Sprint(t.Steps)
 	}

@@ -34,7 +34,9 @@ func (private) checkRows(w *Trainer, of Needs) error {
 func (private) tell(*Trainer, string) string { return askTheOwner }
 
 // mark keeps out state without noise, which an earlier job of the same name may have left.
-func (private) mark(job *Spec) []byte { return []byte(privateMark + budget.AccountKey(job.JobSpec)) }
+func (private) mark(job *Spec) []byte {
+	return []byte(privateMark + budget.AccountKey(job.JobSpec))
+}
 
 // admit lets a node begin only a job that it can afford to the end.
 func (private) admit(w *Trainer, job *Spec) error {
@@ -45,7 +47,7 @@ func (private) admit(w *Trainer, job *Spec) error {
 }
 
 func (w *Trainer) priced(job *Spec, p fedavg.Privacy) budget.Job {
-	return budget.Job{Spec: job.JobSpec, Privacy: p, Policy: w.Policy}
+	return budget.Job{Spec: job.JobSpec, Declared: job.Declared, Privacy: p, Policy: w.Policy}
 }
 
 // today returns the day by the node's time.
@@ -206,7 +208,8 @@ func (private) settle(
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if err := w.Ledger.PayRound(w.priced(s.spec, s.Privacy), dp.Day(t.Day)); err != nil || outcome == nil {
+	err := w.Ledger.PayRound(w.priced(s.spec, s.Privacy), dp.Day(t.Day))
+	if err != nil || outcome == nil {
 		return err
 	}
 	return cmp.Or(w.keepPaid(t, s, nil, []byte(outcome.Error())), outcome)

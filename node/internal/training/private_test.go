@@ -274,7 +274,8 @@ func TestPrivateJobIgnoresMemoryOfNamesake(t *testing.T) {
 		b.ok(b.StrategyState.savePending(writer.Key, readSpec(writer.Job), [][]float32{{7}}))
 		b.ok(b.StrategyState.Commit(writer.Job.Name))
 		for k, reader := range tasks {
-			if got, err := b.StrategyState.load(readSpec(reader.Job), 1, 1); err != nil || (got != nil) != (i == k) {
+			if got, err := b.StrategyState.load(readSpec(reader.Job), 1, 1); err != nil ||
+				(got != nil) != (i == k) {
 				t.Errorf("job %d finds %v of job %d, error %v", k, got, i, err)
 			}
 		}
@@ -376,7 +377,8 @@ func TestSpentNamesWhatItLeavesOut(t *testing.T) {
 	b.do(b.round(1, 0))
 	b.restart()
 	for user, other := range map[string]int{"": 0, "customer": 1} {
-		if s := b.Ledger.Spent(policy.Rules{Epsilon: 8, User: user}); s.Unprotected != 1 || s.OtherUnit != other {
+		if s := b.Ledger.Spent(policy.Rules{Epsilon: 8, User: user}); s.Unprotected != 1 ||
+			s.OtherUnit != other {
 			t.Errorf("user %q: %+v", user, s)
 		}
 	}

@@ -109,8 +109,8 @@ func (p Programs) describeUser() string {
 }
 
 // ErrNoTrainer refuses an external model.
-var ErrNoTrainer = refusal.New("the model is external, and the node's configuration names no trainer",
-	"it has no trainer")
+var ErrNoTrainer = refusal.New(
+	"the model is external, and the node's configuration names no trainer", "it has no trainer")
 
 // personalFile is where a node keeps its personal tensors of a job.
 func personalFile(job string) string { return "personal-" + jobFile(job) }

@@ -28,7 +28,7 @@ type StrategyState struct {
 	unsettled map[string]*choirv1.RoundKey
 
 	mu      sync.Mutex // held while state is written or dropped; guards the fields below
-	erasing bool       // between dropAll and its resume
+	erasing bool       // between DropAll and its resume
 	stale   bool       // the present task may have read rows that are erased
 }
 

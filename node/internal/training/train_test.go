@@ -181,7 +181,10 @@ func TestUpdatesAreClipped(t *testing.T) {
 	t.Parallel()
 	b := newTestTrainer(t, "node-01", 200, 0)
 	norm := func(clip float64) float64 {
-		u := b.do(b.task(fedtest.WithSettings(func(s *fedavg.Settings) { s.Privacy.Clip, s.Local.Epochs = clip, 5 })))
+		u := b.do(b.task(fedtest.WithSettings(func(s *fedavg.Settings) {
+			s.Privacy.Clip,
+				s.Local.Epochs = clip, 5
+		})))
 		var squared float64
 		for _, q := range u.Vectors[0] {
 			squared += float64(q) * float64(q)
@@ -262,7 +265,10 @@ func TestNodesWithUnevenDataTrain(t *testing.T) {
 	if e := u.Evaluations[0]; e.Examples != 0 || e.Positives != nil || u.Weight != 30 {
 		t.Errorf("evaluation %+v, weight %d", e, u.Weight)
 	}
-	u = b.do(b.task(func(t *choirv1.Task) { t.Kind, t.Candidates = choirv1.RoundKind_ROUND_KIND_EVALUATE, [][]byte{t.Model} }))
+	u = b.do(b.task(func(t *choirv1.Task) {
+		t.Kind,
+			t.Candidates = choirv1.RoundKind_ROUND_KIND_EVALUATE, [][]byte{t.Model}
+	}))
 	if u.Weight != 1 || u.Evaluations[0].Examples != 0 {
 		t.Errorf("an evaluation of nothing: %+v", u)
 	}
@@ -298,12 +304,18 @@ func TestRunawayTrainingIsAnError(t *testing.T) {
 	want := bytesOf(b.do(b.task(nil)))
 	for _, rate := range []float64{1e30, 1e38, math.MaxFloat64} {
 		_, err := b.work(t.Context(),
-			b.task(fedtest.WithSettings(func(s *fedavg.Settings) { s.Local.LearningRate, s.Local.Epochs = rate, 20 })))
+			b.task(fedtest.WithSettings(func(s *fedavg.Settings) {
+				s.Local.LearningRate,
+					s.Local.Epochs = rate, 20
+			})))
 		nodetest.WantError(t, err, "lower the learning rate")
 	}
 	for _, rate := range []float64{10, 1e3, 1e6} { // may saturate the grid, and stays within the clip
 		u, err := b.work(t.Context(),
-			b.task(fedtest.WithSettings(func(s *fedavg.Settings) { s.Local.LearningRate, s.Local.Epochs = rate, 20 })))
+			b.task(fedtest.WithSettings(func(s *fedavg.Settings) {
+				s.Local.LearningRate,
+					s.Local.Epochs = rate, 20
+			})))
 		if err != nil {
 			nodetest.WantError(t, err, "lower the learning rate")
 			continue
@@ -387,7 +399,10 @@ func TestNodeWithoutExamples(t *testing.T) {
 	nodetest.WantError(t, err, "no training examples; import some")
 	_, err = b.work(t.Context(), b.task(func(t *choirv1.Task) { t.Kind = choirv1.RoundKind_ROUND_KIND_STATISTICS }))
 	nodetest.WantError(t, err, "no training examples; import some")
-	u := b.do(b.task(func(t *choirv1.Task) { t.Kind, t.Candidates = choirv1.RoundKind_ROUND_KIND_EVALUATE, [][]byte{t.Model} }))
+	u := b.do(b.task(func(t *choirv1.Task) {
+		t.Kind,
+			t.Candidates = choirv1.RoundKind_ROUND_KIND_EVALUATE, [][]byte{t.Model}
+	}))
 	if u.Evaluations[0].Examples != 5 {
 		t.Errorf("it can still evaluate: %+v", u)
 	}
@@ -512,7 +527,8 @@ func TestExternalCandidateIsNotEvaluatedNatively(t *testing.T) {
 	b, toy := newTestTrainer(t, "node-01", 40, 10), nodetest.Model(t, "toy", 1)
 	const header = `{"w":{"dtype":"F32","shape":[1],"data_offsets":[0,4]}}`
 	path := filepath.Join(t.TempDir(), "start")
-	file := append(binary.LittleEndian.AppendUint64(nil, uint64(len(header))), header+"\x00\x00\x00\x00"...)
+	file := append(binary.LittleEndian.AppendUint64(nil, uint64(len(header))),
+		header+"\x00\x00\x00\x00"...)
 	if err := os.WriteFile(path, file, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -1,11 +1,12 @@
-// Package training computes a node's updates from its own data: statistics, training and evaluations.
+// Package training computes a node's updates from its own data: statistics, training and
+// evaluations.
 //
 //	t := training.NewTask(task)
 //	err := trainer.Work(ctx, t, func(u *fedavg.Update, e encoding.Encoding) error { … })
 //
 // A job's guard decides what may leave the rows: plain numbers, or noised ones that the ledger has
-// paid for. Its backend runs the model: choir's own code, or the owner's trainer program. The package
-// fetches blobs through a function, and sends nothing.
+// paid for. Its backend runs the model: choir's own code, or the owner's trainer program. The
+// package fetches blobs through a function, and sends nothing.
 package training
 
 import (
@@ -33,8 +34,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Trainer works on tasks with the node's own data. It keeps features and buffers between rounds. Fill
-// in the exported fields first. One goroutine at a time may call Check, Work and NeedsOf.
+// Trainer works on tasks with the node's own data. It keeps features and buffers between rounds.
+// Fill in the exported fields first. One goroutine at a time may call Check, Work and NeedsOf.
 type Trainer struct {
 	Name   string // of the node; its random seeds derive from the round's seed and this name
 	Key    ed25519.PublicKey
@@ -74,8 +75,8 @@ type Trainer struct {
 // IsBusy reports whether the trainer computes now. It is safe for concurrent use.
 func (w *Trainer) IsBusy() bool { return w.busy.Load() }
 
-// Source returns the rows that an update came from, while Work's use runs. It is nil for a job without
-// a schema.
+// Source returns the rows that an update came from, while Work's use runs. It is nil for a job
+// without a schema.
 func (w *Trainer) Source() *store.Snapshot { return w.source }
 
 // ParsedJob is a job with its compiled model. Tasks of the same job share one.

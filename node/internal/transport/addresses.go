@@ -37,7 +37,9 @@ func rankAddresses(node string, addresses []string) []string {
 }
 
 // firstAddresses returns the addresses with which a node starts.
-func firstAddresses(id *identity.Identity) []string { return addressesFrom(id, id.Roster.Addresses()) }
+func firstAddresses(id *identity.Identity) []string {
+	return addressesFrom(id, id.Roster.Addresses())
+}
 
 // addressesFrom returns some preferred addresses, then the others in the roster, then those with
 // which the node enrolled.
@@ -48,10 +50,12 @@ func addressesFrom(id *identity.Identity, preferred []string) (all []string) {
 	return all
 }
 
-// UnknownAddresses returns those that are not known yet, each once, and at most maxAddresses.
+// UnknownAddresses returns those that are not known yet, each once, and at most
+// identity.MaxAddresses.
 func UnknownAddresses(addresses, known []string) (out []string) {
 	for _, a := range addresses {
-		if a != "" && !slices.Contains(known, a) && !slices.Contains(out, a) && len(out) < identity.MaxAddresses {
+		if a != "" && !slices.Contains(known, a) && !slices.Contains(out, a) &&
+			len(out) < identity.MaxAddresses {
 			out = append(out, a)
 		}
 	}

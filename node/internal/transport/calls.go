@@ -46,7 +46,7 @@ func (c *Client) SyncOrders(
 	})
 }
 
-// inquireOrders is syncOrders for a revoked node, whose certificate fails each handshake.
+// inquireOrders is SyncOrders for a revoked node, whose certificate fails each handshake.
 func (c *Client) inquireOrders(
 	ctx context.Context, req *choirv1.SyncOrdersRequest, take func(*choirv1.SyncOrdersReply) error,
 ) (err error) {
@@ -112,8 +112,8 @@ func (c *Client) Succeed(
 	return reply, said
 }
 
-// AskLearnt asks which releases have learnt from this node. A person waits for the answer, so it tries
-// each coordinator only once.
+// AskLearnt asks which releases have learnt from this node. A person waits for the answer, so it
+// tries each coordinator only once.
 func (c *Client) AskLearnt(ctx context.Context) (all []*choirv1.LearntRelease, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Patience(CallTimeout))
 	defer cancel()

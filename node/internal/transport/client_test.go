@@ -67,7 +67,8 @@ func TestRecommendationsKeepTheTokensAddresses(t *testing.T) {
 		p := newTestFederation(t, "test")
 		for _, name := range []string{"c1", "c2"} {
 			p.Coordinator(name,
-				&fedtest.Service{OnPoll: func(context.Context, *choirv1.PollRequest) (*choirv1.PollReply, error) {
+				&fedtest.Service{OnPoll: func(context.Context, *choirv1.PollRequest) (*choirv1.PollReply,
+					error) {
 					return &choirv1.PollReply{}, nil
 				}})
 		}
@@ -115,11 +116,13 @@ func TestHugePollReplyIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
 		p.Coordinator("c1",
-			&fedtest.Service{OnPoll: func(context.Context, *choirv1.PollRequest) (*choirv1.PollReply, error) {
+			&fedtest.Service{OnPoll: func(context.Context, *choirv1.PollRequest) (*choirv1.PollReply,
+				error) {
 				return &choirv1.PollReply{Head: make([]byte, 5<<20)}, nil
 			}})
 		p.Coordinator("c2",
-			&fedtest.Service{OnPoll: func(context.Context, *choirv1.PollRequest) (*choirv1.PollReply, error) {
+			&fedtest.Service{OnPoll: func(context.Context, *choirv1.PollRequest) (*choirv1.PollReply,
+				error) {
 				return &choirv1.PollReply{ComeBackMs: 7}, nil
 			}})
 		reply, err := p.client("c1", "c2").Poll(t.Context(), &choirv1.PollRequest{})

@@ -15,7 +15,9 @@ import (
 const SettleTimeout = 30 * time.Second
 
 // Deliver repeats a sealed upload until accept takes a coordinator's outcome, or ctx ends.
-func (c *Client) Deliver(ctx context.Context, u *Upload, accept func(*choirv1.Outcome) error) error {
+func (c *Client) Deliver(
+	ctx context.Context, u *Upload, accept func(*choirv1.Outcome) error,
+) error {
 	return c.try(ctx, &u.route, func(ctx context.Context, l *link) error {
 		out, err := u.send(ctx, l)
 		if err == nil {

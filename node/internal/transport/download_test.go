@@ -54,7 +54,8 @@ func TestFetchTakesTheBlobOnly(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := newTestFederation(t, "test")
 				p.Coordinator("c1", &fedtest.Service{OnBlob: c.blob})
-				p.Coordinator("c2", &fedtest.Service{OnBlob: fedtest.Chunks(uint64(len(body)), body[:200_000], body[200_000:])})
+				p.Coordinator("c2", &fedtest.Service{OnBlob: fedtest.Chunks(uint64(len(body)), body[:200_000],
+					body[200_000:])})
 				start := time.Now()
 				got, err := p.client("c1", "c2").Fetch(t.Context(), &Download{ID: id[:]})
 				if err != nil || !bytes.Equal(got, body) {
@@ -75,7 +76,8 @@ func TestFetchTakesTheBlobOnly(t *testing.T) {
 			})
 		})
 	}
-	_, err := newTestFederation(t, "test").client("c1").Fetch(t.Context(), &Download{ID: []byte("short")})
+	_, err := newTestFederation(t, "test").client("c1").Fetch(t.Context(),
+		&Download{ID: []byte("short")})
 	nodetest.WantError(t, err, "id of 5 bytes")
 }
 
@@ -86,7 +88,8 @@ func TestDownloadDropsAWrongBeginning(t *testing.T) {
 		p, body := newTestFederation(t, "test"), []byte("0123456789")
 		p.Coordinator("c1", &fedtest.Service{OnBlob: fedtest.Chunks(10, []byte("xxxx"))})
 		var offsets []uint64
-		p.Coordinator("c2", &fedtest.Service{OnBlob: func(r *choirv1.BlobRequest, s choirv1.Nodes_GetBlobServer) error {
+		p.Coordinator("c2", &fedtest.Service{OnBlob: func(r *choirv1.BlobRequest,
+			s choirv1.Nodes_GetBlobServer) error {
 			offsets = append(offsets, r.Offset)
 			return s.Send(&choirv1.BlobChunk{Data: body[r.Offset:], Total: 10, Offset: r.Offset})
 		}})

@@ -2,11 +2,9 @@ package transport
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"choir.example/internal/pause"
-	"choir.example/node/internal/masking"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
@@ -39,7 +37,7 @@ func (c *Client) Exchange(
 	for {
 		asked := time.Now()
 		if err := c.try(ctx, r, ask); err != nil {
-			return nil, fmt.Errorf("step %s: %w", masking.StepName(req.Step), err)
+			return nil, err
 		}
 		c.line.noteBusy(time.Duration(reply.BusyMs) * time.Millisecond)
 		if reply.Over || reply.Step != req.Step {

@@ -81,7 +81,8 @@ func (l *line) delay() time.Duration {
 func (l *line) quiet() time.Duration         { return max(quiet, l.delay()/2) }
 func (l *line) answerTimeout() time.Duration { return max(AnswerTimeout, l.delay()) }
 
-// deadTimeout doubles with each connection that it closes: the line may be slower than was measured.
+// deadTimeout doubles with each connection that it closes: the line may be slower than was
+// measured.
 func (l *line) deadTimeout() time.Duration {
 	return deadTimeout<<min(l.deaths.Load(), 3) + 2*l.delay()
 }
@@ -90,8 +91,8 @@ func (l *line) deadTimeout() time.Duration {
 // connection.
 func (c *Client) Patience(base time.Duration) time.Duration { return base + 2*c.line.delay() }
 
-// lineConn is a connection over the line. It counts its bytes, keeps to the owner's cap, and measures
-// the first round trip.
+// lineConn is a connection over the line. It counts its bytes, keeps to the owner's cap, and
+// measures the first round trip.
 type lineConn struct {
 	net.Conn
 	line   *line

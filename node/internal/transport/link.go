@@ -22,8 +22,8 @@ import (
 )
 
 // link is the connection to one coordinator. The kernel keeps the connections of a stopped or
-// hanging process alive. So if no data arrives for a while during a call, the node sends a probe. If
-// nothing answers that either, the call moves to another coordinator. The connection stays until
+// hanging process alive. So if no data arrives for a while during a call, the node sends a probe.
+// If nothing answers that either, the call moves to another coordinator. The connection stays until
 // the silence is much longer, because the line may be slow or the coordinator busy.
 type link struct {
 	choirv1.NodesClient
@@ -147,8 +147,8 @@ func (l *link) probe() {
 	})
 }
 
-// bury closes a link that has been silent for so long. If all others have been, too, it closes them:
-// the node's address may have changed, which breaks all connections.
+// bury closes a link that has been silent for so long. If all others have been, too, it closes
+// them: the node's address may have changed, which breaks all connections.
 func (l *link) bury(silent time.Duration) {
 	c := l.client
 	c.line.deaths.Add(1)

@@ -58,7 +58,8 @@ func TestSilentCoordinatorIsLeft(t *testing.T) {
 				s := &fedtest.Service{OnBlob: fedtest.Chunks(uint64(len(body)), body)}
 				cred := p.Coordinator("c2", s)
 				s.OnOutcome = func(r *choirv1.OutcomeRequest) (*choirv1.Outcome, error) {
-					return fedtest.SignedReceipt(cred, "c2", fedtest.ReceiptFor(fedtest.Header("node-01"), [32]byte(r.Update))), nil
+					return fedtest.SignedReceipt(cred, "c2",
+						fedtest.ReceiptFor(fedtest.Header("node-01"), [32]byte(r.Update))), nil
 				}
 				s.OnUpload = func(stream choirv1.Nodes_UploadServer) error {
 					h, _, err := fedtest.Drain(stream)
@@ -101,7 +102,8 @@ func TestSlowIsNotSilent(t *testing.T) {
 				return nil
 			},
 		})
-		if got, err := p.client("c1").Fetch(t.Context(), &Download{ID: id[:]}); err != nil || !bytes.Equal(got, body) ||
+		if got, err := p.client("c1").Fetch(t.Context(), &Download{ID: id[:]}); err != nil ||
+			!bytes.Equal(got, body) ||
 			calls != 1 {
 			t.Errorf("%q after %d calls, %v", got, calls, err)
 		}

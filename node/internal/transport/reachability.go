@@ -114,8 +114,8 @@ func (c *reachability) check() error {
 }
 
 // handleNoAnswer records that a poll failed at all coordinators, and asks whether the node is a
-// member, because a failed handshake does not tell. A revoked or stranded node waits before it polls
-// again, because each try costs a handshake with each coordinator.
+// member, because a failed handshake does not tell. A revoked or stranded node waits before it
+// polls again, because each try costs a handshake with each coordinator.
 func (c *Client) handleNoAnswer(ctx context.Context, why error) {
 	if timeout := c.reachability.noteNoAnswer(why); timeout > 0 {
 		handshakes := c.reachability.handshakes.Load()

@@ -14,8 +14,8 @@ import (
 const (
 	FirstBackoff = 50 * time.Millisecond
 	LastBackoff  = 2 * time.Second // in the first moments of an outage
-	// Later the node waits an eighth of the outage so far. That ends at outageBackoff, unless the failed
-	// calls cost traffic, as refused handshakes do.
+	// Later the node waits an eighth of the outage so far. That ends at outageBackoff, unless the
+	// failed calls cost traffic, as refused handshakes do.
 	outageBackoff  = 30 * time.Second
 	refusedBackoff = time.Hour
 	backoffPerByte = 100 * time.Millisecond // 0.9 MB a day
@@ -36,8 +36,8 @@ type route struct {
 var errGoBack = errors.New("another coordinator has a part of the upload")
 
 // try calls f for one coordinator after the other until it succeeds, fails for good, or ctx ends.
-// After each round over all coordinators it pauses, longer each time that nothing has advanced. A call
-// that is interrupted and made again on the same route goes on with these pauses.
+// After each round over all coordinators it pauses, longer each time that nothing has advanced. A
+// call that is interrupted and made again on the same route goes on with these pauses.
 func (c *Client) try(ctx context.Context, r *route, f func(context.Context, *link) error) error {
 	for {
 		before := c.line.bytes.Load()

@@ -85,7 +85,8 @@ func TestPollAfterTheAddressChanged(t *testing.T) {
 		var away atomic.Value
 		for _, name := range []string{"c1", "c2"} {
 			p.Coordinator(name,
-				&fedtest.Service{OnPoll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
+				&fedtest.Service{OnPoll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply,
+					error) {
 					if away.Load() == name {
 						return nil, status.Error(codes.Unavailable, "away")
 					}

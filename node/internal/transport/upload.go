@@ -111,7 +111,8 @@ type uploadStream struct {
 	size, next, arrived uint64 // bytes: of the envelope, sent, acknowledged
 }
 
-// run sends chunks as their acknowledgements allow. Errors of sending appear when the stream is read.
+// run sends chunks as their acknowledgements allow. Errors of sending appear when the stream is
+// read.
 func (s *uploadStream) run() (*choirv1.Outcome, error) {
 	asking := s.sent && s.Resumes
 	_ = s.stream.Send(&choirv1.UploadRequest{Body: &choirv1.UploadRequest_Header{

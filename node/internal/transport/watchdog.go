@@ -80,7 +80,8 @@ func (w *watchdog) run(ctx context.Context) error {
 	}
 }
 
-// checkSilence probes a quiet coordinator. It reports whether that is silent, and when to look again.
+// checkSilence probes a quiet coordinator. It reports whether that is silent, and when to look
+// again.
 func (w *watchdog) checkSilence() (next time.Duration, silent bool) {
 	line, age := &w.link.client.line, time.Since(w.began)
 	if age >= w.attended {

@@ -10,8 +10,8 @@ const (
 )
 
 // window bounds the unacknowledged bytes of an upload by what the line has carried lately. So it
-// doubles with each round trip until the line is full, and then keeps the queue short: for polls, for
-// the shop's other traffic, and for what a cut loses.
+// doubles with each round trip until the line is full, and then keeps the queue short: for polls,
+// for the shop's other traffic, and for what a cut loses.
 type window struct {
 	began     time.Time
 	roundTrip time.Duration // until the first acknowledgement

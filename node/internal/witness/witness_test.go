@@ -342,7 +342,8 @@ func FuzzReply(f *testing.F) {
 		}
 		v := &view{audit.KeptHeads{Newest: held}, r.Witness}
 		err := v.take(reply, nil)
-		if same(v.Newest.Head, honest) != (err == nil) || len(v.Fork) > 0 && !same(v.Fork[1].Head, other) {
+		if same(v.Newest.Head, honest) != (err == nil) || len(v.Fork) > 0 &&
+			!same(v.Fork[1].Head, other) {
 			t.Errorf("%v: %+v", err, v.KeptHeads)
 		}
 	})

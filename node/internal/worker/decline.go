@@ -59,6 +59,7 @@ func (w *Worker) queueDecline(d *choirv1.Decline) {
 	w.declined = append(w.declined[max(0, len(w.declined)-maxDeclines+1):], d)
 }
 
-// StoppedReason is the reason for declining a task that was under way when the node stopped. Its update
-// may be in the spool. If the attempt still runs when the node starts again, the node sends it.
+// StoppedReason is the reason for declining a task that was under way when the node stopped. Its
+// update may be in the spool. If the attempt still runs when the node starts again, the node sends
+// it.
 const StoppedReason = "it was stopped"

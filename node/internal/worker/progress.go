@@ -11,6 +11,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
+// MaxDeclined is the number of declined tasks that the status lists.
 const MaxDeclined = 100
 
 // Progress is what the node is doing. The zero value is ready, and safe for concurrent use.
@@ -69,8 +70,9 @@ func (p *Progress) Computing() {
 	p.stage, p.done, p.total = p.computing, 0, 0
 }
 
-// Of returns the progress for coordinators. It counts no training steps, which would tell the number
-// of rows. A task's downloads add up, or many small ones would look like one that has stalled.
+// Of returns the progress for coordinators. It counts no training steps, which would tell the
+// number of rows. A task's downloads add up, or many small ones would look like one that has
+// stalled.
 func (p *Progress) Of(key *choirv1.RoundKey) *choirv1.Progress {
 	p.mu.Lock()
 	defer p.mu.Unlock()

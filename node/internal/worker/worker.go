@@ -1,7 +1,7 @@
-// Package worker takes one task at a time from its arrival to its answer: it has the trainer compute
-// the update, and hands that to the outbox, or in a masked round to a session. It also remembers what
-// the next poll must tell: declined tasks, jobs that do not suit the node, and updates whose outcome
-// is open. It does not poll.
+// Package worker takes one task at a time from its arrival to its answer: it has the trainer
+// compute the update, and hands that to the outbox, or in a masked round to a session. It also
+// remembers what the next poll must tell: declined tasks, jobs that do not suit the node, and
+// updates whose outcome is open. It does not poll.
 package worker
 
 import (
@@ -42,7 +42,7 @@ type Worker struct {
 	// its round waits for the node's shares. So the node declines them after a poll without a task.
 	inDoubt     []*choirv1.RoundKey
 	declined    []*choirv1.Decline // to send with the next poll
-	unfitJobs   []training.Needs   // at most maxUnfit
+	unfitJobs   []training.Needs   // at most MaxUnfit
 	interrupted *choirv1.Progress
 }
 

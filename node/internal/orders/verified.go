@@ -22,7 +22,7 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// File is the name of the book in the node's directory. A new token keeps it.
+// File is the name of the verified orders in the node's directory. A new token keeps it.
 const File = "orders"
 
 // entry is a verified order.
@@ -38,14 +38,14 @@ type entry struct {
 	sentAt time.Time
 }
 
-// book is the orders that a node has verified, ascending.
-type book struct {
+// verified is the orders that a node has verified, ascending.
+type verified struct {
 	file    sealedfile.File
 	entries []*entry
 }
 
-func openBook(dir string, box *seal.Box) (book, error) {
-	b := book{file: sealedfile.In(dir, File, box)}
+func openVerified(dir string, box *seal.Box) (verified, error) {
+	b := verified{file: sealedfile.In(dir, File, box)}
 	err := b.file.ReadJSON(&b.entries)
 	if _, unreadable := errors.AsType[*os.PathError](err); unreadable {
 		return b, fmt.Errorf("read orders: %w", err)
@@ -57,20 +57,20 @@ func openBook(dir string, box *seal.Box) (book, error) {
 	return b, nil
 }
 
-func (b *book) save() error {
+func (b *verified) save() error {
 	if err := b.file.WriteJSON(b.entries); err != nil {
 		return fmt.Errorf("save orders: %w", err)
 	}
 	return nil
 }
 
-func (b *book) search(number uint64) (int, bool) {
+func (b *verified) search(number uint64) (int, bool) {
 	return slices.BinarySearchFunc(b.entries, number,
 		func(e *entry, n uint64) int { return cmp.Compare(e.Number, n) })
 }
 
 // find returns nil for an order that the node does not know.
-func (b *book) find(number uint64) *entry {
+func (b *verified) find(number uint64) *entry {
 	if i, ok := b.search(number); ok {
 		return b.entries[i]
 	}
@@ -78,7 +78,7 @@ func (b *book) find(number uint64) *entry {
 }
 
 // add returns the entry of an order, which may be there already.
-func (b *book) add(o *audit.Order) *entry {
+func (b *verified) add(o *audit.Order) *entry {
 	i, ok := b.search(o.Number)
 	if !ok {
 		e := &entry{Number: o.Number, Digest: o.Digest()}
