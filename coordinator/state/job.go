@@ -1,454 +1,174 @@
 package state
 
 import (
-	"cmp"
-	"crypto/sha256"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"time"
 
-	"choir.example/fedavg"
-	"choir.example/internal/capability"
-	"choir.example/internal/job/jobspec"
-	"choir.example/internal/protocol"
-	"choir.example/internal/setting"
-	"choir.example/model"
-	"choir.example/model/data"
-	"choir.example/model/task"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
 )
 
-var errNoSpec = errors.New("job: no specification")
-
-// CheckSpec refuses a job that cannot run to its end. The error names the field and the allowed
-// range.
-func CheckSpec(s *choirv1.JobSpec) error {
-	if s == nil {
-		return errNoSpec
-	}
-	if err := checkRunnable(s, jobspec.Declare(s), jobspec.IsOldForm(s)); err != nil {
-		return err
-	}
-	if s.Protocol > protocol.Current {
-		return fieldError(s, "protocol", " is %d, want 0 to %d", s.Protocol, protocol.Current)
-	}
-	// Apply does not check the following rules, because they may change between versions. Logs may
-	// contain jobs that break them; such a job fails when it gets to the point.
-	if err := checkTask(s); err != nil {
-		return err
-	}
-	if n := SpecNeeds(s); protocol.Of(s.Protocol) < n {
-		return fieldError(s, "protocol", " is %d, and nodes need %d for this job",
-			protocol.Of(s.Protocol), n)
-	}
-	return checkMakeable(s)
-}
-
-// checkMakeable refuses variants that nobody can make.
-func checkMakeable(s *choirv1.JobSpec) error {
-	j, err := jobspec.Parse(s, nil)
-	if err != nil {
-		return err
-	}
-	switch {
-	case !jobspec.Publishes(s) && (s.PrunePercent > 0 || len(s.Student) > 0):
-		return fieldError(s, "publish", " is %s, and prune and student are for a release",
-			jobspec.PublishNone)
-	case !jobspec.Publishes(s) || len(j.Declared.Variants(s)) == 1:
-		return nil
-	case s.StudentRows < 1 && jobspec.MakesUpRows(s):
-		return fieldError(s, "student_rows",
-			" is 0, want 1 to %d: a release has a student, which learns from them", 1<<22)
-	case s.StudentHidden > 0 && len(s.Student) > 0:
-		return fieldError(s, "student_hidden",
-			" is %d, and student names an architecture; want one of them",
-			s.StudentHidden)
-	}
-	if _, err := j.Student(s); err != nil {
-		return fmt.Errorf("job %s: %w", s.Name, err)
-	}
-	return nil
-}
-
-// checkTask refuses a schema that no task takes, and thresholds that its label does not have.
-func checkTask(s *choirv1.JobSpec) error {
-	schema, err := jobspec.Schema(s)
-	if schema == nil || err != nil {
-		return err
-	}
-	if _, err := task.Of(schema); err != nil {
-		return fieldError(s, "schema", " %s: %w", schema.Name, err)
-	}
-	limits := model.Thresholds{Alert: s.Alert, Unsure: s.Unsure}
-	if err := limits.Check(); err != nil {
-		return fmt.Errorf("job %s: %w", s.Name, err)
-	}
-	kind := schema.LabelColumn().Kind
-	boolean := kind == data.Boolean
-	switch {
-	case s.Unsure > 0 && !boolean && kind != data.Category:
-		return fieldError(s, "unsure", " is for a label with several classes, and %s is of kind %s",
-			schema.Label, kind)
-	case s.Alert > 0 && !boolean && kind != data.Category:
-		return fieldError(s, "alert", " is for a boolean label, and %s is of kind %s", schema.Label, kind)
-	case s.Alert > 0 && !boolean:
-		return fieldError(s, "alert", " is for a boolean label; want unsure for label %s", schema.Label)
-	case s.Unsure > 0 && boolean:
-		return fieldError(s, "unsure", " is for a label with several classes; want alert for label %s",
-			schema.Label)
-	case s.Alert+s.Unsure > 0 && !jobspec.Publishes(s):
-		return fieldError(s, "publish", " is %s, and alert and unsure are for a release",
-			jobspec.PublishNone)
-	}
-	return nil
-}
-
-// fieldError refuses a field of a job. The text continues after the field's name, as in
-// setting.Errorf.
-func fieldError(s *choirv1.JobSpec, field, format string, args ...any) error {
-	return fmt.Errorf("job %s: %w", s.Name, setting.Errorf(field, format, args...))
-}
-
-// bound is the allowed range of one field of a job.
-type bound struct {
-	field    string // as in fieldError; a dot stands for the colon in the text
-	value    float64
-	low, top float64
-}
-
-// checkRunnable has the rules that Apply applies to a job. Since protocol V2 Apply passes inside as
-// false, to skip the contents of the schema and the layers: their rules change between versions,
-// and all replicas must judge a log entry alike.
-func checkRunnable(s *choirv1.JobSpec, d jobspec.Declared, inside bool) error {
-	if err := CheckName("job", s.Name); err != nil {
-		return err
-	}
-	if err := CheckName("model", s.Model); err != nil {
-		return err
-	}
-	bounds, err := checkTraining(s, d, inside)
-	if err != nil {
-		return err
-	}
-	bounds = append(bounds, []bound{
-		{"rounds", float64(s.Rounds), fewestRounds(s), 1e6},
-		{"weight_cap", float64(s.WeightCap), 1, fedavg.MaxWeight},
-		{"minimum_cohort", float64(s.MinimumCohort), 1, 1 << 16},
-		{"goal", float64(s.Goal), 0, 1 << 16},
-		{"duration_ms", float64(s.DurationMs), 100, 7 * 24 * 3600e3},
-		{"longest_ms", float64(s.LongestMs), 0, 7 * 24 * 3600e3},
-		{"max_attempts", float64(s.MaxAttempts), 1, 1000},
-		{"wait_ms", float64(s.WaitMs), 0, 24 * 3600e3},
-		{"where.number of labels", float64(len(s.Where)), 0, 64},
-		{"minimum_examples", float64(s.MinimumExamples), 0, fedavg.MaxExamples},
-		{"stop_early.patience", float64(s.Patience), 0, 1e6},
-		{"stop_early.min_gain", float64(s.MinGainPpm) / 1e6, 0, 1},
-		{"over_selection_percent", float64(s.OverSelectionPercent), 0, 400},
-		{"present_percent", float64(s.PresentPercent), 0, 100},
-		{"seen_ms", float64(s.SeenMs), 0, 7 * 24 * 3600e3},
-		{"purpose.bytes", float64(len(s.Purpose)), 0, 1024},
-		{"keep_models", float64(s.KeepModels), 0, 1e6},
-	}...)
-	for _, f := range append(bounds, releaseBounds(s)...) {
-		if err := setting.Within(f.field, f.value, f.low, f.top); err != nil {
-			return fmt.Errorf("job %s: %w", s.Name, err)
-		}
-	}
-	if jobspec.IsOldForm(s) && inside {
-		if err := jobspec.CheckOldNetwork(s); err != nil {
-			return err
-		}
-	}
-	if _, err := optional("validation", s.Validation); err != nil {
-		return fmt.Errorf("job %s: %w", s.Name, err)
-	}
-	if _, err := optional("public", s.Public); err != nil {
-		return fmt.Errorf("job %s: %w", s.Name, err)
-	}
-	if err := cmp.Or(checkNeeds(s, d, d.Evaluated(s)...), checkResults(s),
-		checkSchemaSize(s)); err != nil {
-		return err
-	}
-	if err := d.CheckWindow(s); err != nil {
-		return fmt.Errorf("job %s: %w", s.Name, err)
-	}
-	if s.Goal > 0 && s.Goal < s.MinimumCohort {
-		return fieldError(s, "goal", " %d is below minimum_cohort %d", s.Goal, s.MinimumCohort)
-	}
-	if s.Goal == 0 && s.OverSelectionPercent > 0 {
-		return fieldError(s, "over_selection_percent", " is %d, but goal 0 invites every node already",
-			s.OverSelectionPercent)
-	}
-	if err := checkWhere(s.Where); err != nil {
-		return fmt.Errorf("job %s: %w", s.Name, err)
-	}
-	return nil
-}
-
-// checkNeeds refuses settings that the job's family or protection cannot serve.
-func checkNeeds(s *choirv1.JobSpec, d jobspec.Declared, settings ...capability.Part) error {
-	if err := d.Check(settings...); err != nil {
-		return fmt.Errorf("job %s: %w", s.Name, err)
-	}
-	return nil
-}
-
-// checkSchemaSize refuses a schema that is too large for a blob, and a malformed outline.
-func checkSchemaSize(s *choirv1.JobSpec) error {
-	switch {
-	case len(s.Schema) > jobspec.MaxSchema:
-		return fieldError(s, "schema", " has %d bytes as JSON, want at most %d; "+
-			"list fewer or shorter ids, or use hashed: true", len(s.Schema), jobspec.MaxSchema)
-	case jobspec.IsOutline(s) &&
-		(len(s.SchemaBlob) != len(Digest{}) || len(s.Schema) == 0 || s.Protocol < protocol.V3):
-		return fieldError(s, "schema_blob", " is filled in by the coordinator; send the schema itself")
-	}
-	return nil
-}
-
-// checkResults refuses settings of what a job comes to that exclude each other.
-func checkResults(s *choirv1.JobSpec) error {
-	if len(s.Public) > 0 && len(s.Schema) == 0 {
-		return fieldError(s, "public", " rows are of a schema, and the job has none")
-	}
-	switch {
-	case len(s.Student) > maxAlgorithm || len(s.Student) > 0 && !json.Valid(s.Student):
-		return fieldError(s, "student", " is not JSON of at most %d bytes", maxAlgorithm)
-	case s.Release != "" && !jobspec.ReleasesBest(s):
-		return fieldError(s, "release", " is %.40q, want %s, or nothing for the last round's model",
-			s.Release, jobspec.ReleaseBest)
-	case s.MinGainPpm > 0 && s.Patience == 0:
-		return fieldError(s, "stop_early.min_gain", " needs stop_early.patience")
-	case s.EveryMs > 0 && !jobspec.Publishes(s):
-		return fieldError(s, "every",
-			" is how long after a release the job trains again, and publish is %s",
-			jobspec.PublishNone)
-	case (s.EveryMs > 0) != (s.EveryRounds > 0) || s.EveryMs > 0 &&
-		(s.EveryMs < 60e3 || s.EveryMs > 366*24*3600e3 || s.EveryRounds > 1e6):
-		return fieldError(s, "every", " is %v for %d rounds, want 1m to 8784h, and 1 to 1000000 rounds",
-			time.Duration(min(s.EveryMs, 1<<40))*time.Millisecond, s.EveryRounds)
-	case s.Unseen != "" && s.Unseen != model.UnseenRefuse:
-		return fieldError(s, "unseen", " is %.40q, want %s, or nothing to answer all the same", s.Unseen,
-			model.UnseenRefuse)
-	case s.Unseen != "" && protocol.Of(s.Protocol) < protocol.V2:
-		// older nodes cannot read a model with this setting
-		return fieldError(s, "unseen", " is %s, which needs protocol %d or more", s.Unseen, protocol.V2)
-	case s.Unseen != "" && !jobspec.Publishes(s):
-		return fieldError(s, "unseen", " is %s, and publish is %s", s.Unseen, jobspec.PublishNone)
-	case s.CanaryPercent > maxCanary:
-		return fieldError(s, "canary", " is %d%%, want 1%% to %d%%, or nothing for all nodes at once",
-			s.CanaryPercent, maxCanary)
-	case s.CanaryPercent > 0 && !jobspec.Publishes(s):
-		return fieldError(s, "canary", " is for a release, and publish is %s", jobspec.PublishNone)
-	case s.Release != "" && !jobspec.Publishes(s):
-		return fieldError(s, "release", " is %s, and publish is %s", s.Release, jobspec.PublishNone)
-	}
-	return nil
-}
-
-// releaseBounds returns the allowed ranges of the fields that a release needs.
-func releaseBounds(s *choirv1.JobSpec) []bound {
-	if !jobspec.Publishes(s) {
-		return nil
-	}
-	return []bound{
-		{"student_hidden", float64(s.StudentHidden), 0, 1 << 14},
-		{"gate_int8_ppm", float64(s.GateInt8Ppm), 0, 1e6},
-		{"gate_student_ppm", float64(s.GateStudentPpm), 0, 1e6},
-		{"gate_pruned_ppm", float64(s.GatePrunedPpm), 0, 1e6},
-		{"prune", float64(s.PrunePercent), 0, 99},
-		{"student_rows", float64(s.StudentRows), 0, 1 << 22},
-		{"student_temperature", s.StudentTemperature, 0.1, 100},
-		{"student_epochs", float64(s.StudentEpochs), 0, 1000},
-		{"student_rate", s.StudentRate, 0, 1e3},
-	}
-}
-
-// maxAlgorithm is the maximum size of an algorithm's settings in bytes. They are in the log and in
-// every task. From protocol 3 they may list the many layers of an imported network.
+// Job states. A paused job opens no round until it is resumed. A job that has ended may be
+// continued.
 const (
-	maxAlgorithm   = 16 << 10
-	maxAlgorithmV3 = 40 << 10
+	JobRunning  = "running"
+	JobPaused   = "paused"
+	JobStopped  = "stopped"
+	JobFinished = "finished"
+	JobFailed   = "failed"
 )
 
-// checkTraining checks the fields about examples and training. Of the algorithm it only checks that
-// it is JSON of a limited size.
-func checkTraining(s *choirv1.JobSpec, d jobspec.Declared, inside bool) ([]bound, error) {
-	if len(s.Algorithm) == 0 && s.Examples == nil && s.Publish == "" {
-		return nil, jobspec.CheckOldForm(s, inside)
+// States that Job.Shown returns for running jobs. A queued job has not opened a round yet. A
+// resting job waits until it trains again. No job is stored with one of them.
+const (
+	JobQueued  = "queued"
+	JobResting = "resting"
+)
+
+// Job is a training job and its progress.
+type Job struct {
+	Name       string
+	Spec       []byte // choirv1.JobSpec
+	State      string
+	Reason     string
+	Trained    uint64 // number of the last closed training round
+	Model      Digest // blob of the current global model
+	Statistics Digest // blob of the federated statistics
+	Release    uint64 // version of its last release, published or not; 0 if none
+	Rounds     []*Round
+	Stopping   bool `json:",omitempty"` // the job stops when its open round ends
+
+	// blob of the strategy's state after the last closed training round
+	Strategy Digest `json:",omitzero"`
+	Best     Best   `json:",omitzero"` // only in jobs that compare their rounds
+	// of the adaptive codec, for the next training round; empty until a round has set them
+	Steps []int32 `json:",omitempty"`
+	// when a resting job trains again, in Unix milliseconds; 0: it does not rest
+	Wakes  int64  `json:",omitempty"`
+	Served Digest `json:",omitzero"` // released model that this run must beat
+	// first model of this run, if it was made from another job's release
+	From Digest `json:",omitzero"`
+	// release of another schema that was served at submission. The job need not beat it.
+	Replaces uint64 `json:",omitempty"`
+	// number of the last training round, if training ended early because models got no better
+	Early uint64 `json:",omitempty"`
+	// number of past training rounds whose models are kept. 0: all, in jobs that are older than
+	// this setting.
+	Keep uint32 `json:",omitempty"`
+	// attempts at the present round that max_attempts does not count: those before the job was
+	// continued, and those that invited a node whose budget was spent
+	Forgiven uint32 `json:",omitempty"`
+
+	// new attempts have numbers above this one. Nodes may have seen lower numbers before a restore.
+	Past uint32 `json:",omitempty"`
+
+	Terms    Digest       `json:",omitzero"`  // of its audit.JobTerms
+	Approved string       `json:",omitempty"` // officer whose approval holds
+	Halted   string       `json:",omitempty"` // who halted it and why, until an officer approves it
+	Limits   audit.Limits `json:",omitzero"`  // of the last approval
+
+	Shadow Shadow `json:",omitzero"` // of Model
+
+	// The following fields are for jobs with masks.
+	Fixed  [][]string `json:",omitempty"` // sorted members of its fixed groups; see Whole
+	Voided uint64     `json:",omitempty"` // number of the last void round
+	Voids  uint32     `json:",omitempty"` // void rounds in a row that count toward max_attempts
+	// a training round has closed since the last evaluation or release
+	Unjudged bool   `json:",omitempty"`
+	Final    string `json:",omitempty"` // why it cannot be continued, and the cure
+	// sorted nodes that spoilt a sum; they are not invited until the job is continued
+	Broken []string `json:",omitempty"`
+
+	Onward int `json:",omitempty"` // runs in a row that started from a model that was not released
+
+	parsed *parsedSpec // of Spec; see read
+}
+
+// JobSpec decodes a job's specification.
+func (j *Job) JobSpec() (*choirv1.JobSpec, error) {
+	spec := &choirv1.JobSpec{}
+	if err := proto.Unmarshal(j.Spec, spec); err != nil {
+		return nil, fmt.Errorf("decode specification of job %s: %w", j.Name, err)
 	}
-	most := maxAlgorithm
-	if s.Protocol >= protocol.V3 {
-		most = maxAlgorithmV3
-	}
-	switch {
-	case len(s.Algorithm) == 0 || len(s.Algorithm) > most || !json.Valid(s.Algorithm):
-		return nil, fmt.Errorf("job %s: algorithm is not JSON of 1 to %d bytes", s.Name, most)
-	case len(s.Hidden) > 0 || s.LocalEpochs != 0 || s.Batch != 0 || s.LearningRate != 0 ||
-		s.Range != 0 || s.Clip != 0 || s.ServerRate != 0:
-		return nil, fmt.Errorf("job %s: algorithm says what hidden, local_epochs, batch, learning_rate, range, clip and server_rate said; want either", s.Name)
-	case s.Publish != "" && s.Publish != jobspec.PublishNone:
-		return nil, fieldError(s, "publish",
-			" is %.40q, want %s, or nothing for a release after the last round", s.Publish,
-			jobspec.PublishNone)
-	case !jobspec.Publishes(s) && len(s.Validation) > 0:
-		return nil, fieldError(s, "publish", " is %s, and validation is for a release",
-			jobspec.PublishNone)
-	}
-	if len(s.Schema) == 0 {
-		return nil, checkExamples(s, d)
-	}
-	if s.Examples != nil {
-		return nil, fmt.Errorf("job %s: examples and a schema, want one", s.Name)
-	}
-	if !inside {
-		return nil, nil
-	}
-	schema, err := data.ParseSchema(s.Schema)
+	return spec, nil
+}
+
+// MustSpec is JobSpec for jobs in a state. Their specifications were encoded when they were
+// submitted, or checked when a snapshot was read, so it panics if one cannot be decoded.
+func (j *Job) MustSpec() *choirv1.JobSpec {
+	spec, err := j.JobSpec()
 	if err != nil {
-		return nil, fmt.Errorf("job %s: %w", s.Name, err)
+		panic(err)
 	}
-	if err := schema.CheckPlain(); err != nil {
-		return nil, fieldError(s, "schema", " %s: %w", schema.Name, err)
-	}
-	return nil, nil
+	return spec
 }
 
-// checkExamples checks a job whose examples are tensors. Its model takes no rows, so the job makes
-// no release.
-func checkExamples(s *choirv1.JobSpec, d jobspec.Declared) error {
-	switch x := s.Examples; {
-	case x == nil || len(x.Input) < 1 || len(x.Input) > 8 || len(x.Ids) > 64:
-		return fmt.Errorf("job %s: want a schema, or examples with 1 to 8 sides and at most 64 kinds of ids", s.Name)
-	case s.MinimumExamples > 0:
-		return fmt.Errorf("job %s: minimum_examples counts rows of a schema, and it has none", s.Name)
-	case jobspec.Publishes(s):
-		return checkNeeds(s, d, jobspec.WithoutSchema)
-	}
-	return nil
-}
-
-// checkWhere refuses an empty condition, and two conditions on the same label.
-func checkWhere(where []*choirv1.LabelMatch) error {
-	for i, m := range where {
-		if n := len(m.Label); n < 1 || n > maxText {
-			return setting.Errorf("where", ": label of %d bytes, want 1 to %d", n, maxText)
-		}
-		if slices.ContainsFunc(where[:i],
-			func(o *choirv1.LabelMatch) bool { return o.Label == m.Label }) {
-			return setting.Errorf("where", ": label %s is named twice", m.Label)
-		}
-		if n := len(m.Values); n < 1 || n > 1024 {
-			return setting.Errorf("where", ": label %s has %d values, want 1 to 1024", m.Label, n)
-		}
-		for _, v := range m.Values {
-			if n := len(v); n < 1 || n > maxText {
-				return setting.Errorf("where", ": value of label %s of %d bytes, want 1 to %d", m.Label, n,
-					maxText)
-			}
-		}
-	}
-	return nil
-}
-
-// submitJob adds a job in state running.
-func (t *transition) submitJob(c *choirv1.SubmitJob) error {
-	if c.Spec == nil {
-		return errNoSpec
-	}
-	parsed := parseSpec(c.Spec)
-	d := parsed.declared
-	if err := cmp.Or(checkRunnable(c.Spec, d, t.readsContents()), checkTime(c.TimeMs)); err != nil {
-		return err
-	}
-	if err := d.CheckJudged(c.Spec, len(c.Spec.Validation) > 0); err != nil {
-		return fmt.Errorf("job %s: %w", c.Spec.Name, err)
-	}
-	if _, ok := t.Jobs[c.Spec.Name]; ok {
-		return fmt.Errorf("job %s %w", c.Spec.Name, ErrExists)
-	}
-	if t.Deleted[c.Spec.Name] {
-		return fmt.Errorf("job %s was deleted, and its name %w", c.Spec.Name, ErrExists)
-	}
-	if p := c.Spec.Protocol; p > t.Speaks() {
-		return fmt.Errorf("job %s: %w: it needs protocol %d, and the coordinators have agreed on %d",
-			c.Spec.Name, ErrProtocol, p, t.Speaks())
-	}
-	spec, err := proto.MarshalOptions{Deterministic: true}.Marshal(c.Spec)
-	if err != nil {
+// storeRounds stores the job's specification after its rounds have changed. The job must be the
+// transition's own copy. Nothing that was parsed depends on the rounds, so that stays.
+func (j *Job) storeRounds(spec *choirv1.JobSpec) (err error) {
+	if j.Spec, err = (proto.MarshalOptions{Deterministic: true}).Marshal(spec); err != nil {
 		return fmt.Errorf("%w: %v", ErrFormat, err)
 	}
-	model, statistics, err := start(c, d)
-	if err != nil {
-		return fmt.Errorf("job %s: %w", c.Spec.Name, err)
-	}
-	if err := t.checkStart(c.Spec, model); err != nil {
-		return err
-	}
-	t.Jobs = maps.Clone(t.Jobs)
-	t.Jobs[c.Spec.Name] = &Job{
-		Name: c.Spec.Name, Spec: spec, State: JobRunning, Keep: t.modelsToKeep(c.Spec),
-		Past: uint32(audit.NumbersAfter(t.Restored.number())), Model: model, Statistics: statistics,
-		parsed: parsed,
-	}
-	if err := t.permitRounds(t.Jobs[c.Spec.Name], c.Spec); err != nil {
-		return err
-	}
-	if c.Prices != nil { // older logs have no dates
-		t.date(c.TimeMs)
-	}
-	t.record(&audit.JobSubmitted{Job: c.Spec.Name, Spec: sha256.Sum256(spec)})
-	if err := t.recordTerms(t.Jobs[c.Spec.Name], c); err != nil {
-		return err
-	}
-	if !statistics.IsZero() { // otherwise the first round names the model
-		t.record(&audit.StartModel{Job: c.Spec.Name, Blob: model, Model: c.Spec.Start.GetModel(),
-			Version: c.Spec.Start.GetVersion(), By: c.By})
-	}
-	t.firstBaseline(t.Jobs[c.Spec.Name], c)
 	return nil
 }
 
-// fewestRounds is 0 for a job that starts from a model: it may release that as it is.
-func fewestRounds(s *choirv1.JobSpec) float64 {
-	if s.Start != nil || len(s.StartStatistics) > 0 {
-		return 0
+// Current returns the job's last round, or nil if it has none. Current, Active and Find accept a
+// nil Job, which stands for a deleted one.
+func (j *Job) Current() *Round {
+	if j == nil || len(j.Rounds) == 0 {
+		return nil
 	}
-	return 1
+	return j.Rounds[len(j.Rounds)-1]
 }
 
-// start returns the model that a job starts from, which a release or an operator gave, and its
-// statistics. Both are zero if the job begins with a new model.
-func start(c *choirv1.SubmitJob, d jobspec.Declared) (model, statistics Digest, err error) {
-	spec := c.Spec
-	if spec.Start == nil && len(spec.StartModel)+len(spec.StartStatistics) == 0 {
-		return model, statistics, nil
+// Active returns the job's open round, or nil if there is none.
+func (j *Job) Active() *Round {
+	if r := j.Current(); r != nil && !r.Over() {
+		return r
 	}
-	if err := checkText("by", c.By, maxText); err != nil {
-		return model, statistics, err
+	return nil
+}
+
+// Find returns one attempt at a round, or nil if the job does not have it.
+func (j *Job) Find(number uint64, attempt uint32) *Round {
+	if j == nil {
+		return nil
 	}
-	if model, err = digest("start_model", spec.StartModel); err != nil {
-		return model, statistics, err
-	}
-	if spec.Start == nil && len(spec.StartStatistics) == 0 { // a round gathers them, if there are rows
-		bare := capability.Part{Key: "start_model", Name: "start_model without start_statistics",
-			Needs: capability.Trainer}
-		if err := d.Check(bare); err != nil {
-			return model, statistics, fmt.Errorf("%w: %w", ErrFormat, err)
+	for _, r := range slices.Backward(j.Rounds) {
+		if r.Number == number && r.Attempt == attempt {
+			return r
 		}
-		return model, statistics, nil
 	}
-	statistics, err = digest("start_statistics", spec.StartStatistics)
-	if err == nil && (spec.Start != nil && spec.Start.Version == 0 || len(spec.Schema) == 0) {
-		err = fmt.Errorf("%w: a start from no version of a release, or without a schema", ErrFormat)
+	return nil
+}
+
+// Closed returns the closed attempt at a round, or nil if there is none.
+func (j *Job) Closed(number uint64) *Round {
+	for _, r := range slices.Backward(j.Rounds) {
+		if r.Number == number && r.Phase == PhaseClosed {
+			return r
+		}
 	}
-	return model, statistics, err
+	return nil
+}
+
+// Ended reports whether the job has ended. It can still be continued, unless it is Final.
+func (j *Job) Ended() bool {
+	return j == nil || j.State == JobStopped || j.State == JobFinished || j.State == JobFailed
+}
+
+// Shown returns the job's state for people: JobQueued before the first round, JobResting while the
+// job waits to train again, and State otherwise.
+func (j *Job) Shown() string {
+	switch {
+	case j.State == JobRunning && len(j.Rounds) == 0:
+		return JobQueued
+	case j.State == JobRunning && j.Wakes > 0:
+		return JobResting
+	}
+	return j.State
 }
 
 // MaxReason is the maximum length of the reason for an end, in bytes.

@@ -1,0 +1,101 @@
+package state
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+
+	"choir.example/internal/capability"
+	"choir.example/internal/job/jobspec"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// submitJob adds a job in state running.
+func (t *transition) submitJob(c *choirv1.SubmitJob) error {
+	if c.Spec == nil {
+		return errNoSpec
+	}
+	parsed := parseSpec(c.Spec)
+	d := parsed.declared
+	if err := cmp.Or(checkRunnable(c.Spec, d, t.readsContents()), checkTime(c.TimeMs)); err != nil {
+		return err
+	}
+	if err := d.CheckJudged(c.Spec, len(c.Spec.Validation) > 0); err != nil {
+		return fmt.Errorf("job %s: %w", c.Spec.Name, err)
+	}
+	if _, ok := t.Jobs[c.Spec.Name]; ok {
+		return fmt.Errorf("job %s %w", c.Spec.Name, ErrExists)
+	}
+	if t.Deleted[c.Spec.Name] {
+		return fmt.Errorf("job %s was deleted, and its name %w", c.Spec.Name, ErrExists)
+	}
+	if p := c.Spec.Protocol; p > t.Speaks() {
+		return fmt.Errorf("job %s: %w: it needs protocol %d, and the coordinators have agreed on %d",
+			c.Spec.Name, ErrProtocol, p, t.Speaks())
+	}
+	spec, err := proto.MarshalOptions{Deterministic: true}.Marshal(c.Spec)
+	if err != nil {
+		return fmt.Errorf("%w: %v", ErrFormat, err)
+	}
+	model, statistics, err := start(c, d)
+	if err != nil {
+		return fmt.Errorf("job %s: %w", c.Spec.Name, err)
+	}
+	if err := t.checkStart(c.Spec, model); err != nil {
+		return err
+	}
+	t.Jobs = maps.Clone(t.Jobs)
+	t.Jobs[c.Spec.Name] = &Job{
+		Name: c.Spec.Name, Spec: spec, State: JobRunning, Keep: t.modelsToKeep(c.Spec),
+		Past: uint32(audit.NumbersAfter(t.Restored.number())), Model: model, Statistics: statistics,
+		parsed: parsed,
+	}
+	if err := t.permitRounds(t.Jobs[c.Spec.Name], c.Spec); err != nil {
+		return err
+	}
+	if c.Prices != nil { // older logs have no dates
+		t.date(c.TimeMs)
+	}
+	t.record(&audit.JobSubmitted{Job: c.Spec.Name, Spec: sha256.Sum256(spec)})
+	if err := t.recordTerms(t.Jobs[c.Spec.Name], c); err != nil {
+		return err
+	}
+	if !statistics.IsZero() { // otherwise the first round names the model
+		t.record(&audit.StartModel{Job: c.Spec.Name, Blob: model, Model: c.Spec.Start.GetModel(),
+			Version: c.Spec.Start.GetVersion(), By: c.By})
+	}
+	t.firstBaseline(t.Jobs[c.Spec.Name], c)
+	return nil
+}
+
+// start returns the model that a job starts from, which a release or an operator gave, and its
+// statistics. Both are zero if the job begins with a new model.
+func start(c *choirv1.SubmitJob, d jobspec.Declared) (model, statistics Digest, err error) {
+	spec := c.Spec
+	if spec.Start == nil && len(spec.StartModel)+len(spec.StartStatistics) == 0 {
+		return model, statistics, nil
+	}
+	if err := checkText("by", c.By, maxText); err != nil {
+		return model, statistics, err
+	}
+	if model, err = digest("start_model", spec.StartModel); err != nil {
+		return model, statistics, err
+	}
+	if spec.Start == nil && len(spec.StartStatistics) == 0 { // a round gathers them, if there are rows
+		bare := capability.Part{Key: "start_model", Name: "start_model without start_statistics",
+			Needs: capability.Trainer}
+		if err := d.Check(bare); err != nil {
+			return model, statistics, fmt.Errorf("%w: %w", ErrFormat, err)
+		}
+		return model, statistics, nil
+	}
+	statistics, err = digest("start_statistics", spec.StartStatistics)
+	if err == nil && (spec.Start != nil && spec.Start.Version == 0 || len(spec.Schema) == 0) {
+		err = fmt.Errorf("%w: a start from no version of a release, or without a schema", ErrFormat)
+	}
+	return model, statistics, err
+}

@@ -1,0 +1,275 @@
+package fedavg
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"choir.example/internal/canon"
+	"choir.example/internal/intcodec/head"
+	"choir.example/internal/metrics/reported"
+	"choir.example/model"
+	"choir.example/model/codec"
+)
+
+// Payload is an update with its header: the message that a node signs.
+type Payload struct {
+	Header
+	Update
+}
+
+// The first value of an encoded payload or sum is its version. It depends only on the content, so
+// that a sum of the same updates has one encoding. Without a count of cut coordinates it is that of
+// protocol V1.
+const (
+	versionPlain = 3
+	versionCut   = 4 // ends with Cut
+	versionSums  = 5 // ends with Cut, which may be zero, and with the further sums of each evaluation
+	// ends as versionSums does, and then with the trainer's metrics of each evaluation
+	versionReported = 10
+
+	// In payloads these may come before one of the versions above; see format. 7 is for masks.
+	versionSparse = 6
+	versionCoded  = 8
+	versionPacked = 9 // and the number of bits
+)
+
+func versionFor(c Cut, es []model.Evaluation) uint64 {
+	switch {
+	case slices.ContainsFunc(es, func(e model.Evaluation) bool { return len(e.Reported) > 0 }):
+		return versionReported
+	case slices.ContainsFunc(es, func(e model.Evaluation) bool { return len(e.Sums) > 0 }):
+		return versionSums
+	case c.Updates == 0:
+		return versionPlain
+	}
+	return versionCut
+}
+
+// writeEnd writes what the versions after versionPlain have at their end.
+func (f format) writeEnd(w *canon.Writer, c Cut, es []model.Evaluation) {
+	version := versionFor(c, es)
+	if version >= versionCut {
+		w.Int(c.Updates)
+		w.Int(c.Coordinates)
+	}
+	if version >= versionSums {
+		for i := range es {
+			f.writeCounts(w, es[i].Sums)
+		}
+	}
+	if version >= versionReported {
+		for i := range es {
+			reported.Write(w, es[i].Reported)
+		}
+	}
+}
+
+// readEnd reads what writeEnd wrote into an encoding of the version.
+func (f format) readEnd(r *canon.Reader, version uint64, es []model.Evaluation) (c Cut) {
+	if version >= versionCut {
+		c = Cut{r.Int(), r.Int()}
+	}
+	if version >= versionSums {
+		for i := range es {
+			es[i].Sums = f.counts(maxSums)(r)
+		}
+	}
+	if version >= versionReported {
+		for i := range es {
+			es[i].Reported = reported.Read(r)
+		}
+	}
+	if versionFor(c, es) != version {
+		r.Fail("version %d without what it adds", version)
+	}
+	return c
+}
+
+// readVersion reads the version and rejects unknown ones.
+func readVersion(r *canon.Reader) (uint64, error) {
+	v := r.Uint()
+	if r.Err() == nil && (v < versionPlain || v > versionSums) && v != versionReported {
+		return 0, fmt.Errorf("version %d is not known", v)
+	}
+	return v, nil
+}
+
+// Encode returns the encoding of the payload: the bytes that a node signs. The result
+// belongs to the caller.
+func (p *Payload) Encode() []byte {
+	w := canon.Writer{Buf: make([]byte, 0, roomBefore)}
+	f := p.format()
+	f.write(&w)
+	w.Uint(versionFor(p.Cut, p.Evaluations))
+	head.Write(&w, head.Header(p.Header), p.Weight)
+	f.writeVectors(&w, p.Vectors)
+	f.writeScalars(&w, &p.Update)
+	f.writeEvaluations(&w, p.Evaluations)
+	f.writeEnd(&w, p.Cut, p.Evaluations)
+	if f.coded {
+		writePadding(&w)
+	}
+	return w.Buf
+}
+
+// DecodePayload decodes what Encode wrote. It accepts nothing else, except that the same integers
+// have several encodings with Bits or Coded. The result shares no memory with b. Counts larger
+// than b can hold are an error. It does not know the shape: call Check on the result.
+func DecodePayload(b []byte) (*Payload, error) {
+	return decodePayload(b, room{maxCoordinates, maxCoordinates, MaxParts})
+}
+
+// Decode is DecodePayload for bytes from somebody else. Sparse, packed and coded integers get no
+// more memory than the shape needs.
+func (s Shape) Decode(b []byte) (*Payload, error) { return decodePayload(b, s.room()) }
+
+// room bounds what a payload may have in formats with more integers than bytes.
+type room struct{ coordinates, scalars, evaluations int }
+
+func (s Shape) room() room { return room{int(s.coordinates()), s.Scalars, s.Evaluations} }
+
+func decodePayload(b []byte, most room) (*Payload, error) {
+	return readPayload(canon.NewReader(b), most, func(r *canon.Reader, f format, p *Payload) {
+		p.Vectors = f.readVectors(r, most.coordinates)
+	})
+}
+
+// readPayload reads a payload to its end. vectors reads the vectors into p, which has all that
+// comes before them.
+func readPayload(
+	r *canon.Reader, most room, vectors func(r *canon.Reader, f format, p *Payload),
+) (*Payload, error) {
+	size := r.Left()
+	f := readFormat(r)
+	version, err := readVersion(r)
+	if err != nil {
+		return nil, fmt.Errorf("decode update: %w", err)
+	}
+	h, weight := head.Read(r)
+	p := &Payload{Header(h), Update{Weight: weight, Sparse: f.sparse, Bits: f.bits, Coded: f.coded}}
+	vectors(r, f, p)
+	p.Scalars = f.readScalars(r, len(p.Vectors), most.scalars)
+	p.Evaluations = f.readEvaluations(r, most.evaluations)
+	p.Cut = f.readEnd(r, version, p.Evaluations)
+	if f.coded {
+		readPadding(r, size-r.Left())
+	}
+	if err := r.Close(); err != nil {
+		return nil, fmt.Errorf("decode update: %w", err)
+	}
+	return p, nil
+}
+
+// Bytes to reserve before and after the vectors of an encoding; more is rarely needed.
+const (
+	roomBefore = 512
+	roomAfter  = 16 << 10
+)
+
+// writeVectors writes a count and the vectors. It reserves room for what follows, so that they need
+// not be copied again.
+func writeVectors[T codec.Int](w *canon.Writer, vs [][]T) {
+	w.Uint(uint64(len(vs)))
+	widths, size := make([]int, len(vs)), roomAfter
+	for i, v := range vs {
+		widths[i] = codec.Width(v)
+		size += widths[i]*len(v) + 32
+	}
+	w.Buf = slices.Grow(w.Buf, size)
+	for i, v := range vs {
+		w.Uint(uint64(len(v)))
+		if len(v) > 0 {
+			w.Buf = codec.PackWidth(w.Buf, v, widths[i])
+		}
+	}
+}
+
+// writeInts writes a count and the integers at the least width that holds them all.
+func writeInts[T codec.Int](w *canon.Writer, v []T) {
+	w.Uint(uint64(len(v)))
+	if len(v) > 0 {
+		w.Buf = codec.PackInts(w.Buf, v)
+	}
+}
+
+// readInts reads what writeInts wrote. An empty slice comes back as nil.
+func readInts[T codec.Int](r *canon.Reader) []T {
+	n := r.Len(1)
+	if n == 0 || r.Err() != nil {
+		return nil
+	}
+	width := r.Fixed(1)
+	if r.Err() != nil {
+		return nil
+	}
+	if width[0] < 1 || width[0] > 8 {
+		r.Fail("integer width %d", width[0])
+		return nil
+	}
+	body := r.Fixed(n * int(width[0]))
+	if r.Err() != nil {
+		return nil
+	}
+	v, err := codec.UnpackInts[T](int(width[0]), body)
+	if err != nil {
+		r.Fail("%v", err)
+		return nil
+	}
+	return v
+}
+
+// readVectors reads a count, at most MaxParts, and the vectors.
+func readVectors[T codec.Int](r *canon.Reader) [][]T {
+	var vs [][]T
+	for n := readParts(r); len(vs) < n && r.Err() == nil; {
+		vs = append(vs, readInts[T](r))
+	}
+	return vs
+}
+
+func readParts(r *canon.Reader) int {
+	n := r.Len(1)
+	if n > MaxParts {
+		r.Fail("%d parts, at most %d are allowed", n, MaxParts)
+		return 0
+	}
+	return n
+}
+
+func (f format) writeEvaluations(w *canon.Writer, es []model.Evaluation) {
+	w.Uint(uint64(len(es)))
+	for i := range es {
+		e := &es[i]
+		w.Int(e.Examples)
+		w.Int(e.Correct)
+		w.Int(e.Loss)
+		f.writeCounts(w, e.Positives)
+		f.writeCounts(w, e.Negatives)
+	}
+}
+
+// readEvaluations reads what writeEvaluations wrote. If they are coded, it reads at most most.
+func (f format) readEvaluations(r *canon.Reader, most int) []model.Evaluation {
+	var es []model.Evaluation
+	n := readParts(r)
+	if f.coded && n > most {
+		r.Fail("%d evaluations, want at most %d", n, most)
+	}
+	for len(es) < n && r.Err() == nil {
+		histogram := f.counts(2 * model.Bins)
+		es = append(es, model.Evaluation{
+			Examples: r.Int(), Correct: r.Int(), Loss: r.Int(),
+			Positives: histogram(r), Negatives: histogram(r),
+		})
+	}
+	return es
+}
+
+// digest hashes a domain string and the body.
+func digest(domain string, body []byte) [32]byte {
+	h := sha256.New()
+	h.Write([]byte(domain))
+	h.Write(body)
+	return [32]byte(h.Sum(nil))
+}
