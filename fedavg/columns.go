@@ -6,7 +6,8 @@ import "choir.example/model/kernel"
 // columns, which hold the coordinates from at on; the last tile may use fewer lanes. f may change
 // the tile.
 func tiles(vectors [][]int32, f func(at, lanes int, tile []int32)) {
-	// number of tiles filled together: reading long runs of one vector is faster than a little of each
+	// number of tiles filled together: reading long runs of one vector is faster than a little of
+	// each
 	const together = 8
 	size, length := len(vectors)*kernel.Lanes, len(vectors[0])
 	all := make([]int32, together*size)

@@ -9,7 +9,8 @@ import (
 
 // Compression says how deltas are rounded to integers.
 type Compression struct {
-	// adaptive: small updates and downloads, with no other setting; see docs/explanation/compression.md
+	// adaptive: small updates and downloads, with no other setting; see
+	// docs/explanation/compression.md
 	Codec string `json:"codec,omitempty" yaml:"codec"`
 	// largest magnitude of a coordinate; larger ones saturate. With the codec it holds for the
 	// first round, and is 32 without masks; usually 4

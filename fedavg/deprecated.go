@@ -23,3 +23,8 @@ func (c Compression) Usual() Compression { return c.WithDefaults() }
 func (s LocalSettings) UsualFor(a model.Architecture, strategy string) LocalSettings {
 	return s.WithDefaultsFor(a, strategy)
 }
+
+// UsualRoot is an earlier name.
+//
+// Deprecated: Use [DefaultRootExamples].
+const UsualRoot = DefaultRootExamples

@@ -9,6 +9,8 @@ type FedAdam struct {
 
 // Server implements Strategy.
 func (f FedAdam) Server(r *Round) error {
-	f.step(r, func(v, square float64) float64 { return float64(f.Beta2*v) + float64((1-f.Beta2)*square) })
+	f.step(r, func(v, square float64) float64 {
+		return float64(f.Beta2*v) + float64((1-f.Beta2)*square)
+	})
 	return nil
 }

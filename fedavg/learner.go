@@ -70,7 +70,9 @@ func (g gradients) advance(global []float32, state [][]float32, c Counted) ([]fl
 // tally learns from the plain sum of one vector of each node.
 type tally struct{ family.Tally }
 
-func (t tally) shape() Shape                  { return Shape{Vectors: []int{t.Len()}, WeightCap: 1} }
+func (t tally) shape() Shape {
+	return Shape{Vectors: []int{t.Len()}, WeightCap: 1}
+}
 func (t tally) changed(*Client) []model.Range { return []model.Range{{To: t.Len()}} }
 
 func (t tally) contribute(c *Client, w *Work) (_ *Update, err error) {

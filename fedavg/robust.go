@@ -131,8 +131,9 @@ func rulesWith(field string) (names []string) {
 	return names
 }
 
-// UsualRoot is the usual number of examples that the server trains on (Cao et al. 2021, §V-A).
-const UsualRoot = 100
+// DefaultRootExamples is the default size of the root data set that FLTrust trains on (Cao et
+// al. 2021, §V-A).
+const DefaultRootExamples = 100
 
 // RootExamples is the number of examples that the server needs to make an update itself; 0 unless
 // the rule is fltrust.
@@ -140,7 +141,7 @@ func (s RobustSettings) RootExamples() int {
 	if s.Rule != "fltrust" {
 		return 0
 	}
-	return cmp.Or(s.Root, UsualRoot)
+	return cmp.Or(s.Root, DefaultRootExamples)
 }
 
 // A bound returns the number of updates that a rule needs to withstand f liars.

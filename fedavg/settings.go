@@ -53,8 +53,8 @@ type LocalSettings struct {
 	Clip float64 `json:"clip,omitempty" yaml:"clip"`
 	// train as if the node's classes were equally frequent; it helps under label skew
 	LogitAdjustment bool `json:"logit_adjustment,omitempty" yaml:"logit_adjustment"`
-	// negative sampling: items or classes that a step draws beside those of its batch; 0 compares with
-	// all
+	// negative sampling: items or classes that a step draws beside those of its batch; 0 compares
+	// with all
 	Negatives int `json:"negatives,omitempty" yaml:"negatives"`
 }
 
@@ -65,8 +65,8 @@ func (s LocalSettings) WithDefaults() LocalSettings {
 	return s
 }
 
-// WithDefaultsFor fills in the architecture's default optimiser and learning rate. It returns s unchanged if
-// s names another optimiser, or if the strategy needs plain SGD on the nodes.
+// WithDefaultsFor fills in the architecture's default optimiser and learning rate. It returns s
+// unchanged if s names another optimiser, or if the strategy needs plain SGD on the nodes.
 func (s LocalSettings) WithDefaultsFor(a model.Architecture, strategy string) LocalSettings {
 	kind, rate := a.UsualOptimiser()
 	plain := slices.Contains([]string{"fedsgd", "fednova", "scaffold"}, strategy)

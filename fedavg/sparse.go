@@ -73,7 +73,8 @@ func runsFit(length int64, runs, values []int32) bool {
 // A sparse update without vectors, such as histograms, has sparse scalars: their number, and then
 // a varint for each. A 0 stands for a whole run of zeros, whose length follows it.
 
-// maxScalars bounds sparse and coded scalars. The histograms of the widest schema have half as many.
+// maxScalars bounds sparse and coded scalars. The histograms of the widest schema have half as
+// many.
 const maxScalars = 1 << 24
 
 func writeSparseScalars(w *canon.Writer, v []int64) {

@@ -10,9 +10,9 @@ import (
 // Bounds of the public grid. They make an overflow of the int64 sums impossible:
 //
 //	|q| ≤ 2^23 and Σ weight ≤ 2^36, each weight ≥ 1, so |Σ weight·q| ≤ 2^23 · 2^36 = 2^59 < 2^63;
-//	a scalar is itself a sum over the update's examples, |s| ≤ weight · 2^23, so |Σ s| ≤ 2^59 as well;
-//	an evaluation's counts are at most MaxExamples = 2^20 and its loss at most 2^20 · 2^26 = 2^46, and there are at
-//	most MaxUpdates = 2^16 updates in a sum, so those sums stay below 2^62.
+//	a scalar is itself a sum over the update's examples, |s| ≤ weight · 2^23, so |Σ s| ≤ 2^59, too;
+//	an evaluation's counts are at most MaxExamples = 2^20 and its loss at most 2^20 · 2^26 = 2^46,
+//	and there are at most MaxUpdates = 2^16 updates in a sum, so those sums stay below 2^62.
 //
 // Sum enforces the bound on the total weight, and Check the others.
 const (

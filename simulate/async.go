@@ -36,7 +36,7 @@ type asyncEngine struct {
 	started   uint64      // nodes started so far
 	lastStart float64     // clock time at which the last node started
 	buffer    *fedavg.Sum
-	// updates that enter the buffer together, because liars or a rule must see all of them
+	// updates that enter the buffer together, because Byzantine nodes or a rule must see all of them
 	arrived   []*asyncTask
 	sinceStep roundSummary // since the last server step
 }

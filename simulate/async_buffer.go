@@ -10,14 +10,14 @@ import (
 	"choir.example/simulate/attack"
 )
 
-// In an asynchronous run, liars act once per buffer, which is one server step. They see all honest
-// updates in the buffer, including those that arrive after their own, just as liars in a round see
-// the whole round. This is possible without knowing the future: every node in the buffer started
-// before the step, so no update in it depends on another, and the adversary of the papers knows the
-// nodes' data and can compute them all. The program of Kang and Li 2024, "AsyncFilter", also forges
-// when the buffer is full, from the liars' own updates in it. Liars see and send deltas without the
-// staleness discount. The server applies the discount by the age of the model that it gave to the
-// sender.
+// In an asynchronous run, Byzantine nodes act once per buffer, which is one server step. They see
+// all honest updates in the buffer, including those that arrive after their own, just as Byzantine
+// nodes in a round see the whole round. This is possible without knowing the future: every node in
+// the buffer started before the step, so no update in it depends on another, and the adversary of
+// the papers knows the nodes' data and can compute them all. The program of Kang and Li 2024,
+// "AsyncFilter", also forges when the buffer is full, from the Byzantine nodes' own updates in it.
+// Byzantine nodes see and send deltas without the staleness discount. The server applies the
+// discount by the age of the model that it gave to the sender.
 
 // receive takes in the update of a node, and makes a server step when the buffer is full.
 func (a *asyncEngine) receive(f *asyncTask) error {
@@ -41,9 +41,9 @@ func (a *asyncEngine) receive(f *asyncTask) error {
 	return err
 }
 
-// fillBuffer lets the liars forge, then adds the updates that have arrived to the buffer, each with
-// its staleness discount. It returns them in order of node names; two updates of one node stay in
-// order of arrival.
+// fillBuffer lets the Byzantine nodes forge, then adds the updates that have arrived to the buffer,
+// each with its staleness discount. It returns them in order of node names; two updates of one node
+// stay in order of arrival.
 func (a *asyncEngine) fillBuffer() (each []fedavg.Named, err error) {
 	t := a.trial
 	slices.SortStableFunc(a.arrived,

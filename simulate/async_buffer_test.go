@@ -11,10 +11,10 @@ import (
 	"choir.example/simulate/attack"
 )
 
-// asyncWithLiars is an asynchronous fleet of 20 nodes with different speeds, of which ten train at
+// asyncWithAttack is an asynchronous fleet of 20 nodes with different speeds, of which ten train at
 // a time and 4 may lie.
-func asyncWithLiars(strategy string, liars attack.Settings) Experiment {
-	x := withLiars(fedavg.RobustSettings{}, liars)
+func asyncWithAttack(strategy string, byzantine attack.Settings) Experiment {
+	x := withAttack(fedavg.RobustSettings{}, byzantine)
 	x.Strategy = fedavg.StrategySettings{Name: strategy}
 	x.Cohort.Nodes, x.Fleet.Speed = 10, SpeedSettings{Examples: 10, Spread: 1}
 	return x
@@ -55,9 +55,10 @@ func TestEveryAttackChangesAsynchronousRuns(t *testing.T) {
 	}
 }
 
-// asyncWithFailures is an asynchronous fleet with liars, failures and nights, for a few steps.
-func asyncWithFailures(strategy string, liars attack.Settings) Experiment {
-	x := asyncWithLiars(strategy, liars)
+// asyncWithFailures is an asynchronous fleet with Byzantine nodes, failures and nights, for a few
+// steps.
+func asyncWithFailures(strategy string, byzantine attack.Settings) Experiment {
+	x := asyncWithAttack(strategy, byzantine)
 	x.Rounds, x.Evaluation.Every, x.Strategy.Buffer = 6, 1, 0
 	if strategy == "fedbuff" {
 		x.Strategy.Buffer = 5
@@ -108,11 +109,11 @@ func TestAsynchronousMeanFalls(t *testing.T) {
 		{"fedbuff", "alie", .8},
 		{"fedasync", "sign-flip", .6}, {"fedasync", "gaussian", .8},
 	} {
-		liars := attack.Settings{}
+		byzantine := attack.Settings{}
 		if c.attack != "" {
-			liars = attack.Settings{Attack: c.attack, Nodes: 4, Scale: scales[c.attack]}
+			byzantine = attack.Settings{Attack: c.attack, Nodes: 4, Scale: scales[c.attack]}
 		}
-		x := asyncWithLiars(c.strategy, liars)
+		x := asyncWithAttack(c.strategy, byzantine)
 		x.Rounds = map[string]int{"fedbuff": 40, "fedasync": 400}[c.strategy]
 		x.Evaluation.Every = x.Rounds
 		r, err := Run(t.Context(), x, RunConfig{Seed: 3})
@@ -131,7 +132,7 @@ func TestAsynchronousMeanFalls(t *testing.T) {
 // A backdoor works in asynchronous runs, and the accuracy does not show it.
 func TestAsynchronousBackdoor(t *testing.T) {
 	for strategy, rounds := range map[string]int{"fedbuff": 40, "fedasync": 400} {
-		x := asyncWithLiars(strategy, attack.Settings{Attack: "backdoor", Nodes: 4, Scale: 5, Target: 1})
+		x := asyncWithAttack(strategy, attack.Settings{Attack: "backdoor", Nodes: 4, Scale: 5, Target: 1})
 		x.Rounds, x.Evaluation.Every = rounds, rounds
 		r, err := Run(t.Context(), x, RunConfig{Seed: 3})
 		if err != nil {
@@ -146,8 +147,8 @@ func TestAsynchronousBackdoor(t *testing.T) {
 }
 
 // FedBuff with a robust rule over a buffer of 19 keeps at least .75 if two of twenty nodes lie,
-// while its mean falls below .6. Nodes have similar speeds, because a fast liar would be in a
-// buffer more often than any of these rules withstands.
+// while its mean falls below .6. Nodes have similar speeds, because a fast Byzantine node would be
+// in a buffer more often than any of these rules withstands.
 func TestAsynchronousRulesHold(t *testing.T) {
 	slow.Test(t)
 	for _, name := range []string{"sign-flip", "inner-product"} {
@@ -155,7 +156,7 @@ func TestAsynchronousRulesHold(t *testing.T) {
 			if rule.Rule == "fltrust" {
 				continue // see TestAsynchronousRefusals
 			}
-			x := asyncWithLiars("fedbuff", attack.Settings{Attack: name, Nodes: 2, Scale: 10})
+			x := asyncWithAttack("fedbuff", attack.Settings{Attack: name, Nodes: 2, Scale: 10})
 			x.Robust, x.Strategy.Buffer, x.Cohort.Nodes = rule, 19, 20
 			x.Rounds, x.Evaluation.Every, x.Fleet.Speed.Spread = 40, 40, .1
 			r, err := Run(t.Context(), x, RunConfig{Seed: 3})
@@ -173,13 +174,13 @@ func TestAsynchronousRulesHold(t *testing.T) {
 }
 
 // Robust rules give the same models for any number of workers and after a resume: a rule with
-// memory, one that draws at random, and one with neither, with liars and without.
+// memory, one that draws at random, and one with neither, with Byzantine nodes and without.
 func TestAsynchronousRulesAreReproducible(t *testing.T) {
 	slow.Test(t)
 	for _, rule := range []fedavg.RobustSettings{{Rule: "centred-clipping", F: 2, Radius: .1},
 		{Rule: "median", F: 1, Bucket: 2}, {Rule: "krum", F: 1}} {
-		for _, liars := range []attack.Settings{{}, {Attack: "min-max", Share: .2}} {
-			x := asyncWithFailures("fedbuff", liars)
+		for _, byzantine := range []attack.Settings{{}, {Attack: "min-max", Share: .2}} {
+			x := asyncWithFailures("fedbuff", byzantine)
 			x.Robust = rule
 			one, _ := digests(t, x, RunConfig{Seed: 4, Workers: 1})
 			for _, workers := range []int{2, 4} {
@@ -203,12 +204,12 @@ func (w countingAttack) Forge(r *attack.Round) {
 	*w.seen = append(*w.seen, [2]int{len(r.Honest), len(r.Own)})
 }
 
-// Liars see all of their buffer and nothing else. A buffer without a liar is not shown to the
-// attack. With a buffer of 1, an attack of the experiment's own sees nobody else.
-func TestLiarsSeeTheirBuffer(t *testing.T) {
+// Byzantine nodes see all of their buffer and nothing else. A buffer without a Byzantine node is
+// not shown to the attack. With a buffer of 1, an attack of the experiment's own sees nobody else.
+func TestByzantineNodesSeeTheirBuffer(t *testing.T) {
 	for strategy, size := range map[string]int{"fedbuff": 7, "fedasync": 1} {
 		var seen [][2]int
-		x := asyncWithLiars(strategy, attack.Settings{Nodes: 4})
+		x := asyncWithAttack(strategy, attack.Settings{Nodes: 4})
 		x.Own.Attack, x.Rounds = countingAttack{seen: &seen}, 30
 		if strategy == "fedbuff" {
 			x.Strategy.Buffer = size
@@ -216,15 +217,15 @@ func TestLiarsSeeTheirBuffer(t *testing.T) {
 		if _, err := Run(t.Context(), x, RunConfig{Seed: 2, Workers: 2}); err != nil {
 			t.Fatal(err)
 		}
-		liars := 0
+		byzantine := 0
 		for _, s := range seen {
 			if s[0]+s[1] != size || s[1] == 0 {
 				t.Errorf("%s: %d honest and %d liars, want %d in all and a liar", strategy, s[0], s[1], size)
 			}
-			liars += s[1]
+			byzantine += s[1]
 		}
-		if len(seen) == 0 || len(seen) > x.Rounds || liars == 30*size {
-			t.Errorf("%s: liars forge in %d of %d steps, %d updates", strategy, len(seen), x.Rounds, liars)
+		if len(seen) == 0 || len(seen) > x.Rounds || byzantine == 30*size {
+			t.Errorf("%s: liars forge in %d of %d steps, %d updates", strategy, len(seen), x.Rounds, byzantine)
 		}
 	}
 }
@@ -235,7 +236,7 @@ func TestBufferOfOne(t *testing.T) {
 	const want = "depends on other updates in the buffer, and a buffer of 1 has none; want one of backdoor, gaussian, label-flip, sign-flip, or fedbuff with a buffer of at least 2"
 	for _, name := range attack.Attacks() {
 		for _, strategy := range []string{"fedasync", "fedbuff"} {
-			x := asyncWithLiars(strategy, attack.Settings{Attack: name, Nodes: 4})
+			x := asyncWithAttack(strategy, attack.Settings{Attack: name, Nodes: 4})
 			x.Rounds = 2
 			if strategy == "fedbuff" {
 				x.Strategy.Buffer = 1
@@ -247,7 +248,7 @@ func TestBufferOfOne(t *testing.T) {
 			}
 		}
 	}
-	x := asyncWithLiars("fedbuff", attack.Settings{Nodes: 4})
+	x := asyncWithAttack("fedbuff", attack.Settings{Nodes: 4})
 	x.Own.Attack = silentAttack{}
 	if _, err := Run(t.Context(), x, RunConfig{Seed: 3}); err == nil ||
 		!strings.Contains(err.Error(), "the attack sends 0 coordinates, want 147") {

@@ -68,7 +68,7 @@ func TestAsynchronousIgnoresWorkerCount(t *testing.T) {
 }
 
 // eventList runs the same experiment as a plain list of events: a node is trained when it starts,
-// and the mean is a loop. Its liars use inner-product manipulation.
+// and the mean is a loop. Its Byzantine nodes use inner-product manipulation.
 func eventList(t *testing.T, x Experiment, seed uint64) (digests []string) {
 	t.Helper()
 	tr, err := newTrial(x, RunConfig{Seed: seed})
@@ -122,13 +122,13 @@ func eventList(t *testing.T, x Experiment, seed uint64) (digests []string) {
 		for i := range next {
 			sum, honest, count := int64(0), int64(0), 0
 			for _, e := range buffer {
-				if !tr.lies(e.node) {
+				if !tr.isByzantine(e.node) {
 					honest, count = honest+int64(e.q[i]), count+1
 				}
 			}
 			for k, e := range buffer {
 				q := int64(e.q[i])
-				if tr.lies(e.node) && count > 0 {
+				if tr.isByzantine(e.node) && count > 0 {
 					// inner-product manipulation: the negative honest mean, scaled
 					q = int64(math.RoundToEven(-float64(honest) / float64(count) * x.Fleet.Liars.Scale))
 				}
@@ -145,8 +145,8 @@ func eventList(t *testing.T, x Experiment, seed uint64) (digests []string) {
 }
 
 func TestAsynchronousMatchesEventList(t *testing.T) {
-	for _, liars := range []attack.Settings{{}, {Attack: "inner-product", Nodes: 12, Scale: .5}} {
-		x := asyncExperiment("fedbuff", FleetSettings{Liars: liars})
+	for _, byzantine := range []attack.Settings{{}, {Attack: "inner-product", Nodes: 12, Scale: .5}} {
+		x := asyncExperiment("fedbuff", FleetSettings{Liars: byzantine})
 		x.Strategy.Buffer = 3
 		want := eventList(t, x, 8)
 		r, err := Run(t.Context(), x, RunConfig{Seed: 8})
@@ -155,7 +155,7 @@ func TestAsynchronousMatchesEventList(t *testing.T) {
 		}
 		for i, m := range r.Series {
 			if m.ModelDigest != want[i] {
-				t.Fatalf("%s: step %d has another model than a list of events", liars.Attack, i+1)
+				t.Fatalf("%s: step %d has another model than a list of events", byzantine.Attack, i+1)
 			}
 		}
 	}

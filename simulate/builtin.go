@@ -53,7 +53,8 @@ const (
 // Builtins returns all built-in experiments in order of their names.
 func Builtins() []Builtin {
 	all := slices.Concat(quickBuiltins(), regionBuiltins(), questionBuiltins(), shopBuiltins(),
-		mcmahanBuiltins(), niidBuiltins(), fedproxBuiltins(), reddiBuiltins(), bytesBuiltins(), robustBuiltins())
+		mcmahanBuiltins(), niidBuiltins(), fedproxBuiltins(), reddiBuiltins(), bytesBuiltins(),
+		robustBuiltins())
 	slices.SortStableFunc(all, func(a, b Builtin) int { return cmp.Compare(a.Name, b.Name) })
 	return all
 }

@@ -44,11 +44,13 @@ func fedproxBuiltins() (all []Builtin) {
 				b := Builtin{
 					Experiment: Experiment{
 						Name:   fmt.Sprintf("fedprox-synthetic-%s-%d-%s", row.short, percent, s.Name),
-						Source: fedproxSource, Data: data, Partition: partition.Settings{Kind: "natural", Nodes: 30},
+						Source: fedproxSource, Data: data,
+						Partition:    partition.Settings{Kind: "natural", Nodes: 30},
 						Architecture: model.Architecture{Name: "logistic"}, Strategy: s,
 						Fleet:  FleetSettings{Stragglers: share, Partial: share > 0 && s.Name == "fedprox"},
 						Local:  fedavg.LocalSettings{Epochs: 20, Batch: 10, LearningRate: .01},
-						Cohort: CohortSettings{Nodes: 10, Draw: drawByNumPy}, Rounds: 100, Seeds: []uint64{0, 1, 2},
+						Cohort: CohortSettings{Nodes: 10, Draw: drawByNumPy}, Rounds: 100,
+						Seeds: []uint64{0, 1, 2},
 					},
 					Table: "FedProx " + row.row, Row: fmt.Sprintf("%d %% stragglers", percent), Column: s.Name,
 				}

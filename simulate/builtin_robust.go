@@ -12,7 +12,8 @@ import (
 // papers, the settings are ours.
 const robustSource = "20 nodes of which 4 lie, as usual in comparisons of rules (such as Karimireddy et al. 2022, §6)"
 
-// robustRules are the rows of the table: the mean, and rules that withstand 4 liars among 20 nodes.
+// robustRules are the rows of the table: the mean, and rules that withstand 4 Byzantine nodes among
+// 20 nodes.
 func robustRules() []fedavg.RobustSettings {
 	const f = 4
 	rules := []fedavg.RobustSettings{{}}
@@ -37,21 +38,21 @@ func robustName(s fedavg.RobustSettings) string {
 	return s.Rule
 }
 
-// robustAttacks are the columns: an honest fleet, and attacks by four liars. ALIE uses the
-// deviation of its paper's experiments, which have more liars. Sign-flip is scaled so that four
-// liars outweigh sixteen honest nodes.
+// robustAttacks are the columns: an honest fleet, and attacks by four Byzantine nodes. ALIE uses
+// the deviation of its paper's experiments, which have more Byzantine nodes. Sign-flip is scaled so
+// that four Byzantine nodes outweigh sixteen honest nodes.
 func robustAttacks() []attack.Settings {
-	const liars = 4
+	const byzantine = 4
 	return []attack.Settings{
 		{},
-		{Attack: "label-flip", Nodes: liars},
-		{Attack: "sign-flip", Nodes: liars, Scale: 5},
-		{Attack: "alie", Nodes: liars, Scale: 1.5},
-		{Attack: "inner-product", Nodes: liars, Scale: .5},
-		{Attack: "min-max", Nodes: liars},
-		{Attack: "gaussian", Nodes: liars},
-		{Attack: "mimic", Nodes: liars},
-		{Attack: "backdoor", Nodes: liars, Scale: 5},
+		{Attack: "label-flip", Nodes: byzantine},
+		{Attack: "sign-flip", Nodes: byzantine, Scale: 5},
+		{Attack: "alie", Nodes: byzantine, Scale: 1.5},
+		{Attack: "inner-product", Nodes: byzantine, Scale: .5},
+		{Attack: "min-max", Nodes: byzantine},
+		{Attack: "gaussian", Nodes: byzantine},
+		{Attack: "mimic", Nodes: byzantine},
+		{Attack: "backdoor", Nodes: byzantine, Scale: 5},
 	}
 }
 
@@ -69,8 +70,8 @@ func robustBuiltins() []Builtin {
 			partition.Settings{Kind: "dirichlet", Nodes: 20, Alpha: .1}},
 	} {
 		for _, rule := range robustRules() {
-			for _, liars := range robustAttacks() {
-				column := liars.Attack
+			for _, byzantine := range robustAttacks() {
+				column := byzantine.Attack
 				if column == "" {
 					column = "none"
 				}
@@ -78,7 +79,7 @@ func robustBuiltins() []Builtin {
 					Experiment: Experiment{
 						Name: "robust-" + robustName(rule) + "-" + column + deal.suffix, Source: robustSource,
 						Data: dataset.DataSettings{Name: "fashion-mnist"}, Partition: deal.partition,
-						Fleet:        FleetSettings{Liars: liars},
+						Fleet:        FleetSettings{Liars: byzantine},
 						Architecture: model.Architecture{Name: "mlp", Hidden: []int{100}},
 						Local:        fedavg.LocalSettings{Epochs: 1, Batch: 32, LearningRate: .1},
 						Robust:       rule, Rounds: 30, Evaluation: EvaluationSettings{Every: 5},

@@ -15,7 +15,7 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// setUpAttack decides which nodes lie, and how.
+// setUpAttack decides which nodes are Byzantine, and how they attack.
 func (t *trial) setUpAttack() (err error) {
 	s, set := t.x.Fleet.Liars, &t.data.Train
 	if t.attack = t.x.Own.Attack; t.attack == nil {
@@ -38,34 +38,34 @@ func (t *trial) setUpAttack() (err error) {
 		return setting.Errorf("fleet.liars",
 			": the attack needs examples with one label each, and these have %d", set.Targets)
 	}
-	if t.liars, err = s.Liars(len(t.parts),
+	if t.byzantine, err = s.Liars(len(t.parts),
 		seeds.Derive("choir/liars/v1", t.cfg.Seed, "", 0)); err != nil {
 		return setting.In("fleet.liars", err)
 	}
 	return nil
 }
 
-// lies reports whether a node is a liar.
-func (t *trial) lies(node int) bool { return t.liars != nil && t.liars[node] }
+// isByzantine reports whether a node attacks.
+func (t *trial) isByzantine(node int) bool { return t.byzantine != nil && t.byzantine[node] }
 
-// poison changes a liar's examples.
+// poison changes a Byzantine node's examples.
 func (t *trial) poison(node int, x, y []float32) {
 	seed := seeds.Derive("choir/poison/v1", t.cfg.Seed, federation.NodeName(node), 0)
 	t.attack.Poison(x, y, rand.New(rand.NewPCG(seed, 0)))
 }
 
-// forge replaces the liars' updates by those that their attack makes from the round's updates. The
-// updates must be in order of node names, and must not be shared.
+// forge replaces the Byzantine nodes' updates by those that their attack makes from the round's
+// updates. The updates must be in order of node names, and must not be shared.
 func (t *trial) forge(number int, steps []int32, each []fedavg.Named) error {
-	var honest, liars []fedavg.Named
+	var honest, byzantine []fedavg.Named
 	for _, u := range each {
-		if t.lies(t.nodeIndex[u.Node]) {
-			liars = append(liars, u)
+		if t.isByzantine(t.nodeIndex[u.Node]) {
+			byzantine = append(byzantine, u)
 		} else {
 			honest = append(honest, u)
 		}
 	}
-	if len(liars) == 0 {
+	if len(byzantine) == 0 {
 		return nil
 	}
 	a := t.algorithm.At(steps)
@@ -73,11 +73,11 @@ func (t *trial) forge(number int, steps []int32, each []fedavg.Named) error {
 	for i := range shape.Vectors {
 		seed := seeds.Derive("choir/forge/v1", t.seed(number), "", uint64(i))
 		r := &attack.Round{Step: a.GridOf(i).Step(), Rand: rand.New(rand.NewPCG(seed, 0)),
-			Sent: make([][]float64, len(liars))}
+			Sent: make([][]float64, len(byzantine))}
 		for _, u := range honest {
 			r.Honest = append(r.Honest, u.Vectors[i])
 		}
-		for _, u := range liars {
+		for _, u := range byzantine {
 			r.Own = append(r.Own, u.Vectors[i])
 		}
 		t.attack.Forge(r)
@@ -85,11 +85,11 @@ func (t *trial) forge(number int, steps []int32, each []fedavg.Named) error {
 			if v == nil {
 				continue
 			}
-			if len(v) != len(liars[k].Vectors[i]) {
-				return fmt.Errorf("%s: the attack sends %d coordinates, want %d", liars[k].Node, len(v),
-					len(liars[k].Vectors[i]))
+			if len(v) != len(byzantine[k].Vectors[i]) {
+				return fmt.Errorf("%s: the attack sends %d coordinates, want %d", byzantine[k].Node, len(v),
+					len(byzantine[k].Vectors[i]))
 			}
-			toGrid(v, liars[k].Vectors[i], a.GridOf(i), shape.ClipSquared)
+			toGrid(v, byzantine[k].Vectors[i], a.GridOf(i), shape.ClipSquared)
 		}
 	}
 	return nil

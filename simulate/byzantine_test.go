@@ -14,9 +14,9 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// withLiars is a fleet of 20 nodes of which 4 may lie. Its examples are rings with three additional
+// withAttack is a fleet of 20 nodes of which 4 may lie. Its examples are rings with three additional
 // zeros, which have room for a mark.
-func withLiars(rule fedavg.RobustSettings, liars attack.Settings) Experiment {
+func withAttack(rule fedavg.RobustSettings, byzantine attack.Settings) Experiment {
 	wide := func(s data.Set) data.Set {
 		var x []float32
 		for i := range s.Y {
@@ -29,11 +29,11 @@ func withLiars(rule fedavg.RobustSettings, liars attack.Settings) Experiment {
 	x.Own.Data = &dataset.Dataset{Train: wide(rings(2000, 1)), Test: wide(rings(1100, 2))}
 	x.Partition, x.Cohort = partition.Settings{Nodes: 20}, CohortSettings{}
 	x.Rounds, x.Evaluation = 30, EvaluationSettings{Every: 30}
-	x.Robust, x.Fleet.Liars = rule, liars
+	x.Robust, x.Fleet.Liars = rule, byzantine
 	return x
 }
 
-// rulesAgainstFour are rules that withstand 4 liars among 20 nodes.
+// rulesAgainstFour are rules that withstand 4 Byzantine nodes among 20 nodes.
 var rulesAgainstFour = []fedavg.RobustSettings{
 	{Rule: "median", F: 4}, {Rule: "trimmed-mean", F: 4}, {Rule: "krum", F: 4},
 	{Rule: "multi-krum", F: 4}, {Rule: "bulyan", F: 4},
@@ -62,7 +62,7 @@ func TestRulesHoldAgainstAttacks(t *testing.T) {
 	} {
 		for _, rule := range append([]fedavg.RobustSettings{{}, normBound}, rulesAgainstFour...) {
 			t.Run(fmt.Sprintf("%s/%s%d", c.Attack, rule.Rule, rule.Bucket), func(t *testing.T) {
-				r, err := Run(t.Context(), withLiars(rule, c.Settings), RunConfig{Seed: 3})
+				r, err := Run(t.Context(), withAttack(rule, c.Settings), RunConfig{Seed: 3})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -78,15 +78,15 @@ func TestRulesHoldAgainstAttacks(t *testing.T) {
 	}
 }
 
-// If liars multiply their updates by five, the mean learns their backdoor, and the accuracy does
-// not show it. Rules that choose updates or values keep the backdoor out. Rules that only limit
-// updates do not, because no honest update contradicts it where honest examples have zeros. With an
-// honest fleet the result has no figure for the backdoor.
+// If Byzantine nodes multiply their updates by five, the mean learns their backdoor, and the
+// accuracy does not show it. Rules that choose updates or values keep the backdoor out. Rules that
+// only limit updates do not, because no honest update contradicts it where honest examples have
+// zeros. With an honest fleet the result has no figure for the backdoor.
 func TestBackdoor(t *testing.T) {
 	slow.Test(t)
-	liars := attack.Settings{Attack: "backdoor", Nodes: 4, Scale: 5, Target: 1}
+	byzantine := attack.Settings{Attack: "backdoor", Nodes: 4, Scale: 5, Target: 1}
 	for _, rule := range append([]fedavg.RobustSettings{{}, normBound}, rulesAgainstFour...) {
-		r, err := Run(t.Context(), withLiars(rule, liars), RunConfig{Seed: 3})
+		r, err := Run(t.Context(), withAttack(rule, byzantine), RunConfig{Seed: 3})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,20 +101,20 @@ func TestBackdoor(t *testing.T) {
 			t.Errorf("%s: the backdoor works for %v", rule.Rule, success)
 		}
 	}
-	r, err := Run(t.Context(), withLiars(fedavg.RobustSettings{}, attack.Settings{}),
+	r, err := Run(t.Context(), withAttack(fedavg.RobustSettings{}, attack.Settings{}),
 		RunConfig{Seed: 3})
 	if err != nil || r.Final.Backdoor != nil {
 		t.Errorf("%v, %v: a backdoor where nobody lies", r.Final.Backdoor, err)
 	}
 }
 
-// Every attack runs with cohorts that may have no liar, gives the same model for any number of
-// workers, and works with strategies that send more than one vector.
+// Every attack runs with cohorts that may have no Byzantine node, gives the same model for any
+// number of workers, and works with strategies that send more than one vector.
 func TestEveryAttackRuns(t *testing.T) {
 	slow.Test(t)
 	for _, name := range attack.Attacks() {
 		for _, strategy := range []string{"fedavg", "scaffold", "fednova"} {
-			x := withLiars(fedavg.RobustSettings{Rule: "median"}, attack.Settings{Attack: name, Share: .2})
+			x := withAttack(fedavg.RobustSettings{Rule: "median"}, attack.Settings{Attack: name, Share: .2})
 			x.Rounds, x.Cohort.Nodes, x.Strategy.Name = 4, 5, strategy
 			if strategy == "fedavg" {
 				x.Privacy.Clip = .5
@@ -156,7 +156,7 @@ func (silentAttack) Forge(r *attack.Round) { r.Sent[0] = []float64{} }
 // accept. An update of the wrong length is an error.
 func TestOwnAttack(t *testing.T) {
 	slow.Test(t)
-	x := withLiars(fedavg.RobustSettings{Rule: "krum", F: 4}, attack.Settings{Nodes: 4})
+	x := withAttack(fedavg.RobustSettings{Rule: "krum", F: 4}, attack.Settings{Nodes: 4})
 	x.Own.Attack = loudAttack{}
 	r, err := Run(t.Context(), x, RunConfig{Seed: 3})
 	if err != nil || r.Final.Accuracy < .8 {
@@ -182,10 +182,10 @@ func TestOwnAttack(t *testing.T) {
 func TestRobustExperimentsAreRefused(t *testing.T) {
 	four := attack.Settings{Attack: "mimic", Nodes: 4}
 	for _, c := range []struct {
-		rule   fedavg.RobustSettings
-		liars  attack.Settings
-		change func(x *Experiment)
-		want   string
+		rule      fedavg.RobustSettings
+		byzantine attack.Settings
+		change    func(x *Experiment)
+		want      string
 	}{
 		{fedavg.RobustSettings{Rule: "krum", F: 9}, four, nil,
 			": krum with f 9 needs 21 updates and there are 20: want f at most 8, or 21 updates"},
@@ -205,7 +205,7 @@ func TestRobustExperimentsAreRefused(t *testing.T) {
 		{fedavg.RobustSettings{}, attack.Settings{Attack: "backdoor", Nodes: 4, Target: 3}, nil,
 			"fleet: liars: target is 3, want a class, 0 to 2"},
 	} {
-		x := withLiars(c.rule, c.liars)
+		x := withAttack(c.rule, c.byzantine)
 		if c.change != nil {
 			c.change(&x)
 		}
@@ -219,7 +219,7 @@ func TestRobustExperimentsAreRefused(t *testing.T) {
 // Rounds with too few updates for the rule are skipped, with the reason. One or two of 20 nodes
 // drop out in each round.
 func TestRuleMissesUpdates(t *testing.T) {
-	x := withLiars(fedavg.RobustSettings{Rule: "krum", F: 8},
+	x := withAttack(fedavg.RobustSettings{Rule: "krum", F: 8},
 		attack.Settings{Attack: "sign-flip", Nodes: 4})
 	x.Fleet.Dropout = .07
 	r, err := Run(t.Context(), x, RunConfig{Seed: 3})
@@ -234,7 +234,7 @@ func TestRuleMissesUpdates(t *testing.T) {
 
 // A snapshot includes the memory of centred clipping.
 func TestRuleRemembersOverABreak(t *testing.T) {
-	x := withLiars(fedavg.RobustSettings{Rule: "centred-clipping", F: 4},
+	x := withAttack(fedavg.RobustSettings{Rule: "centred-clipping", F: 4},
 		attack.Settings{Attack: "alie", Nodes: 4})
 	x.Rounds = 6
 	var middle strings.Builder
@@ -260,7 +260,7 @@ func TestRuleRemembersOverABreak(t *testing.T) {
 
 // The server's own examples are taken from the nodes.
 func TestRootIsKeptFromNodes(t *testing.T) {
-	trial, err := newTrial(withLiars(fedavg.RobustSettings{Rule: "fltrust", Root: 150},
+	trial, err := newTrial(withAttack(fedavg.RobustSettings{Rule: "fltrust", Root: 150},
 		attack.Settings{}), RunConfig{Seed: 2})
 	if err != nil {
 		t.Fatal(err)
@@ -283,7 +283,7 @@ func TestRootIsKeptFromNodes(t *testing.T) {
 
 // Twelve of twenty nodes lie, and FLTrust withstands them with the server's hundred examples.
 func TestFLTrustHoldsAgainstMost(t *testing.T) {
-	r, err := Run(t.Context(), withLiars(fedavg.RobustSettings{Rule: "fltrust"},
+	r, err := Run(t.Context(), withAttack(fedavg.RobustSettings{Rule: "fltrust"},
 		attack.Settings{Attack: "sign-flip", Nodes: 12, Scale: 5}), RunConfig{Seed: 3})
 	if err != nil || r.Final.Accuracy < .8 {
 		t.Errorf("accuracy %v, %v, want at least .8", r.Final.Accuracy, err)

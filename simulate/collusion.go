@@ -9,9 +9,9 @@ import (
 	"choir.example/fedavg"
 )
 
-// collusion lets the liars in a round of fidelity system see all other updates. They wait until
-// every node whose update will count has computed one. If the run was interrupted, some updates may
-// count already, and their nodes are not asked again: store has these.
+// collusion lets the Byzantine nodes in a round of fidelity system see all other updates. They wait
+// until every node whose update will count has computed one. If the run was interrupted, some
+// updates may count already, and their nodes are not asked again: store has these.
 type collusion struct {
 	trial    *trial
 	round    int
@@ -26,14 +26,15 @@ type collusion struct {
 	err        error   // why nothing was forged; final once done is closed
 }
 
-// collude returns the collusion of a round, or nil if no liar takes part.
+// collude returns the collusion of a round, or nil if no Byzantine node takes part.
 func (t *trial) collude(m *participation) *collusion {
 	c := &collusion{trial: t, round: m.number, done: make(chan struct{}),
 		computed: map[string]*fedavg.Update{}, knowsSteps: !t.algorithm.Adaptive}
 	for _, p := range m.trainers() {
 		c.expected = append(c.expected, p.name)
 	}
-	if !slices.ContainsFunc(c.expected, func(name string) bool { return t.lies(t.nodeIndex[name]) }) {
+	attacks := func(name string) bool { return t.isByzantine(t.nodeIndex[name]) }
+	if !slices.ContainsFunc(c.expected, attacks) {
 		return nil
 	}
 	return c
@@ -58,11 +59,11 @@ func (c *collusion) restore(kept *updateStore) {
 	}
 }
 
-// add takes in a copy of a node's update. For a liar it returns a function that waits for the
-// forged update.
+// add takes in a copy of a node's update. For a Byzantine node it returns a function that waits for
+// the forged update.
 func (c *collusion) add(
 	node string, u *fedavg.Update, steps []int32,
-) (lie func(ctx context.Context) (*fedavg.Update, error)) {
+) (forge func(ctx context.Context) (*fedavg.Update, error)) {
 	err := c.store.put(c.round, node, u)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -76,7 +77,7 @@ func (c *collusion) add(
 	case waited: // computed before an interruption; without waiting it may be forged already
 		c.record(node, c.computed[node])
 	}
-	if !c.trial.lies(c.trial.nodeIndex[node]) {
+	if !c.trial.isByzantine(c.trial.nodeIndex[node]) {
 		return nil
 	}
 	own := c.computed[node]
@@ -106,8 +107,8 @@ func (c *collusion) updates() (all []fedavg.Named) {
 	return all
 }
 
-// finish releases the liars, with forged updates or with an error. Only the first call has an
-// effect.
+// finish releases the Byzantine nodes, with forged updates or with an error. Only the first call
+// has an effect.
 func (c *collusion) finish(err error) {
 	select {
 	case <-c.done:

@@ -111,3 +111,8 @@ func Baselines(
 ) (local, central Compared, err error) {
 	return demo.Baselines(ctx, spec, schema, parts)
 }
+
+// UsualRounds is an earlier name.
+//
+// Deprecated: Use [DefaultRounds].
+const UsualRounds = DefaultRounds

@@ -23,7 +23,7 @@ func (t *trial) appendExamples(
 	if t.distorter != nil {
 		t.distort(part, node, x[from:])
 	}
-	if part == "train" && t.lies(node) {
+	if part == "train" && t.isByzantine(node) {
 		t.poison(node, x[from:], y[labels:])
 	}
 	return x, y

@@ -64,8 +64,8 @@ type CohortSettings struct {
 	Nodes int `json:"nodes,omitempty" yaml:"nodes" usual:"the share's, or the whole fleet"`
 	// share of the fleet, but at least one node; usually the whole fleet
 	Share float64 `json:"share,omitempty" yaml:"share" usual:"the whole fleet (McMahan's C = 0, one node a round, is cohort: {nodes: 1})"`
-	// seed, the usual: nodes follow from the run's seed, as in a federation; numpy: as the programs of
-	// FedProx and LEAF draw them, the same nodes for every seed
+	// seed, the usual: nodes follow from the run's seed, as in a federation; numpy: as the programs
+	// of FedProx and LEAF draw them, the same nodes for every seed
 	Draw string `json:"draw,omitempty" yaml:"draw"`
 }
 

@@ -58,7 +58,7 @@ func TestFidelitiesAgreeOnRules(t *testing.T) {
 		}
 		t.Run(rule.Rule, func(t *testing.T) {
 			t.Parallel()
-			x := withLiars(rule, attack.Settings{})
+			x := withAttack(rule, attack.Settings{})
 			x.Rounds, x.Evaluation = 2, EvaluationSettings{}
 			sameModels(t, x, RunConfig{Seed: 5})
 		})
@@ -70,16 +70,16 @@ func TestFidelitiesAgreeOnRules(t *testing.T) {
 }
 
 // Both fidelities agree for every attack, each against another rule, in rounds in which not all
-// liars take part.
+// Byzantine nodes take part.
 func TestFidelitiesAgreeOnAttacks(t *testing.T) {
 	slow.Proof(t)
 	for i, name := range attack.Attacks() {
 		rule := rulesAgainstFour[i%len(rulesAgainstFour)]
 		rule.F = min(rule.F, 2)
 		t.Run(name+"/"+rule.Rule, func(t *testing.T) {
-			x := withLiars(rule, attack.Settings{Attack: name, Nodes: 4})
+			x := withAttack(rule, attack.Settings{Attack: name, Nodes: 4})
 			x.Rounds, x.Cohort.Nodes, x.Fleet.Dropout, x.Evaluation = 3, 15, .2, EvaluationSettings{}
-			sameModels(t, x, RunConfig{Seed: 5, Workers: 2}) // fewer workers than waiting liars
+			sameModels(t, x, RunConfig{Seed: 5, Workers: 2}) // fewer workers than waiting Byzantine nodes
 		})
 	}
 }

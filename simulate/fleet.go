@@ -18,7 +18,8 @@ type FleetSettings struct {
 	Dropout float64 `json:"dropout,omitempty" yaml:"dropout"`
 	// share of a cohort that does not finish all local epochs
 	Stragglers float64 `json:"stragglers,omitempty" yaml:"stragglers"`
-	// count the updates of stragglers with the epochs that they finished; otherwise they come too late
+	// count the updates of stragglers with the epochs that they finished; otherwise they come too
+	// late
 	Partial bool `json:"partial,omitempty" yaml:"partial"`
 
 	// additional nodes to draw, as a share of the cohort; the first updates count

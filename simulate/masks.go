@@ -90,7 +90,7 @@ const everybody = ^secagg.Set(0)
 func (*maskedCarrier) collects() bool { return true }
 
 func (c *maskedCarrier) updateBytes() int64 {
-	return encoding.Training(c.algorithm, 2).UsualBytes() // round 1 may be one that counts
+	return encoding.Training(c.algorithm, 2).TypicalBytes() // round 1 may be one that counts
 }
 
 func (c *maskedCarrier) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure error) {

@@ -135,7 +135,7 @@ type mathRound struct {
 func (m *mathRound) run(
 	ctx context.Context, t *trial, workers []*worker, state [][]float32,
 ) ([]float32, error) {
-	// liars must see all updates before any is added, and masks need all weights
+	// Byzantine nodes must see all updates before any is added, and masks need all weights
 	if m.collects = t.attack != nil || t.carrier.collects(); m.collects || t.algorithm.Each() {
 		m.each = make([]fedavg.Named, len(m.drawn))
 	}
@@ -177,7 +177,7 @@ func (m *mathRound) run(
 	return a.Combine(m.global, state, c)
 }
 
-// addCollected lets the liars forge their updates, and adds up all updates.
+// addCollected lets the Byzantine nodes forge their updates, and adds up all updates.
 func (m *mathRound) addCollected(t *trial) (*fedavg.Sum, error) {
 	if t.attack != nil {
 		if err := t.forge(m.number, m.steps, m.each); err != nil {
@@ -261,7 +261,7 @@ func (w *worker) gather(part string, node int, examples []int32) {
 		return
 	}
 	w.source = nil
-	if t := w.trial; t.data.ByBatch() && part == "train" && !t.lies(node) {
+	if t := w.trial; t.data.ByBatch() && part == "train" && !t.isByzantine(node) {
 		w.x, w.y, w.source = w.x[:0], w.y[:0], data.NewSource(t.data.Statistics, t.rowsOf(node))
 		return
 	}

@@ -74,7 +74,9 @@ func (t *private) spent() (s *PrivacySpent, err error) {
 	return s, err
 }
 
-func (t *trial) chance(node int) protect.RandSource { return protect.Seeded(t.cfg.Seed, t.names[node]) }
+func (t *trial) chance(node int) protect.RandSource {
+	return protect.Seeded(t.cfg.Seed, t.names[node])
+}
 
 // rowsOf returns a node's rows; nil if examples are not rows.
 func (t *trial) rowsOf(node int) (rows []data.Row) {

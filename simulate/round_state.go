@@ -12,10 +12,11 @@ type roundState struct {
 	number    int
 	available map[string]bool // by name
 	drawn     map[string]drawnNode
-	collusion *collusion // nil if no liar takes part
+	collusion *collusion // nil if no Byzantine node takes part
 
 	expected []string // nodes whose updates will count, in order of names
-	// those of expected that have computed their update, or had sent it before the run was interrupted
+	// those of expected that have computed their update, or had sent it before the run was
+	// interrupted
 	computed map[string]bool
 	failed   map[string]error // errors of those of expected that could not compute their update
 }
@@ -59,15 +60,16 @@ func waitForEnd(ctx context.Context) (*fedavg.Update, error) {
 	return nil, ctx.Err()
 }
 
-// lying makes the round fail if lie fails. It returns nil if lie is nil, as for an honest node.
-func (b *testbed) lying(
-	c *roundState, lie func(ctx context.Context) (*fedavg.Update, error),
+// failingRound wraps forge so that its error ends the round. It returns nil if forge is nil, as
+// for an honest node.
+func (b *testbed) failingRound(
+	c *roundState, forge func(ctx context.Context) (*fedavg.Update, error),
 ) func(ctx context.Context) (*fedavg.Update, error) {
-	if lie == nil {
+	if forge == nil {
 		return nil
 	}
 	return func(ctx context.Context) (*fedavg.Update, error) {
-		u, err := lie(ctx)
+		u, err := forge(ctx)
 		if err == nil || ctx.Err() != nil {
 			return u, err
 		}

@@ -65,8 +65,8 @@ type RunConfig struct {
 	// snapshot to resume from; nil: start with the first round. In fidelity system, Dir must hold the
 	// run's coordinators and nodes
 	Start *Snapshot
-	// called after each round but the last with a snapshot that is valid until it returns; may be nil.
-	// Fidelity system calls it only if Dir is set
+	// called after each round but the last with a snapshot that is valid until it returns; may be
+	// nil. Fidelity system calls it only if Dir is set
 	Keep func(*Snapshot) error
 }
 

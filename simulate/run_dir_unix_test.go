@@ -29,8 +29,8 @@ import (
 
 // moment is when a run of fidelity system is interrupted: after a number of nodes have enrolled, or
 // once a number of nodes have started to train and an update of their round counts. That number
-// does not include the first two nodes, because one of them may be a liar who waits. By then the
-// run has taken in the round before.
+// does not include the first two nodes, because one of them may be a Byzantine node who waits. By
+// then the run has taken in the round before.
 type moment struct{ Enrolled, Trained, Round int }
 
 // cut interrupts a run.
@@ -274,8 +274,8 @@ func TestKilledRun(t *testing.T) {
 	t.Fatalf("it was not killed: %+v, %v", r, err)
 }
 
-// stoppedRun returns a run with a liar that was stopped in its second round, and its snapshot of
-// the first round.
+// stoppedRun returns a run with a Byzantine node that was stopped in its second round, and its
+// snapshot of the first round.
 func stoppedRun(t *testing.T) (x Experiment, cfg RunConfig, snapshot *Snapshot) {
 	t.Helper()
 	x, cfg = brokenRun("a rule, and a liar who waits")
@@ -446,9 +446,9 @@ func inventedUpdate(tr *trial, place int) *fedavg.Update {
 	return u
 }
 
-// If liars were interrupted before they sent their updates, they forge the same ones again. The
-// other updates are known, though their nodes are not asked again.
-func TestResumedLiarsForgeSameUpdates(t *testing.T) {
+// If Byzantine nodes were interrupted before they sent their updates, they forge the same ones
+// again. The other updates are known, though their nodes are not asked again.
+func TestResumedByzantineNodesForgeSameUpdates(t *testing.T) {
 	x, cfg := brokenRun("a rule, and a liar who waits")
 	x.Fleet.Liars = attack.Settings{Attack: "sign-flip", Nodes: 2, Scale: 5}
 	trial, err := newTrial(x, cfg)
@@ -456,10 +456,10 @@ func TestResumedLiarsForgeSameUpdates(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	lies := func(l *testbed, liars bool) (told []*fedavg.Update) {
+	forged := func(l *testbed, byzantine bool) (told []*fedavg.Update) {
 		var waiting []func(context.Context) (*fedavg.Update, error)
 		for place := range trial.names {
-			if trial.liars[place] == liars {
+			if trial.byzantine[place] == byzantine {
 				if lie := l.Computed(federation.NodeName(place), 2, inventedUpdate(trial, place),
 					nil); lie != nil {
 					waiting = append(waiting, lie)
@@ -476,15 +476,15 @@ func TestResumedLiarsForgeSameUpdates(t *testing.T) {
 		return told
 	}
 	first := openTestbed(t, trial, dir)
-	if told := lies(first, false); told != nil {
+	if told := forged(first, false); told != nil {
 		t.Fatalf("honest nodes wait, for %v", told)
 	}
-	told := lies(first, true)
+	told := forged(first, true)
 	if len(told) != 2 ||
-		reflect.DeepEqual(told[0], inventedUpdate(trial, slices.Index(trial.liars, true))) {
+		reflect.DeepEqual(told[0], inventedUpdate(trial, slices.Index(trial.byzantine, true))) {
 		t.Fatalf("the liars tell %v", told)
 	}
-	if again := lies(openTestbed(t, trial, dir), true); !reflect.DeepEqual(again, told) {
+	if again := forged(openTestbed(t, trial, dir), true); !reflect.DeepEqual(again, told) {
 		t.Errorf("%v, want %v", again, told)
 	}
 	if missing := openTestbed(t, trial, dir).missing(3, trial.names[:1]); len(missing) != 1 {

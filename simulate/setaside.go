@@ -54,7 +54,7 @@ func (t *trial) setRootAside() (err error) {
 	if !t.algorithm.Trusts() {
 		return nil
 	}
-	n := cmp.Or(t.x.Robust.RootExamples(), fedavg.UsualRoot)
+	n := cmp.Or(t.x.Robust.RootExamples(), fedavg.DefaultRootExamples)
 	if most := t.data.Train.Len() / 2; n > most {
 		return setting.Errorf("robust.root", " is %d, want at most %d, half of the examples", n, most)
 	}

@@ -135,8 +135,9 @@ func (s *systemRun) submit(ctx context.Context, spec *choirv1.JobSpec) error {
 	return nil
 }
 
-// restoreOpenRound tells the testbed which updates count already in the open round. If liars need
-// one of these and a power cut destroyed it, nobody will compute it again, so that is an error.
+// restoreOpenRound tells the testbed which updates count already in the open round. If Byzantine
+// nodes need one of these and a power cut destroyed it, nobody will compute it again, so that is an
+// error.
 func (s *systemRun) restoreOpenRound(ctx context.Context) error {
 	records, err := s.records(ctx)
 	if err != nil {
@@ -160,7 +161,8 @@ func (s *systemRun) restoreOpenRound(ctx context.Context) error {
 	}
 	s.testbed.markCounted(open, counted)
 	if lost := s.testbed.missing(open, counted); len(lost) > 0 {
-		return fmt.Errorf("round %d: liars need the updates of %d nodes, such as %s, that were lost, as after a power cut: %w", open, len(lost), lost[0], federation.ErrFederation)
+		return fmt.Errorf("round %d: liars need the updates of %d nodes, such as %s, that were lost, "+
+			"as after a power cut: %w", open, len(lost), lost[0], federation.ErrFederation)
 	}
 	return nil
 }
@@ -226,8 +228,9 @@ func (t *trial) job() (*choirv1.JobSpec, error) {
 		Rounds:  uint64(t.rounds), Seed: t.cfg.Seed, WeightCap: t.algorithm.WeightCap,
 		MinimumCohort: uint32(least),
 		Goal:          uint32(t.sampler.wanted()),
-		DurationMs:    uint64(time.Hour / time.Millisecond), WaitMs: uint64(time.Hour / time.Millisecond),
-		MaxAttempts: uint32(attempts),
+		DurationMs:    uint64(time.Hour / time.Millisecond),
+		WaitMs:        uint64(time.Hour / time.Millisecond),
+		MaxAttempts:   uint32(attempts),
 	}, nil
 }
 

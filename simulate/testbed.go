@@ -131,7 +131,7 @@ func (b *testbed) Take(ctx context.Context, name string) (*node.Slot, error) {
 // until the run ends.
 func (b *testbed) Computed(
 	name string, round uint64, u *fedavg.Update, err error,
-) (lie func(ctx context.Context) (*fedavg.Update, error)) {
+) (forge func(ctx context.Context) (*fedavg.Update, error)) {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return nil // the run is stopping; the node trains again when the run is resumed
 	}
@@ -145,7 +145,7 @@ func (b *testbed) Computed(
 	case c.collusion == nil:
 		return nil
 	}
-	return b.lying(c, c.collusion.add(name, u, steps))
+	return b.failingRound(c, c.collusion.add(name, u, steps))
 }
 
 // stepsOf returns the steps with which a node trains in its slot. The caller holds mu.
@@ -182,22 +182,22 @@ func (b *testbed) sending(name string, round uint64, payload []byte) {
 	}
 }
 
-// missing returns those of nodes whose updates in a round are lost to its liars. It returns none if
-// a later round is open.
+// missing returns those of nodes whose updates in a round are lost to its Byzantine nodes. It
+// returns none if a later round is open.
 func (b *testbed) missing(round int, nodes []string) (missing []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.isOver(round) {
 		return nil
 	}
-	liars := b.round(round).collusion
-	if liars == nil {
+	c := b.round(round).collusion
+	if c == nil {
 		return nil
 	}
-	liars.mu.Lock()
-	defer liars.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	for _, name := range nodes {
-		if liars.computed[name] == nil {
+		if c.computed[name] == nil {
 			missing = append(missing, name)
 		}
 	}

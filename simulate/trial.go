@@ -23,8 +23,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// UsualRounds is the number of rounds if an experiment does not set one.
-const UsualRounds = job.FixedRounds
+// DefaultRounds is the number of rounds if an experiment does not set one.
+const DefaultRounds = job.FixedRounds
 
 // trial is a run of an experiment with one seed.
 type trial struct {
@@ -42,8 +42,8 @@ type trial struct {
 	guard     guard
 	carrier   carrier
 	trainers  *trainers     // nil unless the model is external
-	attack    attack.Attack // of the liars; nil if there are none
-	liars     []bool        // by node index
+	attack    attack.Attack // of the Byzantine nodes; nil if there are none
+	byzantine []bool        // by node index
 	// the server's own examples, for a rule that needs a trusted update
 	root       []int32
 	rounds     int

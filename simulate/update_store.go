@@ -15,10 +15,10 @@ import (
 	"choir.example/internal/platform/osfile"
 )
 
-// updateStore keeps the updates of a round with liars in files, from before they are sent until the
-// next round, because liars need all of them even after an interruption. It does not sync: files
-// outlive the process, and after a power cut a file may be missing or fail its checksum. A nil
-// store keeps nothing.
+// updateStore keeps the updates of a round with Byzantine nodes in files, from before they are sent
+// until the next round, because Byzantine nodes need all of them even after an interruption. It
+// does not sync: files outlive the process, and after a power cut a file may be missing or fail its
+// checksum. A nil store keeps nothing.
 type updateStore struct{ dir string }
 
 // openUpdateStore creates the directory.

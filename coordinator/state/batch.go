@@ -114,9 +114,9 @@ func (t *transition) readBatch(
 	return b, accepted, nil
 }
 
-// sharedUpdate returns the first node whose update would also count for another node, empty if there
-// is none. An update contains the name of its node, so no honest batch has the same one twice, and no
-// audit would accept it.
+// sharedUpdate returns the first node whose update would also count for another node, empty if
+// there is none. An update contains the name of its node, so no honest batch has the same one
+// twice, and no audit would accept it.
 func (r *Round) sharedUpdate(accepted []audit.Accepted) string {
 	counted := make(map[Digest]bool, len(accepted)) // only the batch's: a round may have thousands
 	for _, a := range accepted {

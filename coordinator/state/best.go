@@ -62,7 +62,8 @@ func comparesRounds(spec *choirv1.JobSpec) bool {
 // compareRound compares the model that a closing training round evaluated with the best earlier
 // one. It compares committed integers, so all replicas agree.
 func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round) {
-	// The first round and one that starts from the served model evaluate a model of no training round.
+	// The first round and one that starts from the served model evaluate a model of no training
+	// round.
 	if !comparesRounds(spec) || j.Trained == 0 || r.Model == j.Served || r.Model == j.From {
 		return
 	}
@@ -87,7 +88,8 @@ func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round) {
 // improve. It shortens the specification, so everything that follows treats the job as one
 // with fewer rounds.
 func (t *transition) endEarly(j *Job, spec *choirv1.JobSpec, r *Round) error {
-	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || spec.Patience == 0 || r.Number >= spec.Rounds ||
+	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || spec.Patience == 0 ||
+		r.Number >= spec.Rounds ||
 		!j.stalled(spec) && !t.outOfRounds(spec) {
 		return nil
 	}

@@ -57,7 +57,7 @@ func checkMakeable(s *choirv1.JobSpec) error {
 			jobspec.PublishNone)
 	case !jobspec.Publishes(s) || len(j.Declared.Variants(s)) == 1:
 		return nil
-	case s.StudentRows < 1 && jobspec.MakesUpRows(s):
+	case s.StudentRows < 1 && jobspec.SynthesisesRows(s):
 		return fieldError(s, "student_rows",
 			" is 0, want 1 to %d: a release has a student, which learns from them", 1<<22)
 	case s.StudentHidden > 0 && len(s.Student) > 0:

@@ -58,7 +58,8 @@ func (t *transition) genesis(c *choirv1.Genesis) error {
 			checkText("address", e.Address, maxText)); err != nil {
 			return err
 		}
-		if len(e.Chain) == 0 || slices.ContainsFunc(e.Chain, func(b []byte) bool { return len(b) == 0 }) {
+		if len(e.Chain) == 0 ||
+			slices.ContainsFunc(e.Chain, func(b []byte) bool { return len(b) == 0 }) {
 			return fmt.Errorf("%w: coordinator %s without certificates", ErrFormat, e.Name)
 		}
 		t.Coordinators = append(t.Coordinators,

@@ -37,7 +37,8 @@ func (t *transition) recordIncident(c *choirv1.RecordIncident) error {
 	r.Incidents[c.Node] = c.Reason
 	r.Refused = uint32(len(r.Incidents))
 	t.record(&audit.Incident{
-		Job: j.Name, Round: r.Number, Attempt: r.Attempt, Node: c.Node, Reason: c.Reason, First: c.First,
+		Job: j.Name, Round: r.Number, Attempt: r.Attempt, Node: c.Node,
+		Reason: c.Reason, First: c.First,
 		Second: c.Second,
 	})
 	return nil

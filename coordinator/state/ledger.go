@@ -111,7 +111,8 @@ func (s *State) HasNewModel(j *Job) bool {
 // ended early may have been continued.
 func (t *transition) writeOff(j *Job) {
 	spec := j.MustSpec()
-	if t.Ledger.Accounts[j.Name] == nil || j.Ended() && j.Trained >= spec.Rounds && spec.EveryMs == 0 {
+	if t.Ledger.Accounts[j.Name] == nil ||
+		j.Ended() && j.Trained >= spec.Rounds && spec.EveryMs == 0 {
 		return
 	}
 	r := &audit.WrittenOff{Job: j.Name, After: j.Trained, To: spec.Rounds, Nodes: t.Eligible(spec)}

@@ -83,7 +83,8 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		return fmt.Errorf("%w: a noise seed without a mechanism", ErrFormat)
 	}
 	r := &Round{
-		Number: key.Round, Attempt: key.Attempt, Kind: kind, Phase: PhaseOpen, Term: c.Term, Seed: c.Seed,
+		Number: key.Round, Attempt: key.Attempt, Kind: kind, Phase: PhaseOpen,
+		Term: c.Term, Seed: c.Seed,
 		Opened: t.index, Accepted: map[string]Acceptance{}, Incidents: map[string]string{},
 		Protocol: t.Protocol, Masks: newMasks(j.Declared(), c),
 	}
@@ -292,7 +293,8 @@ func planDigest(cluster string, j *Job, r *Round) Digest {
 func compact(rounds []*Round, number uint64) []*Round {
 	rounds = slices.Clone(rounds)
 	for i, r := range rounds {
-		recent := r.Number+KeepRounds >= number && (r.Phase == PhaseClosed || i+KeepRounds >= len(rounds))
+		recent := r.Number+KeepRounds >= number &&
+			(r.Phase == PhaseClosed || i+KeepRounds >= len(rounds))
 		if recent || r.Accepted == nil {
 			continue
 		}

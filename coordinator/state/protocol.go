@@ -197,7 +197,8 @@ func SpecNeeds(s *choirv1.JobSpec) uint32 {
 		return protocol.V3
 	}
 	label := task.LabelKind(s.GetSchema())
-	least := max(SchemaNeeds(s.GetSchema()), algorithmNeeds(s.GetAlgorithm()), jobspec.StudentNeeds(s))
+	least := max(SchemaNeeds(s.GetSchema()), algorithmNeeds(s.GetAlgorithm()),
+		jobspec.StudentNeeds(s))
 	if label == data.Numeric || s.GetUnseen() != "" || s.GetAlert() > 0 || s.GetPrunePercent() > 0 ||
 		label != "" && label != data.Boolean && jobspec.Publishes(s) {
 		return max(least, protocol.V2)

@@ -23,7 +23,9 @@ func (r Release) Blobs() (blobs [][32]byte) {
 }
 
 // RecallOf returns the order that recalled a model file, nil if none did.
-func (s *State) RecallOf(blobs ...[32]byte) *audit.Order { return s.Orders.Recalling("", 0, blobs...) }
+func (s *State) RecallOf(blobs ...[32]byte) *audit.Order {
+	return s.Orders.Recalling("", 0, blobs...)
+}
 
 // WhyRecalled names a recall for people.
 func WhyRecalled(o *audit.Order) string {
@@ -181,4 +183,6 @@ func (s *State) checkStart(spec *choirv1.JobSpec, model Digest) error {
 
 // Ends reports whether the release was meant for a node and is recalled. The node then gets no
 // earlier release.
-func (r Release) Ends(node string) bool { return r.Recalled > 0 && r.Withheld() == "" && r.Gets(node) }
+func (r Release) Ends(node string) bool {
+	return r.Recalled > 0 && r.Withheld() == "" && r.Gets(node)
+}

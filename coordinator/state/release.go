@@ -144,7 +144,7 @@ func checkVariants(vs []*choirv1.Variant) error {
 }
 
 // variantEvaluations returns the evaluation of each variant, and of the served model if there is
-// one. They come from the job's public set, from made-up rows or from its evaluation round.
+// one. They come from the job's public set, from synthetic rows or from its evaluation round.
 func (t *transition) variantEvaluations(
 	j *Job, spec *choirv1.JobSpec, c *choirv1.PublishRelease,
 ) (own []Evaluation, served Evaluation, err error) {

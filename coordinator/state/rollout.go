@@ -96,8 +96,8 @@ func (s *State) users(model, job string) (names []string) {
 	return slices.DeleteFunc(s.NodeNames(), revoked)
 }
 
-// trained returns the nodes whose updates counted in the job's last rounds. They have rows that a model
-// of the job can be judged by.
+// trained returns the nodes whose updates counted in the job's last rounds. They have rows that a
+// model of the job can be judged by.
 func (s *State) trained(job string) (names []string) {
 	j := s.Jobs[job]
 	if j == nil {

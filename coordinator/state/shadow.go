@@ -81,12 +81,12 @@ func (j *Job) moveShadow(r *Round, c *choirv1.Shadow) error {
 	}
 	r.DifferenceBytes = c.DifferenceBytes
 	chain := append(slices.Clone(j.Shadow.Chain), Difference{r.Start(), difference, c.DifferenceBytes})
-	j.Shadow = Shadow{file, worthSending(chain, c.Bytes)}
+	j.Shadow = Shadow{file, smallerThanFile(chain, c.Bytes)}
 	return nil
 }
 
-// worthSending returns the longest end of a chain that is smaller than the file it leads to.
-func worthSending(chain []Difference, file uint64) []Difference {
+// smallerThanFile returns the longest end of a chain that is smaller than the file it leads to.
+func smallerThanFile(chain []Difference, file uint64) []Difference {
 	start, sum := len(chain), uint64(0)
 	for start > 0 && len(chain)-start < shadow.MaxChain && sum+chain[start-1].Bytes < file {
 		start--

@@ -30,7 +30,7 @@ func TestDifferencesBetweenShadows(t *testing.T) {
 func TestChainOfTinyDifferencesIsBounded(t *testing.T) {
 	var chain []Difference
 	for i := range 3 * shadow.MaxChain {
-		chain = worthSending(append(chain, Difference{From: Digest{byte(i)}, Bytes: 9}), 1<<30)
+		chain = smallerThanFile(append(chain, Difference{From: Digest{byte(i)}, Bytes: 9}), 1<<30)
 	}
 	if len(chain) != shadow.MaxChain || chain[len(chain)-1].From != (Digest{127}) {
 		t.Errorf("%d differences", len(chain))

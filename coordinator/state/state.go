@@ -145,7 +145,7 @@ type Release struct {
 	Recalled uint64 `json:",omitempty"`
 	// kind of the label that it predicts; empty: boolean
 	Label data.Kind `json:",omitempty"`
-	// its variants were measured on made-up rows
+	// its variants were measured on synthetic rows
 	MadeUp bool `json:",omitempty"`
 
 	From   uint64 `json:",omitempty"` // earlier release whose model it has; 0: it has one of its own

@@ -13,9 +13,9 @@ import (
 )
 
 // settingsFor completes the settings of a job that names none of architecture, local and strategy.
-// It keeps all that the job does name, such as privacy, quantiles or a robust rule, and chooses what
-// goes with it. The result may need the newest protocol version. An architecture in s is that of
-// the release that the job starts from; it only decides the optimiser.
+// It keeps all that the job does name, such as privacy, quantiles or a robust rule, and chooses
+// what goes with it. The result may need the newest protocol version. An architecture in s is that
+// of the release that the job starts from; it only decides the optimiser.
 func settingsFor(schema *data.Schema, s fedavg.Settings) fedavg.Settings {
 	chosen, private := architectureFor(schema, s.Privacy), s.Privacy.Protects()
 	switch {

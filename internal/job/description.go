@@ -28,8 +28,8 @@ import (
 type Description struct {
 	Name  string `yaml:"name"`  // name of the job: letters, digits, '.', '_' and '-'; required
 	Model string `yaml:"model"` // name under which releases appear; default: the job's name
-	// schema file; see docs/reference/schema.md#schema. Nodes need this schema, or one that has grown from it.
-	// Only an external model may have none
+	// schema file; see docs/reference/schema.md#schema. Nodes need this schema, or one that has grown
+	// from it. Only an external model may have none
 	Schema string `yaml:"schema"`
 	// number of training rounds. Default: 20, but a job with default settings, or with trees, trains
 	// until it stops improving; see docs/how-to/run-jobs.md#how-long-a-job-trains
@@ -50,7 +50,8 @@ type Description struct {
 	// invite only nodes whose token had these labels, such as "region in [1, 2] and tier = gold";
 	// default: all nodes
 	Where string `yaml:"where"`
-	// hard limit on one attempt at a round, 100ms to 168h; default: up to 2h while nodes make progress
+	// hard limit on one attempt at a round, 100ms to 168h; default: up to 2h while nodes make
+	// progress
 	Duration *time.Duration `yaml:"duration"`
 	// how long a round that has enough nodes waits for others that are expected
 	Wait        time.Duration `yaml:"wait"`
@@ -64,7 +65,8 @@ type Description struct {
 	// docs/how-to/run-jobs.md#recurring-jobs
 	Every time.Duration `yaml:"every"`
 	// a private job reads only the rows that first reached their node in the last days, such as 30d,
-	// and each day's rows have a budget of their own. See docs/explanation/differential-privacy.md#jobs-that-recur
+	// and each day's rows have a budget of their own. See
+	// docs/explanation/differential-privacy.md#jobs-that-recur
 	Window  string `yaml:"window"`
 	Publish string `yaml:"publish"` // none ends the job after its last round, without a release
 	// which round's model is released: last or best. Default: best if the job trains until it stops
@@ -135,7 +137,7 @@ func Defaults() Description {
 		Unseen:   "answer",
 		GateInt8: 0.002, GatePruned: 0.005, GateStudent: 0.01,
 		StudentRows: 20_000, StudentTemperature: 2, StudentEpochs: 15,
-		StudentRate:    jobspec.UsualStudentRate,
+		StudentRate:    jobspec.DefaultStudentRate,
 		PresentPercent: 50, Seen: 24 * time.Hour, KeepModels: jobspec.DefaultKeepModels,
 	}
 }

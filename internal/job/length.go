@@ -19,7 +19,8 @@ func DefaultRounds(p fedavg.Privacy) uint64 {
 }
 
 // runsOfJob is how many runs of a recurring private job together have the rounds of a job that runs
-// once. Each starts from the last release, and many read the same row, so short ones need less noise.
+// once. Each starts from the last release, and many read the same row, so short ones need less
+// noise.
 const runsOfJob = 10
 
 // length is how long a job trains if it names no rounds.

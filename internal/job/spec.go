@@ -94,7 +94,7 @@ func (d Description) Spec(schema *data.Schema) (*choirv1.JobSpec, error) {
 		return s, nil
 	}
 	s.Schema = schema.Encode()
-	if !jobspec.IsPlain(schema) && s.StudentRate == jobspec.UsualStudentRate {
+	if !jobspec.IsPlain(schema) && s.StudentRate == jobspec.DefaultStudentRate {
 		s.StudentRate = 0 // the student takes the job's own rate
 	}
 	return s, nil

@@ -57,9 +57,9 @@ const fullRateRounds = 15
 // recurringRate returns the learning rate of a job in which so many runs and rounds in all read one
 // row, or else the rate that the settings have. Their privacy must be planned.
 //
-// DP-SGD's default rate suits a training that ends soon. A job that goes on has time to converge, and
-// gains more from smaller steps, which average out the noise. With much noise the default rate falls
-// with the root of the rounds, too, so the steps of a window add up to about the same length.
+// DP-SGD's default rate suits a training that ends soon. A job that goes on has time to converge,
+// and gains more from smaller steps, which average out the noise. With much noise the default rate
+// falls with the root of the rounds, too, so the steps of a window add up to about the same length.
 func recurringRate(s fedavg.Settings, runs, rounds int) float64 {
 	p, l, part := s.Privacy, s.Local, mechanism.Of(s.Privacy).Part
 	if runs < 2 || rounds <= fullRateRounds || part.Has(capability.Rereading) ||

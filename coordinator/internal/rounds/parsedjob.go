@@ -50,11 +50,11 @@ func (p *ParsedJob) checkSupported(cfg *Config) error {
 	case p.Trusts() && cfg.Trusted == nil && len(p.spec.Public) == 0:
 		return errors.New("robust: the rule needs public rows for its trusted update; " +
 			"name a file of rows as public")
-	case p.Declared.Synthetic && jobspec.Publishes(p.spec) && !jobspec.MakesUpRows(p.spec):
+	case p.Declared.Synthetic && jobspec.Publishes(p.spec) && !jobspec.SynthesisesRows(p.spec):
 		return errors.New("validation: nodes of a private job evaluate nothing, and nobody can " +
 			"make up texts, histories or images; name a file of public rows as validation, " +
 			"or set publish: none")
-	case len(p.spec.Student) > 0 && len(p.spec.Public) == 0 && !jobspec.MakesUpRows(p.spec):
+	case len(p.spec.Student) > 0 && len(p.spec.Public) == 0 && !jobspec.SynthesisesRows(p.spec):
 		return errors.New("student: it learns from rows, and nobody can make up texts, histories " +
 			"or images; name a file of rows as public, or leave student out")
 	case len(p.spec.Public) > 0 && !p.Strategy.Needs().Public && !p.Trusts() &&

@@ -1,6 +1,7 @@
-// Package encoding is the seam between updates and bytes. It carries integer vectors from a node to
-// the coordinators, and adds them up there. It knows no layers and no labels. Everything that
-// leaves a node in a round passes it: statistics, deltas, counts and evaluations.
+// Package encoding turns updates into bytes. It carries integer vectors from a node to the
+// coordinators, and adds them up there. Everything that leaves a node in a round passes it:
+// statistics, deltas, counts and evaluations. It knows no layers. Masks need a range for each
+// number of an evaluation, so it asks the job's task for those ranges; it never reads a label.
 //
 //	payload, err := encoding.Of(shape).Encode(header, u) // a node, without masks
 //	held, err := round.Hold(u, seed)                     // with masks, before it has a group

@@ -148,9 +148,9 @@ func (r Round) MaskedBytes(unit uint64, evaluates bool, weights ...uint64) int64
 	return int64(f.layout.Size())
 }
 
-// UsualBytes estimates the size of a masked update before there is one. It assumes 16 nodes with
+// TypicalBytes estimates the size of a masked update before there is one. It assumes 16 nodes with
 // 4,096 examples each, and a round that is rotated if it can be.
-func (r Round) UsualBytes() int64 {
+func (r Round) TypicalBytes() int64 {
 	r.Steps = make([]int32, len(r.Shape.Vectors))
 	weight := uint64(min(4096, r.Shape.WeightCap))
 	if r.Tally != nil {

@@ -93,8 +93,8 @@ func familyOf(spec *choirv1.JobSpec, f model.Family) capability.Part {
 // Repeats reports whether nodes would send the same numbers if a round were done again under
 // another number. Two masked sums of such a round reveal a node that is missing from one.
 func (d Declared) Repeats(kind choirv1.RoundKind, round uint64) bool {
-	return kind != choirv1.RoundKind_ROUND_KIND_TRAIN || d.exact || !d.Family.Has(capability.Gradients) ||
-		d.Family.Recounts && family.Recounts(round, d.period)
+	return kind != choirv1.RoundKind_ROUND_KIND_TRAIN || d.exact ||
+		!d.Family.Has(capability.Gradients) || d.Family.Recounts && family.Recounts(round, d.period)
 }
 
 // Check refuses the first setting that needs what the family or the protection does not offer.

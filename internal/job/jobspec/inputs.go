@@ -35,7 +35,8 @@ func View(s *fedavg.Settings, schema *data.Schema) (*data.Schema, error) {
 	case inputs == f.Inputs && inputs == data.InputsRawNaN:
 		return view, nil
 	case inputs == f.Inputs:
-		needs = capability.Part{Key: f.Key, Name: f.Name, Needs: capability.Histograms, Instead: f.Instead}
+		needs = capability.Part{Key: f.Key, Name: f.Name, Needs: capability.Histograms,
+			Instead: f.Instead}
 	case f.Inputs != "":
 		return nil, setting.At("inputs", &capability.Refusal{Part: needs.Or(""), Other: f,
 			Missing: "a model that reads other inputs than " + f.Inputs})

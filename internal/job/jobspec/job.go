@@ -111,7 +111,8 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		return fedavg.Shape{WeightCap: j.WeightCap, Scalars: j.Schema.StatLen(), Coded: j.Adaptive,
 			// histograms are mostly zeros
-			Sparse: j.Schema.Inputs() != data.InputsStandard && j.Masks().Part().Has(capability.OwnLengths)}
+			Sparse: j.Schema.Inputs() != data.InputsStandard &&
+				j.Masks().Part().Has(capability.OwnLengths)}
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		shape := j.ShapeIn(round)
 		shape.Evaluations, shape.Task, shape.Reported = 1, j.Task, j.Reports()

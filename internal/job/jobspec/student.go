@@ -6,9 +6,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// UsualStudentRate is for plain SGD. A student that reads ids, texts or images trains with the
+// DefaultStudentRate is for plain SGD. A student that reads ids, texts or images trains with the
 // job's own optimiser, and usually with its rate.
-const UsualStudentRate = 0.3
+const DefaultStudentRate = 0.3
 
 // Imported reports whether a job's model is taken to come from another program: it reads raw
 // inputs, a trainer trains it, it is a given network for images, or it cannot be halved. Its usual

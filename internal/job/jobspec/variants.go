@@ -27,7 +27,7 @@ func (d Declared) Variants(spec *choirv1.JobSpec) []string {
 	} else if !onlyTeaches(d.Family) {
 		return names
 	}
-	if MakesUpRows(spec) || len(spec.Public) > 0 {
+	if SynthesisesRows(spec) || len(spec.Public) > 0 {
 		names = append(names, model.VariantStudent, model.VariantStudentInt8)
 	}
 	return names
@@ -42,12 +42,12 @@ func onlyTeaches(family capability.Part) bool { return family.Inputs == data.Inp
 // TeachesOnPublic reports whether a job's student learns from its public rows. Beside synthetic
 // rows it does so only in a job of no rounds, where they serve nothing else.
 func TeachesOnPublic(spec *choirv1.JobSpec) bool {
-	return len(spec.Public) > 0 && Publishes(spec) && (spec.Rounds == 0 || !MakesUpRows(spec))
+	return len(spec.Public) > 0 && Publishes(spec) && (spec.Rounds == 0 || !SynthesisesRows(spec))
 }
 
-// MakesUpRows reports whether coordinators can make up rows for a student to learn from. They make
-// up numbers, categories and ids, but no texts and images.
-func MakesUpRows(spec *choirv1.JobSpec) bool {
+// SynthesisesRows reports whether coordinators can generate synthetic rows for a student. They
+// generate numbers, categories and ids, but no texts and images.
+func SynthesisesRows(spec *choirv1.JobSpec) bool {
 	schema, err := Schema(spec)
 	return err != nil || schema == nil || compress.Synthesises(schema)
 }

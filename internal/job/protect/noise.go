@@ -16,12 +16,12 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// RandSource gives one node a source for each purpose and round. The zero value draws from crypto/rand.
-// Whoever knows the batches or the noise knows much more than epsilon allows, so neither may follow
-// from a job's seed.
+// RandSource gives one node a source for each purpose and round. The zero value draws from
+// crypto/rand. Whoever knows the batches or the noise knows much more than epsilon allows, so
+// neither may follow from a job's seed.
 type RandSource = Chance
 
-// Chance is RandSource. The struct keeps this name because node.Deps has a public field of its type.
+// Chance is RandSource. The struct keeps this name because a public field of node.Deps has it.
 type Chance struct {
 	node string // empty unless seeded
 	seed uint64
@@ -39,7 +39,7 @@ func (c RandSource) source(purpose string, round uint64) *dp.Source {
 
 const (
 	// momentShare is the part of the statistics' budget for means and deviations. The rest is for
-	// shares, which only made-up rows need. Gaussians compose by adding their inverse variances.
+	// shares, which only synthetic rows need. Gaussians compose by adding their inverse variances.
 	momentShare = .8
 )
 
@@ -103,7 +103,9 @@ func (s *Sums) Add(rows []data.Row) {
 }
 
 // Enter noises the sums.
-func (s *Sums) Enter(random RandSource) Entry { return Enter(s.privacy, s.units, s.bounded, random) }
+func (s *Sums) Enter(random RandSource) Entry {
+	return Enter(s.privacy, s.units, s.bounded, random)
+}
 
 // SampleUsers is Poisson sampling of users who are too many to be numbered. Each call of the result
 // begins a step, and returns who is in it. A user is in it if AES of the user's id, under a secret

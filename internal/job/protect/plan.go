@@ -57,11 +57,12 @@ func (s private) plan(rounds int) (fedavg.Privacy, error) {
 	}
 	planned := noisiest(p, rounds)
 	if p.NoiseMultiplier == 0 {
-		planned.NoiseMultiplier = least(mechanism.LeastNoise, mechanism.MostNoise, func(multiplier float64) bool {
-			q := planned
-			q.NoiseMultiplier = multiplier
-			return keeps(q, rounds)
-		})
+		planned.NoiseMultiplier = least(mechanism.LeastNoise, mechanism.MostNoise,
+			func(multiplier float64) bool {
+				q := planned
+				q.NoiseMultiplier = multiplier
+				return keeps(q, rounds)
+			})
 	}
 	return planned, nil
 }

@@ -28,7 +28,7 @@ func Of(j jobspec.Job) Cost {
 		c.Down -= 4 * int64(j.Network.Frozen())
 	}
 	if j.Masks().On {
-		c.Up, c.AtMost = j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 2, 0).UsualBytes(), false
+		c.Up, c.AtMost = j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 2, 0).TypicalBytes(), false
 	}
 	c.First, c.Down, c.Up = c.First+envelopeBytes, c.Down+envelopeBytes, c.Up+envelopeBytes
 	return c

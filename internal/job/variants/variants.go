@@ -70,7 +70,7 @@ func (c *Maker) distil(ctx context.Context) (*model.Model, error) {
 	}
 	x := c.Public
 	if lacking := cfg.Rows - len(x)/c.Float.Network.Inputs(); lacking > 0 &&
-		jobspec.MakesUpRows(c.Spec) {
+		jobspec.SynthesisesRows(c.Spec) {
 		x = slices.Concat(x, c.Float.Statistics.Synthetic(lacking, cfg.Seed))
 	}
 	return compress.DistilRows(ctx, c.Float, cfg, x)
@@ -118,7 +118,7 @@ const (
 
 // namedRate returns the student's rate, or 0 if it is the usual one for plain SGD.
 func namedRate(spec *choirv1.JobSpec) float64 {
-	if spec.StudentRate == jobspec.UsualStudentRate {
+	if spec.StudentRate == jobspec.DefaultStudentRate {
 		return 0
 	}
 	return spec.StudentRate

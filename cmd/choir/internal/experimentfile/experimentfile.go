@@ -169,7 +169,7 @@ func MakeAbsolute(x *simulate.Experiment) (err error) {
 }
 
 // Rounds is the largest number of rounds that an experiment has.
-func Rounds(x *simulate.Experiment) int { return cmp.Or(x.Rounds, simulate.UsualRounds) }
+func Rounds(x *simulate.Experiment) int { return cmp.Or(x.Rounds, simulate.DefaultRounds) }
 
 // NewLoader reads data sets, and prints warnings about each file once.
 func NewLoader(t *cli.Terminal) *dataset.Loader {

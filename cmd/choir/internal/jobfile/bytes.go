@@ -18,10 +18,11 @@ func (s *Submission) BytesNote() string {
 		return ""
 	}
 	c := traffic.Of(j)
-	note := fmt.Sprintf("a round costs each node about %s down and %s up", format.Bytes(c.Down), format.Bytes(c.Up))
+	note := fmt.Sprintf("a round costs each node about %s down and %s up",
+		format.Bytes(c.Down), format.Bytes(c.Up))
 	if c.AtMost {
-		note = fmt.Sprintf("a round costs each node about %s down, and up to %s up", format.Bytes(c.Down),
-			format.Bytes(c.Up))
+		note = fmt.Sprintf("a round costs each node about %s down, and up to %s up",
+			format.Bytes(c.Down), format.Bytes(c.Up))
 	}
 	if c.First > c.Down {
 		note += fmt.Sprintf(", after a first download of %s", format.Bytes(c.First))

@@ -91,8 +91,8 @@ func Read(path string, given Overrides, talk io.Writer) (*Submission, error) {
 		return nil, cli.WithHint(fmt.Errorf("%s: name is missing", path),
 			"give the job a name: letters, digits, ., _ and -")
 	}
-	if j.Schema == "" &&
-		(capability.Check(j.FamilyPart(), jobspec.WithoutSchema) != nil || j.Validation+j.Public != "") {
+	needsSchema := capability.Check(j.FamilyPart(), jobspec.WithoutSchema) != nil
+	if j.Schema == "" && (needsSchema || j.Validation+j.Public != "") {
 		return nil, cli.WithHint(fmt.Errorf("%s: schema is missing", path),
 			"name the file that describes the columns, such as schema: shop.yaml, or --schema shop.yaml")
 	}

@@ -44,7 +44,7 @@ func (s *Submission) costOfMasks() string {
 		return ""
 	}
 	round := j.Round(choirv1.RoundKind_ROUND_KIND_TRAIN, 1, 0)
-	masked := round.UsualBytes()
+	masked := round.TypicalBytes()
 	sent := "masks make each node send about " + format.Bytes(masked) + " a round"
 	switch plain := j.UpdateBytes(); {
 	case masked < largeUpdate:

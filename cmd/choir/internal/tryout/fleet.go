@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	usualNodes = 10  // if no column names them
-	mostNodes  = 100 // with more values in that column, several share a node
-	leastRows  = 30  // fewer rows leave too few to compare models on
-	nodeRows   = 50  // fewest training rows for each of the usual nodes
+	defaultNodes = 10  // if no column names them
+	mostNodes    = 100 // with more values in that column, several share a node
+	leastRows    = 30  // fewer rows leave too few to compare models on
+	nodeRows     = 50  // fewest training rows for each node, if no column names the nodes
 )
 
 // fleet is a data set whose rows all belong to a node.
@@ -46,7 +46,7 @@ func deal(c Config) (*fleet, error) {
 	}
 	groups, most := int(slices.Max(slices.Concat(owners[:]...)))+1, mostNodes
 	if !named {
-		most = min(usualNodes, max(2, len(d.TrainRows)/nodeRows))
+		most = min(defaultNodes, max(2, len(d.TrainRows)/nodeRows))
 	}
 	if groups < 2 {
 		return nil, fmt.Errorf("column %s has one value, and a federation needs two nodes", d.Natural)

@@ -133,7 +133,7 @@ func TestCustomersStayOnOneNodeAndJoiningPays(t *testing.T) {
 	}
 	r := run(t, c)
 	job := string(r.JobFile("schema.yaml"))
-	if !strings.HasPrefix(r.Verdict(), "Joining pays") || r.Nodes != usualNodes ||
+	if !strings.HasPrefix(r.Verdict(), "Joining pays") || r.Nodes != defaultNodes ||
 		!strings.Contains(job, "recommend: "+r.Best) || strings.Contains(job, "repeats") {
 		t.Errorf("%s\n%s", r.Verdict(), job)
 	}
