@@ -2,15 +2,13 @@ package store
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/sealedfile"
 	"choir.example/node/store/internal/forget"
 	"choir.example/privacy/seal"
 )
@@ -81,18 +79,12 @@ func (f *forgetting) load() error {
 
 // read returns the contents of a file, nil if there is none.
 func (f *forgetting) read(name string) ([]byte, error) {
-	sealed, err := os.ReadFile(filepath.Join(f.dir, name))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	return f.box.Open([]byte(name), sealed)
+	plain, _, err := sealedfile.In(f.dir, name, f.box).Read()
+	return plain, err
 }
 
 func (f *forgetting) write(name string, plain []byte) error {
-	return diskError(seal.WriteFile(filepath.Join(f.dir, name), f.box.Seal([]byte(name), plain)))
+	return diskError(sealedfile.In(f.dir, name, f.box).Write(plain))
 }
 
 func (f *forgetting) tombstones() forget.Tombstones { return *f.stones.Load() }

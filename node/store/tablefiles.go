@@ -18,6 +18,7 @@ import (
 	"choir.example/internal/platform/lockdir"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/platform/shred"
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 
 	berrors "go.etcd.io/bbolt/errors"
@@ -221,8 +222,7 @@ func finishDrop(dir string) error {
 }
 
 func (t *Tables) setLatest(name string) error {
-	sealed := t.key.Sub("tables").Seal([]byte(latestFile), []byte(name))
-	if err := seal.WriteFile(filepath.Join(t.dir, TablesDir, latestFile), sealed); err != nil {
+	if err := t.latestFile().Write([]byte(name)); err != nil {
 		return diskError(err)
 	}
 	t.latest.Store(&name)
@@ -231,8 +231,11 @@ func (t *Tables) setLatest(name string) error {
 
 // loadLatest ignores errors: without the file, commands only need the name of a table.
 func (t *Tables) loadLatest() {
-	sealed, _ := os.ReadFile(filepath.Join(t.dir, TablesDir, latestFile))
-	if name, err := t.key.Sub("tables").Open([]byte(latestFile), sealed); err == nil {
+	if name, found, _ := t.latestFile().Read(); found {
 		t.latest.Store(new(string(name)))
 	}
+}
+
+func (t *Tables) latestFile() sealedfile.File {
+	return sealedfile.In(filepath.Join(t.dir, TablesDir), latestFile, t.key.Sub("tables"))
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
 
@@ -70,16 +71,12 @@ func Open(dir string, box *seal.Box, g *disk.Gate, now func() time.Time) (*Keyri
 // adopt renames the only key of an earlier version to today's file name.
 func (r *Keyring) adopt() error {
 	old := filepath.Join(r.dir, "epoch.key")
-	sealed, err := seal.ReadPrivate(old)
-	if errors.Is(err, os.ErrNotExist) {
+	b, found, err := sealedfile.File{Path: old, Box: r.box, Label: "epoch"}.ReadPrivate()
+	if err != nil {
+		return fmt.Errorf("read epoch key %s: %w", old, err)
+	}
+	if !found {
 		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("read epoch key: %w", err)
-	}
-	b, err := r.box.Open([]byte("epoch"), sealed)
-	if err != nil {
-		return fmt.Errorf("epoch key %s: %w", old, err)
 	}
 	k, err := seal.DecodeEpochKey(b)
 	if err != nil {
