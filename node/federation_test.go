@@ -51,7 +51,7 @@ func (j *journal) observer(sending func()) node.Observer {
 // serves the release.
 func TestNodeComesBackAmongRealCoordinators(t *testing.T) {
 	slow.Test(t)
-	t.Parallel()
+	// Not parallel: it closes the connections of http.DefaultClient.
 	schema, rows, regions, err := data.Shoppers()
 	if err != nil {
 		t.Fatal(err)

@@ -37,7 +37,7 @@ func TestPortInUse(t *testing.T) {
 
 // A stopped node has closed its port, and closing it again is no error.
 func TestServerEndsWithTheNode(t *testing.T) {
-	t.Parallel()
+	// Not parallel: it closes the connections of http.DefaultClient.
 	p := newTestFederation(t, "test")
 	n := p.node(t.TempDir(), func(c *Config, _ *Deps) { c.HTTP = "127.0.0.1:0" }, "c1")
 	address := n.Address()

@@ -12,8 +12,8 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Portable is all that a node's ledger holds, in the form in which backups carry it.
-// Changes replace their maps and slices.
+// Portable is all that a node's ledger holds, in the form in which backups carry it. Changes
+// replace its maps and slices.
 type Portable struct {
 	Alone       dp.Account            `json:"alone"`  // against everybody
 	Honest      dp.Account            `json:"honest"` // if pinned peers were honest
@@ -108,7 +108,7 @@ func without(holds []Hold, key []byte) []Hold {
 	return slices.DeleteFunc(slices.Clone(holds), func(h Hold) bool { return bytes.Equal(h.Key, key) })
 }
 
-// raise makes the ledger at least those of another state of the same rows. Rows that the two do not
+// raise makes the ledger at least as high as another state of the same rows. Rows that the two do not
 // share have paid only one of them, so the larger number bounds every row.
 func (b *Portable) raise(to Portable) {
 	b.Alone, b.Honest = b.Alone.Max(to.Alone), b.Honest.Max(to.Honest)
@@ -127,7 +127,7 @@ func (b *Portable) raise(to Portable) {
 	b.Estate.Entered = union(b.Estate.Entered, to.Estate.Entered)
 }
 
-// covers reports whether the ledger can be a later state of others.
+// covers reports whether the ledger can be a later state of another.
 func (b Portable) covers(earlier Portable) bool {
 	same := func(a, e dp.Account) bool { return reflect.DeepEqual(a.Max(e), a.Max(a)) }
 	return b.Estate.Serial >= earlier.Estate.Serial && same(b.Alone, earlier.Alone) &&

@@ -119,7 +119,7 @@ func (k *Succession) Inherit(exported []byte) (err error) {
 	})
 }
 
-// takeOver raises the ledger to another node's, whose open holds they get, too.
+// takeOver raises the ledger to another node's, and takes over its open holds.
 func (k *Succession) takeOver(b *Portable, theirs Portable) {
 	b.raise(theirs)
 	for _, h := range theirs.Estate.Holds {

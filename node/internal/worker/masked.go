@@ -153,7 +153,7 @@ func (w *Worker) UploadMeanwhile(ctx context.Context) (sent bool) {
 		err := w.uploadSpooled(ctx, t)
 		sent = true
 		if err != nil && ctx.Err() != nil {
-			break // the next task goes on with it
+			break // it stays queued for the goroutine that polls
 		}
 		w.Sessions.Uploaded(t)
 		if err != nil {
