@@ -26,7 +26,7 @@ func (f *testFederation) browser(name string, cred *seal.Credential) *http.Clien
 	f.t.Helper()
 	transport := &http.Transport{DialTLSContext: func(ctx context.Context, network,
 		_ string) (net.Conn, error) {
-		raw, err := f.network.Dial(ctx, f.member(name).cfg.Address)
+		raw, err := f.place.Dial(ctx, f.member(name).cfg.Address)
 		if err != nil {
 			return nil, err
 		}

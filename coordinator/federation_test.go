@@ -22,6 +22,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/rpc"
 	"choir.example/internal/testutil/freeport"
+	"choir.example/internal/testutil/memdir"
 	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -36,7 +37,7 @@ import (
 // test hands them, right or wrong.
 type testFederation struct {
 	t        testing.TB
-	network  network
+	place    place
 	dir      string
 	root     *seal.Root
 	voters   []cluster.Voter
@@ -47,22 +48,34 @@ type testFederation struct {
 	running map[string]*testMember
 }
 
-// network is where a federation's coordinators listen and are called.
-type network interface {
+// place is where a federation's coordinators keep their files, listen and are called.
+type place interface {
+	NewDir() string
 	NewAddress() string
 	Listen(address string) (net.Listener, error)
 	Dial(ctx context.Context, address string) (net.Conn, error)
 }
 
-// inMemory is the network of a test inside synctest.Test. Outside, it panics.
-func inMemory(t testing.TB) network {
-	synctest.Wait()
-	t.Cleanup(func() { time.Sleep(time.Minute) }) // the timers of raft and gossip run out
-	return &fixture.Network{}
+// virtual is the place of a test in virtual time.
+type virtual struct {
+	fixture.Network
+	t testing.TB
 }
 
-// loopback is the network of the few tests that need real sockets or real time. Each says why.
+// inMemory must be called inside synctest.Test. Outside, it panics.
+func inMemory(t testing.TB) *virtual {
+	synctest.Wait()
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // the timers of raft and gossip run out
+	return &virtual{t: t}
+}
+
+func (v *virtual) NewDir() string { return memdir.New(v.t) }
+
+// loopback is the place of the few tests that need real sockets, a real disk or real time. Each
+// says why.
 type loopback struct{ t testing.TB }
+
+func (l loopback) NewDir() string { return l.t.TempDir() }
 
 // NewAddress avoids the kernel's own ports, which it could give away during a restart.
 func (l loopback) NewAddress() string { return freeport.Address(l.t) }
@@ -135,13 +148,13 @@ func observed(o Observer) func(*Config, *Deps) {
 }
 
 // newFederation makes a root and an operator. The coordinators that run later stop with the test.
-func newFederation(t testing.TB, on network) *testFederation {
+func newFederation(t testing.TB, on place) *testFederation {
 	t.Helper()
 	root, err := seal.NewRoot("test", time.Now(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &testFederation{t: t, network: on, dir: t.TempDir(), root: root,
+	f := &testFederation{t: t, place: on, dir: on.NewDir(), root: root,
 		running: map[string]*testMember{}}
 	f.operator = f.certify(seal.RoleOperator, "operator")
 	t.Cleanup(f.stop)
@@ -248,15 +261,15 @@ func (f *testFederation) prepare(name string) *testMember {
 // configure gives a coordinator a directory and an address, but no identity yet.
 func (f *testFederation) configure(name string) (Config, Deps) {
 	cfg := DefaultConfig()
-	cfg.Name, cfg.Dir, cfg.Address = name, filepath.Join(f.dir, name), f.network.NewAddress()
+	cfg.Name, cfg.Dir, cfg.Address = name, filepath.Join(f.dir, name), f.place.NewAddress()
 	cfg.Heartbeat = fixture.SteadyHeartbeat
-	return cfg, Deps{Log: fixture.Quiet(), Dial: f.network.Dial, Rand: rand.Reader,
+	return cfg, Deps{Log: fixture.Quiet(), Dial: f.place.Dial, Rand: rand.Reader,
 		Now: func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) }}
 }
 
 func (f *testFederation) open(address string) net.Listener {
 	f.t.Helper()
-	l, err := f.network.Listen(address)
+	l, err := f.place.Listen(address)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -276,7 +289,7 @@ func (f *testFederation) run(m *testMember) {
 	f.running[m.cfg.Name] = m
 	f.mu.Unlock()
 	go func() { m.done <- c.Run(ctx) }()
-	if _, virtual := f.network.(*fixture.Network); virtual {
+	if _, ok := f.place.(*virtual); ok {
 		synctest.Wait() // its replica is open before the test reads it
 	}
 }
@@ -397,7 +410,7 @@ func (f *testFederation) connect(name string, cred *seal.Credential) *grpc.Clien
 		}
 	}
 	conn, err := grpc.NewClient("passthrough:///"+address, append(rpc.Client(),
-		grpc.WithContextDialer(f.network.Dial),
+		grpc.WithContextDialer(f.place.Dial),
 		grpc.WithTransportCredentials(credentials.NewTLS(seal.ClientTLS(cred, f.root.Certificate(),
 			time.Now, cluster.ProtoGRPC, nil))))...)
 	if err != nil {

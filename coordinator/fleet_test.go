@@ -9,7 +9,6 @@ import (
 	"maps"
 	"math"
 	mathrand "math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -23,6 +22,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/protocol"
+	"choir.example/internal/testutil/memdir"
 	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/privacy/seal"
@@ -86,7 +86,7 @@ func TestFleets(t *testing.T) {
 // runFleet trains a job with the fleet of a seed.
 func runFleet(t *testing.T, seed uint64) (f *fleet) {
 	slow.Test(t)
-	dir := fleetDir(t)
+	dir := memdir.New(t)
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -109,17 +109,6 @@ func runFleet(t *testing.T, seed uint64) (f *fleet) {
 	})
 	f.t = t
 	return f
-}
-
-// fleetDir is in memory where the system has such a place: a round makes a dozen files and syncs
-// each.
-func fleetDir(t *testing.T) string {
-	dir, err := os.MkdirTemp("/dev/shm", "choir-fleet-")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return dir
 }
 
 // newFleet draws a fleet and its job.

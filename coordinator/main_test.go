@@ -6,6 +6,6 @@ import (
 	"choir.example/internal/testutil/leak"
 )
 
-// Federations run in virtual time, but wait for the real disk: more tests run at once than there
-// are processors. What a coordinator starts ends with it: after all tests no goroutine is left.
+// A federation in virtual time seldom fills a processor, so more tests run at once than there are
+// processors. What a coordinator starts ends with it: after all tests no goroutine is left.
 func TestMain(m *testing.M) { leak.Main(m, 8) }

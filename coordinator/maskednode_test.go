@@ -227,7 +227,7 @@ func (n *maskedNode) hangUp() {
 func (n *maskedNode) call(ctx context.Context, do func(*grpc.ClientConn) error) error {
 	for _, v := range n.f.voters[len(n.conns):] {
 		conn, err := grpc.NewClient("passthrough:///"+v.Address, append(rpc.Client(),
-			grpc.WithContextDialer(n.line.Over(n.f.network.Dial)),
+			grpc.WithContextDialer(n.line.Over(n.f.place.Dial)),
 			grpc.WithTransportCredentials(credentials.NewTLS(seal.ClientTLS(n.cred,
 				n.f.root.Certificate(), time.Now, cluster.ProtoGRPC, nil))))...)
 		if err != nil {

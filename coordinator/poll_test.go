@@ -268,9 +268,9 @@ func TestSubmitWithoutMajority(t *testing.T) {
 // deafness makes a coordinator deaf, on command, to the answers on connections that it has opened
 // until then.
 type deafness struct {
-	network network
-	on      atomic.Bool
-	cut     chan struct{} // closed when those connections break
+	place place
+	on    atomic.Bool
+	cut   chan struct{} // closed when those connections break
 }
 
 type deafConn struct {
@@ -279,7 +279,7 @@ type deafConn struct {
 }
 
 func (d *deafness) dial(ctx context.Context, address string) (net.Conn, error) {
-	conn, err := d.network.Dial(ctx, address)
+	conn, err := d.place.Dial(ctx, address)
 	if err != nil || d.on.Load() {
 		return conn, err
 	}
@@ -318,7 +318,7 @@ func TestLostAnswerOfTheLeader(t *testing.T) {
 				f := startFederation(t, 3)
 				leader := f.leader()
 				follower := f.other(leader)
-				m, d := f.kill(follower), &deafness{network: f.network, cut: make(chan struct{})}
+				m, d := f.kill(follower), &deafness{place: f.place, cut: make(chan struct{})}
 				m.deps.Dial = d.dial
 				f.restart(m)
 				f.wait(follower, "back", func(s *state.State) bool { return s.Cluster != "" })

@@ -117,7 +117,7 @@ func TestReadyReachesTheLeader(t *testing.T) {
 			if cut.Load() {
 				return nil, errors.New("no way out")
 			}
-			return f.network.Dial(ctx, address)
+			return f.place.Dial(ctx, address)
 		}
 		f.restart(m)
 		f.wait(follower, "its log", func(s *state.State) bool { return s.Cluster != "" })

@@ -174,7 +174,7 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 		file := f.backup()
 		changed := bytes.Clone(file)
 		changed[len(changed)-1] ^= 1 // of a model
-		stranger := newFederation(t, f.network).root
+		stranger := newFederation(t, f.place).root
 		cfg, deps := f.configure("new")
 		for name, c := range map[string]struct {
 			root *seal.Root

@@ -146,7 +146,7 @@ func (f *testFederation) listen(name string, cred *seal.Credential) error {
 
 func (f *testFederation) shake(name, proto string, cred *seal.Credential, greeting string) error {
 	f.t.Helper()
-	conn, err := f.network.Dial(f.ctx(), f.member(name).cfg.Address)
+	conn, err := f.place.Dial(f.ctx(), f.member(name).cfg.Address)
 	if err != nil {
 		f.t.Fatal(err)
 	}

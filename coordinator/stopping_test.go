@@ -31,7 +31,7 @@ func stopWhileAMachineIsGone(t *testing.T, role string) {
 	f := startFederation(t, 3)
 	first := f.leader()
 	name := f.other(first)
-	m, hole := f.kill(name), &fixture.Blackhole{Dial: f.network.Dial}
+	m, hole := f.kill(name), &fixture.Blackhole{Dial: f.place.Dial}
 	hole.Heal()
 	m.deps.Dial = hole.Open
 	f.restart(m)

@@ -50,7 +50,7 @@ func startFaulty(t *testing.T, n int, faults *sync.Map) *testFederation {
 	f := newFederation(t, inMemory(t))
 	f.found(n, func(cfg *Config, deps *Deps) {
 		deps.Dial = func(ctx context.Context, address string) (net.Conn, error) {
-			conn, err := f.network.Dial(ctx, address)
+			conn, err := f.place.Dial(ctx, address)
 			callee := slices.IndexFunc(f.voters, func(v Voter) bool { return v.Address == address })
 			return faultyConn{conn, func() any {
 				fault, _ := faults.Load([2]string{cfg.Name, f.voters[callee].Name})

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/memdir"
 	"choir.example/internal/testutil/slow"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -18,7 +19,7 @@ import (
 func start(t *testing.T, cfg FederationConfig) *Federation {
 	t.Helper()
 	slow.Test(t)
-	cfg.Dir, cfg.Cluster, cfg.Log = t.TempDir(), "test", fixture.Log(t)
+	cfg.Dir, cfg.Cluster, cfg.Log = memdir.New(t), "test", fixture.Log(t)
 	if cfg.Network == nil {
 		cfg.Network = NewNetwork()
 	}

@@ -18,6 +18,7 @@ import (
 
 	"choir.example/coordinator"
 	"choir.example/internal/rpc"
+	"choir.example/internal/testutil/memdir"
 	"choir.example/internal/testutil/slow"
 	"choir.example/node"
 	"choir.example/privacy/audit"
@@ -42,7 +43,7 @@ type centre struct {
 func newCentre(t *testing.T) *centre {
 	c := &centre{t: t, network: NewMemoryNetwork(), stops: map[string]func(){},
 		shop: node.DefaultConfig()}
-	c.shop.Name, c.shop.Dir, c.shop.Control = "shop", t.TempDir(), false
+	c.shop.Name, c.shop.Dir, c.shop.Control = "shop", memdir.New(t), false
 	var err error
 	c.root, err = seal.NewRoot("test", c.now(), rand.Reader)
 	c.must(err)
@@ -76,7 +77,7 @@ func (c *centre) run(run func(context.Context) error) (stop func()) {
 
 func (c *centre) start(name, at string, furnish func(coordinator.Config, coordinator.Deps) error) {
 	cfg := coordinator.DefaultConfig()
-	cfg.Name, cfg.Cluster, cfg.Dir, cfg.Address = name, "test", c.t.TempDir(), at
+	cfg.Name, cfg.Cluster, cfg.Dir, cfg.Address = name, "test", memdir.New(c.t), at
 	deps := coordinator.Deps{Log: slog.New(slog.DiscardHandler), Dial: c.network.Dialer(name),
 		Now: c.now, Rand: rand.Reader}
 	err := furnish(cfg, deps)
