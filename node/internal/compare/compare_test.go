@@ -117,6 +117,18 @@ func TestAlone(t *testing.T) {
 		t.Cleanup(r.Close)
 		return r
 	}
+	same := rows(200, 100)
+	digests := map[string]bool{}
+	for _, patience := range []uint32{0, 0, 3} {
+		digest, err := digestOf(&job, &choirv1.JobSpec{Rounds: 20, Patience: patience}, same)
+		if err != nil {
+			t.Fatal(err)
+		}
+		digests[digest] = true
+	}
+	if len(digests) != 2 {
+		t.Errorf("two rules for stopping give %d digests", len(digests))
+	}
 	steps := 0
 	got, err := Alone(t.Context(), &job, spec, rows(200, 100), func() { steps++ })
 	if err != nil || got == nil || *got < .99 {

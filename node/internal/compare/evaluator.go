@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"time"
 
+	"choir.example/internal/baseline"
 	"choir.example/internal/capability"
 	"choir.example/internal/job/footprint"
 	"choir.example/internal/job/jobspec"
@@ -44,9 +45,6 @@ type Evaluator struct {
 
 	results *results
 }
-
-// erasureTries is how often a measurement begins whose rows are erased meanwhile.
-const erasureTries = 20
 
 // Open reads what was measured before.
 func (e *Evaluator) Open(dir string, box *seal.Box) { e.results = openResults(dir, box, e.Log) }
@@ -96,7 +94,7 @@ func (e *Evaluator) whyWorse(m *model.Model) string {
 		return ""
 	}
 	before, now, err := e.measureBoth(old, m)
-	for tries := 1; errors.Is(err, store.ErrErased) && tries < erasureTries; tries++ {
+	for tries := 1; errors.Is(err, store.ErrErased) && tries < examples.ErasureTries; tries++ {
 		before, now, err = e.measureBoth(old, m)
 	}
 	if err != nil || !now.ClearlyWorse(before) { // the status names damage
@@ -230,7 +228,7 @@ func (e *Evaluator) trainAlone(ctx context.Context, name string) error {
 	defer rows.Close()
 	ctx, stop := rows.Watch(ctx)
 	defer stop()
-	from, err := digestOf(&job, rows)
+	from, err := digestOf(&job, spec, rows)
 	if err != nil || from == known.Trained {
 		return err
 	}
@@ -259,9 +257,11 @@ func (e *Evaluator) aside(ctx context.Context) func() {
 }
 
 // digestOf identifies what a model that is trained alone follows from.
-func digestOf(job *jobspec.Job, rows *examples.Reader) (string, error) {
+func digestOf(job *jobspec.Job, spec *choirv1.JobSpec, rows *examples.Reader) (string, error) {
 	h := sha256.New()
 	fmt.Fprintf(h, "%x %+v %+v %d", job.Schema.Digest(), job.Network.Spec(), job.Local, job.Batch)
+	length := baseline.ForJob(job.Algorithm, spec.Rounds, jobspec.Stop(spec))
+	fmt.Fprintf(h, " %d %+v", length.Passes, length.Stop)
 	err := rows.Digest(h)
 	return hex.EncodeToString(h.Sum(nil)), err
 }

@@ -286,3 +286,6 @@ func (s *rows) copied() (*set, error) {
 	})
 	return &set{rows: w.rows}, err
 }
+
+// ErasureTries is how often a node begins a piece of work whose rows are erased meanwhile.
+const ErasureTries = 20

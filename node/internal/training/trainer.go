@@ -154,9 +154,6 @@ func (w *Trainer) dropBuffers(s *ParsedJob) {
 	}
 }
 
-// erasureTries is how often a node begins a piece of work whose rows are erased meanwhile.
-const erasureTries = 20
-
 // compute makes a task's update from one snapshot of the job's table. If rows are erased or expire
 // meanwhile, it starts again without them.
 func (w *Trainer) compute(
@@ -165,7 +162,7 @@ func (w *Trainer) compute(
 	if s.Schema == nil {
 		return s.spec.guard.compute(ctx, w, t, s)
 	}
-	for range erasureTries {
+	for range examples.ErasureTries {
 		if u, err = w.computeOnce(ctx, t, s); !errors.Is(err, store.ErrErased) {
 			break
 		}
