@@ -13,9 +13,6 @@ import (
 // keepRows expires rows and carries out ordered erasures, now and until the returned function is
 // called.
 func (n *Node) keepRows(ctx context.Context) (stop func()) {
-	if !n.env.maintainRows {
-		return func() {}
-	}
 	stopExpiry, stopErasures := n.eraser.Start(ctx), n.erasures.Start(ctx)
 	return func() {
 		stopErasures()

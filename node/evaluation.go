@@ -2,8 +2,8 @@ package node
 
 import "choir.example/node/internal/compare"
 
-// LocalEvaluation says what the federation is worth to a node: how good models are on the
-// node's own validation rows. It never leaves the machine.
+// LocalEvaluation says how good models are on the node's own validation rows. It never leaves the
+// machine. Figure is the metric and Others the federated model's value; programs use these names.
 type LocalEvaluation struct {
 	Model   string   `json:"model"`            // name of the model
 	Figure  string   `json:"figure"`           // what was measured, such as accuracy

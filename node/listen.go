@@ -18,14 +18,17 @@ const (
 	progressEvery = 5 * time.Second        // in a long task; at first more often
 )
 
-// work does a task and reports whether to poll again at once. Meanwhile the node goes on polling:
-// it tells its progress, follows releases, sends the masked updates of other rounds, and stops the
-// task when its round is over.
-func (n *Node) work(ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey) (ok bool) {
+// work does a task, and reports whether to poll again at once.
+func (n *Node) work(ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey) bool {
 	defer n.client.NoteTaskEnd()
-	if !n.env.pollDuringTask {
-		return n.worker.Do(ctx, t)
-	}
+	return n.env.work(n, ctx, t, finished)
+}
+
+// workWhilePolling is work in a deployment. The node tells its progress, follows releases, sends the
+// masked updates of other rounds, and stops the task when its round is over.
+func (n *Node) workWhilePolling(
+	ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey,
+) (ok bool) {
 	unfit := n.worker.Unfit()
 	task, stop := context.WithCancelCause(ctx)
 	defer stop(nil)

@@ -2,14 +2,11 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"choir.example/node/internal/masking"
 	choirv1 "choir.example/proto/choir/v1"
 )
-
-var errLeaves = &masking.Refusal{Err: errors.New("in the experiment it drops out")}
 
 // observeStep tells the observer that a step begins. An error makes the node leave the round.
 func (n *Node) observeStep(key *choirv1.RoundKey, step choirv1.Step) error {
@@ -17,10 +14,7 @@ func (n *Node) observeStep(key *choirv1.RoundKey, step choirv1.Step) error {
 	if f := n.deps.Observe.Step; f != nil {
 		f(key.Job, key.Round, key.Attempt, name)
 	}
-	if n.env.dropsOut != nil && n.env.dropsOut(key.Round, name) {
-		return errLeaves
-	}
-	return nil
+	return n.env.enterStep(key.Round, name)
 }
 
 func (n *Node) observeMasked(masked []byte) {

@@ -18,6 +18,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"time"
 
 	"choir.example/internal/metrics/scrape"
 	"choir.example/node/inference"
@@ -97,8 +98,12 @@ func New(cfg Config, deps Deps) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, deps: deps, box: box.Sub("identity"),
-		env: newEnvironment(deps.Lab, cfg.Name), metrics: newMetrics()}
+	n := &Node{cfg: cfg, deps: deps, box: box.Sub("identity"), metrics: newMetrics()}
+	if deps.Lab != nil {
+		n.env = simulated(deps.Lab, cfg.Name)
+	} else {
+		n.env = deployed(func() time.Time { return n.deps.Now() }) // open replaces deps.Now
+	}
 	if n.id, err = identity.Load(cfg.Dir, n.box); err != nil {
 		return nil, err
 	}

@@ -106,9 +106,7 @@ func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error
 		Name: n.id.Name, Key: n.id.Public(), Policy: n.cfg.rules(), Now: n.deps.Now,
 		Tables: n.tables, Examples: examples.NewPool(limits),
 		Rand: n.deps.Chance, Algorithm: n.deps.Algorithm, Host: n.env.host, Tensors: n.env.tensors,
-	}
-	if n.env.timeEpochs {
-		w.EpochClock = n.deps.Now
+		EpochClock: n.env.epochClock,
 	}
 	n.trainer = w
 	if w.Ledger, err = budget.OpenLedger(n.cfg.Dir, n.box); err != nil {

@@ -28,7 +28,7 @@ func (n *Node) Run(ctx context.Context) error {
 	n.quit.Store(&quit)
 	defer n.quit.Store(nil)
 	defer context.AfterFunc(ctx, n.trainer.Programs.StopStarting)()
-	defer n.keepRows(ctx)()
+	defer n.env.keepRows(n, ctx)()
 	n.releases.FinishRecalls()
 	n.releases.LoadSaved()
 	stop, err := n.serveAll()
@@ -39,7 +39,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if f := n.deps.Observe.Started; f != nil {
 		f()
 	}
-	defer n.startBackground(ctx)()
+	defer n.env.startBackground(n, ctx)()
 	defer n.releases.Start(ctx)()
 	defer n.followOrders(ctx)()
 	n.client.OnPollFailure = transport.PollFailure{Recover: n.member.RenewIfDue,
@@ -52,7 +52,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("run node %s: %w", n.id.Name, err)
 	}
-	n.sayGoodbye(ctx, finished)
+	n.env.sayGoodbye(n, ctx, finished)
 	return nil
 }
 
@@ -128,9 +128,6 @@ func (n *Node) serveAll() (stop func(), err error) {
 // sayGoodbye tells a coordinator that the node stops, so that no round waits for it, unless it has
 // a slow transfer to resume.
 func (n *Node) sayGoodbye(ctx context.Context, finished []*choirv1.RoundKey) {
-	if !n.env.sayGoodbye {
-		return
-	}
 	req := n.request(finished)
 	req.WaitMs, req.Leaving, req.Working = 0, true, n.worker.Interrupted()
 	req.Resting = true // for older coordinators, which do not know Leaving
@@ -153,9 +150,6 @@ func (n *Node) followOrders(ctx context.Context) (stop func()) {
 // startBackground scrubs the store and compares releases with a model trained alone, until ctx ends
 // or the returned function is called.
 func (n *Node) startBackground(ctx context.Context) (stop func()) {
-	if !n.env.maintainRows {
-		return func() {}
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { n.scrub(ctx) })

@@ -2,9 +2,12 @@ package node
 
 import (
 	"context"
+	"errors"
+	"time"
 
 	"choir.example/fedavg"
 	outside "choir.example/internal/job/trainer"
+	"choir.example/node/internal/masking"
 	"choir.example/node/internal/training"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -28,7 +31,7 @@ type Simulation interface {
 	Return(p *Slot)
 }
 
-// Slot is a slot in which a node trains: its examples, and buffers that the next training reuses.
+// Slot holds the examples of a node while it trains, and buffers that the next training reuses.
 // The zero value has no examples.
 type Slot struct {
 	// training examples, one after the other, and their targets; read-only while a node has the slot
@@ -52,41 +55,69 @@ type Lab = Simulation
 // Deprecated: Use Slot.
 type Place = Slot
 
-// environment has all that differs between a deployment and a simulation. New makes it once; no
-// part of the node asks which of the two it is in.
+// environment has the parts that a simulation replaces. New makes it once.
 type environment struct {
 	host       training.Host
 	tensors    training.Tensors
-	timeEpochs bool // a slow node trains fewer epochs
-	// dropsOut reports whether the node leaves a masked round at a step. It may be nil.
-	dropsOut func(round uint64, step string) bool
+	epochClock func() time.Time // with it, a slow node trains fewer epochs
+	// enterStep returns an error if the node leaves a masked round at this step.
+	enterStep func(round uint64, step string) error
 
+	// work does a task, and reports whether to poll again at once.
+	work func(n *Node, ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey) bool
+	// keepRows and startBackground look after the node's rows until stop is called.
+	keepRows, startBackground func(n *Node, ctx context.Context) (stop func())
+	sayGoodbye                func(n *Node, ctx context.Context, finished []*choirv1.RoundKey)
+
+	// settings of other parts
 	durable       bool // the spool is on disk, and the journal and the masks' records are synced
 	keepTransfers bool // transfers resume after a restart
 	keepAllBlobs  bool // keep fetched blobs even where no differences need them
-
-	probeSilence   bool // leave a coordinator that falls silent
-	pollDuringTask bool
-	reportUnfit    bool // polls name the jobs that the node's data do not suit
-	sayGoodbye     bool
-	maintainRows   bool // expire, erase and scrub rows, and compare releases on them
+	probeSilence  bool // leave a coordinator that falls silent
+	reportUnfit   bool // polls name the jobs that the node's data do not suit
 }
 
-// newEnvironment returns the environment of a node. s is nil in a deployment.
-//
-// Simulated nodes are many, and share one process. Their rounds wait for all of them, the
-// simulation decides who takes part, and one that continues after a stop works as if it had never
-// stopped.
-func newEnvironment(s Simulation, node string) environment {
-	if s == nil {
-		return environment{timeEpochs: true, durable: true, keepTransfers: true, keepAllBlobs: true,
-			probeSilence: true, pollDuringTask: true, reportUnfit: true, sayGoodbye: true,
-			maintainRows: true}
+// deployed returns the environment of a node on its own machine.
+func deployed(now func() time.Time) environment {
+	return environment{
+		epochClock:      now,
+		enterStep:       neverLeave,
+		work:            (*Node).workWhilePolling,
+		keepRows:        (*Node).keepRows,
+		startBackground: (*Node).startBackground,
+		sayGoodbye:      (*Node).sayGoodbye,
+
+		durable: true, keepTransfers: true, keepAllBlobs: true, probeSilence: true, reportUnfit: true,
 	}
-	e := environment{host: &simulatedHost{simulation: s, node: node},
-		tensors: func(job string, round uint64) (int, string) { return s.Part(node, job, round) }}
+}
+
+func neverLeave(uint64, string) error { return nil }
+
+var errLeaves = &masking.Refusal{Err: errors.New("in the experiment it drops out")}
+
+// simulated returns the environment of a node in a simulation. Such nodes are many, share one
+// process and have no rows. The simulation decides who takes part and rounds wait for all of them,
+// so they neither poll during a task nor say goodbye.
+func simulated(s Simulation, node string) environment {
+	noRows := func(*Node, context.Context) func() { return func() {} }
+	e := environment{
+		host:      &simulatedHost{simulation: s, node: node},
+		tensors:   func(job string, round uint64) (int, string) { return s.Part(node, job, round) },
+		enterStep: neverLeave,
+		work: func(n *Node, ctx context.Context, t *choirv1.Task, _ []*choirv1.RoundKey) bool {
+			return n.worker.Do(ctx, t)
+		},
+		keepRows:        noRows,
+		startBackground: noRows,
+		sayGoodbye:      func(*Node, context.Context, []*choirv1.RoundKey) {},
+	}
 	if d, ok := s.(withDropOuts); ok {
-		e.dropsOut = func(round uint64, step string) bool { return d.Leaves(node, round, step) }
+		e.enterStep = func(round uint64, step string) error {
+			if d.Leaves(node, round, step) {
+				return errLeaves
+			}
+			return nil
+		}
 	}
 	return e
 }
