@@ -35,8 +35,8 @@ const (
 	// asIs: the answer does not depend on being up to date, or the handler checks that itself.
 	asIs freshness = iota + 1
 	// unlessBehind: the call is refused if this coordinator is known to be stuck behind the others. A
-	// caller without a certificate cannot make coordinators ask each other. If there is no leader, the
-	// entry that the call makes waits for one.
+	// caller without a certificate cannot make coordinators ask each other. If there is no leader,
+	// the entry that the call makes waits for one.
 	unlessBehind
 	// unlessDoubted: the call is refused if this coordinator is known to be behind or hears of no
 	// leader. That costs no message, but the answer may be a few seconds old.

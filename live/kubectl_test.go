@@ -15,7 +15,8 @@ import (
 	"strings"
 )
 
-// kubectl is the kubectl that the commands of docs/how-to/kubernetes.md call. It passes them to the test.
+// kubectl is the kubectl that the commands of docs/how-to/kubernetes.md call. It passes them to the
+// test.
 const kubectl = `#!/usr/bin/env bash
 exec 3<>/dev/tcp/127.0.0.1/%s
 printf '%%s\n' "$PWD" "$@" '' >&3

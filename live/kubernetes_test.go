@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// The commands of docs/how-to/kubernetes.md start the objects of deploy/kubernetes, train a release and
-// replace a lost volume. The containers run as processes with their commands, files, users and
+// The commands of docs/how-to/kubernetes.md start the objects of deploy/kubernetes, train a release
+// and replace a lost volume. The containers run as processes with their commands, files, users and
 // probes.
 func TestKubernetes(t *testing.T) {
 	if !*kubernetes {

@@ -203,8 +203,8 @@ func demoRuns(t *testing.T, choir ...string) {
 	}
 }
 
-// stranger runs docs/tutorials/quickstart.md up to its first prediction, in a directory with the examples, on
-// free ports. The rest of the page needs curl.
+// stranger runs docs/tutorials/quickstart.md up to its first prediction, in a directory with the
+// examples, on free ports. The rest of the page needs curl.
 func stranger(t *testing.T, examples, dir string, shell []string, before string) {
 	t.Helper()
 	s := &site{t: t, ports: map[string]string{}}

@@ -14,8 +14,8 @@ import (
 // Architecture names a well-known architecture or lists layers, as job and experiment files do.
 // Unlike a Spec it does not contain the shape of the examples, which follows from the data.
 type Architecture struct {
-	// one of Architectures; or trees (docs/reference/trees.md); or external, for a model that a trainer trains
-	// (docs/how-to/trainer.md)
+	// one of Architectures; or trees (docs/reference/trees.md); or external, for a model that a
+	// trainer trains (docs/how-to/trainer.md)
 	Name string `json:"name,omitempty" yaml:"name"`
 	// widths of the hidden layers of mlp and wide-deep; an empty list means none; default: [200, 200]
 	// for mlp, [64] for wide-deep

@@ -27,7 +27,8 @@ type (
 	Spent = budget.Spent
 	// SpentDays is what rows have spent, by the day on which they came.
 	SpentDays = budget.SpentDays
-	// SpentPeriod is what each row has spent whose key first reached the node on one of some UTC days.
+	// SpentPeriod is what each row has spent whose key first reached the node on one of some UTC
+	// days.
 	SpentPeriod = budget.SpentPeriod
 )
 

@@ -24,8 +24,8 @@ func (n *Node) work(ctx context.Context, t *choirv1.Task, finished []*choirv1.Ro
 	return n.env.work(n, ctx, t, finished)
 }
 
-// workWhilePolling is work in a deployment. The node tells its progress, follows releases, sends the
-// masked updates of other rounds, and stops the task when its round is over.
+// workWhilePolling is work in a deployment. The node tells its progress, follows releases, sends
+// the masked updates of other rounds, and stops the task when its round is over.
 func (n *Node) workWhilePolling(
 	ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey,
 ) (ok bool) {

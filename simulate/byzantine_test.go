@@ -14,8 +14,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// withAttack is a fleet of 20 nodes of which 4 may lie. Its examples are rings with three additional
-// zeros, which have room for a mark.
+// withAttack is a fleet of 20 nodes of which 4 may lie. Its examples are rings with three
+// additional zeros, which have room for a mark.
 func withAttack(rule fedavg.RobustSettings, byzantine attack.Settings) Experiment {
 	wide := func(s data.Set) data.Set {
 		var x []float32

@@ -76,8 +76,8 @@ type Measured struct {
 	Loss     float64 `json:"loss"`
 	// area under the ROC curve; nil unless the label has two classes, and the test set both
 	AUC *float64 `json:"auc,omitempty"`
-	// success rate of a backdoor attack: the share of examples of other classes that the model assigns
-	// to the target class if they have the trigger; nil without such an attack
+	// success rate of a backdoor attack: the share of examples of other classes that the model
+	// assigns to the target class if they have the trigger; nil without such an attack
 	Backdoor *float64 `json:"backdoor,omitempty"`
 }
 

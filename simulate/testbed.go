@@ -126,9 +126,9 @@ func (b *testbed) Take(ctx context.Context, name string) (*node.Slot, error) {
 	}
 }
 
-// Computed implements node.Simulation. If a node fails, only the testbed learns of it, and the node stays
-// in its round. A model without its update would not be the experiment's, so the round stays open
-// until the run ends.
+// Computed implements node.Simulation. If a node fails, only the testbed learns of it, and the node
+// stays in its round. A model without its update would not be the experiment's, so the round stays
+// open until the run ends.
 func (b *testbed) Computed(
 	name string, round uint64, u *fedavg.Update, err error,
 ) (forge func(ctx context.Context) (*fedavg.Update, error)) {

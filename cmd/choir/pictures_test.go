@@ -146,8 +146,8 @@ const (
 	leaderLine   = 670
 )
 
-// roundMessages are the steps of "A round" in docs/explanation/architecture.md, for a node that polls a
-// follower. A party that sends to itself is working.
+// roundMessages are the steps of "A round" in docs/explanation/architecture.md, for a node that
+// polls a follower. A party that sends to itself is working.
 var roundMessages = []struct {
 	from, to int
 	text     string

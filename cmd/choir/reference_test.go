@@ -35,7 +35,8 @@ example of each. [Schemas](schema.md#schema) and [experiments](experiments.md#th
 The files are YAML. An unknown key is an error. Paths are relative to the file. Durations are written as 500ms, 30s, 24h or 90d.
 `
 
-// docs/reference/configuration.md has every key with its type, its default and the comment of its field.
+// docs/reference/configuration.md has every key with its type, its default and the comment of its
+// field.
 func TestReference(t *testing.T) {
 	r := &reference{T: t, sections: map[reflect.Type]string{}, packages: map[string][]*ast.File{}}
 	r.page.WriteString(referenceHead)

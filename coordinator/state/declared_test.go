@@ -8,8 +8,8 @@ import (
 	"choir.example/internal/job/jobspec"
 )
 
-// A job is parsed when it is submitted or restored. Asking for it later allocates nothing, and gives
-// what its specification says then, although its rounds may have changed.
+// A job is parsed when it is submitted or restored. Asking for it later allocates nothing, and
+// gives what its specification says then, although its rounds may have changed.
 func TestJobsAreParsedOnce(t *testing.T) {
 	jobs := 0
 	for _, tr := range transcripts(t) {

@@ -1,5 +1,6 @@
-// Package baseline trains a model in one place: on one node's rows alone, or on all rows pooled. The
-// demo, choir try, choir train and a node's own comparison all use it, so "alone" has one meaning:
+// Package baseline trains a model in one place: on one node's rows alone, or on all rows pooled.
+// The demo, choir try, choir train and a node's own comparison all use it, so "alone" has one
+// meaning:
 //
 // The model takes passes over the rows, each like a node's training in one round. There is no
 // server step, noise or logit adjustment, since those make up for faults of federations. Training

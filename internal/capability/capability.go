@@ -1,6 +1,6 @@
-// Package capability decides what goes together in a job. A job has one model family, one protection,
-// one strategy and one encoding, which offer traits. These four, and the job's other settings, need
-// traits. Check compares the two, and words every refusal:
+// Package capability decides what goes together in a job. A job has one model family, one
+// protection, one strategy and one encoding, which offer traits. These four, and the job's other
+// settings, need traits. Check compares the two, and words every refusal:
 //
 //	err := capability.Check(
 //		capability.Part{Role: capability.Family, Name: "an external model", Offers: capability.Gradients},

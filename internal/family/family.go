@@ -1,6 +1,6 @@
-// Package family is the interface between models and rounds. A model family turns a node's examples into
-// integer vectors, turns their sum into the next model, and predicts. It knows nothing of bytes,
-// keys or a round's phases.
+// Package family is the interface between models and rounds. A model family turns a node's examples
+// into integer vectors, turns their sum into the next model, and predicts. It knows nothing of
+// bytes, keys or a round's phases.
 //
 // In each round a family either has a Tally, or learns by gradients. Package fedavg does the
 // latter for all families, with its strategies, robust rules and DP-SGD. The families themselves

@@ -11,7 +11,8 @@ import (
 	"choir.example/internal/setting"
 )
 
-// Privacy says what protects a node's update. docs/explanation/differential-privacy.md explains the promise.
+// Privacy says what protects a node's update. docs/explanation/differential-privacy.md explains the
+// promise.
 type Privacy struct {
 	// only none is accepted; protect switches differential privacy on
 	Mechanism string `json:"mechanism,omitempty" yaml:"mechanism"`
@@ -39,8 +40,8 @@ type Privacy struct {
 	Window     int     `json:"window,omitempty" yaml:"-"`
 	CountNoise float64 `json:"count_noise,omitempty" yaml:"-"`
 
-	// masked is secure aggregation: coordinators see only sums (docs/explanation/secure-aggregation.md); or
-	// plain; usually plain
+	// masked is secure aggregation: coordinators see only sums
+	// (docs/explanation/secure-aggregation.md); or plain; usually plain
 	Updates string `json:"updates,omitempty" yaml:"updates"`
 	// with masks: the fewest honest nodes in a sum, at least 2
 	HideAmong int `json:"hide_among,omitempty" yaml:"hide_among" usual:"2"`

@@ -5,7 +5,8 @@
 //	err = os.WriteFile("visit.c", files.Source, 0o644)
 //
 // It takes networks and trees that read numbers, booleans, categories and ids. It does not take
-// models of texts, histories or images, nor recommenders. docs/reference/predictions.md describes the C side.
+// models of texts, histories or images, nor recommenders. docs/reference/predictions.md describes
+// the C side.
 package csource
 
 import (

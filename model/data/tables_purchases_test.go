@@ -8,8 +8,9 @@ import (
 	"choir.example/internal/testutil/slow"
 )
 
-// Both splits are those on which the figures of other recommenders in docs/explanation/measurements.md were
-// measured. The digests are of a line for each customer, with ids from 0.
+// Both splits are those on which the figures of other recommenders in
+// docs/explanation/measurements.md were measured. The digests are of a line for each customer, with
+// ids from 0.
 func TestSplitsOfPurchases(t *testing.T) {
 	slow.Test(t)
 	p, err := ReadPurchases()

@@ -26,8 +26,8 @@ func Baseline(
 	return trainBaseline(ctx, spec, schema, nil, data.Parts{Train: rows}, name)
 }
 
-// trainBaseline trains the job's baseline on one part. If statistics is nil, it uses the part's own.
-// It takes no more passes than the federation has rounds, which a demo cuts short.
+// trainBaseline trains the job's baseline on one part. If statistics is nil, it uses the part's
+// own. It takes no more passes than the federation has rounds, which a demo cuts short.
 func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *data.Schema,
 	statistics *data.Statistics, rows data.Parts, name string) (_ *model.Model, err error) {
 	defer func() {

@@ -7,8 +7,8 @@
 // A vector is cut into blocks, which know nothing of each other and begin at whole bytes. So it may
 // be written and read in pieces, if all but the last have a multiple of Block integers. A block has
 // the number of its non-zero integers, the runs of zeros before them, their signs, and their
-// magnitudes. Runs and magnitudes are lists, each in the code that suits it. docs/internals/wire.md has the
-// format.
+// magnitudes. Runs and magnitudes are lists, each in the code that suits it. docs/internals/wire.md
+// has the format.
 //
 // Append gives the same bytes for the same integers, on every processor and for both types. The
 // encoding is not canonical: Decode also accepts a list in a code that Append would not choose.

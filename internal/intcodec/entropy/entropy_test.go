@@ -73,7 +73,8 @@ func TestVectorsComeBack(t *testing.T) {
 	}
 }
 
-// The example of docs/internals/wire.md. Bits are listed in the order of writing, the lowest of a byte first.
+// The example of docs/internals/wire.md. Bits are listed in the order of writing, the lowest of a
+// byte first.
 //
 //	02                 two are not zero
 //	10 01 011 11       runs 3 and 1, in the Rice code with k = 1

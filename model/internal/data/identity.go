@@ -19,8 +19,8 @@ const (
 	keyBits   = 52
 )
 
-// isIdentifier reports whether the column only says which row it is, or whose. A schema can gain such
-// columns.
+// isIdentifier reports whether the column only says which row it is, or whose. A schema can gain
+// such columns.
 func (c *Column) isIdentifier() bool { return c.Kind == Key || c.Owner }
 
 // completeIdentity fills in the kind of a key or an owner that has none.

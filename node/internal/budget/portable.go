@@ -108,8 +108,8 @@ func without(holds []Hold, key []byte) []Hold {
 	return slices.DeleteFunc(slices.Clone(holds), func(h Hold) bool { return bytes.Equal(h.Key, key) })
 }
 
-// raise makes the ledger at least as high as another state of the same rows. Rows that the two do not
-// share have paid only one of them, so the larger number bounds every row.
+// raise makes the ledger at least as high as another state of the same rows. Rows that the two do
+// not share have paid only one of them, so the larger number bounds every row.
 func (b *Portable) raise(to Portable) {
 	b.Alone, b.Honest = b.Alone.Max(to.Alone), b.Honest.Max(to.Honest)
 	jobs := map[string]JobAccount{}

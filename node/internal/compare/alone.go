@@ -15,8 +15,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// aloneWork is how long a model trains alone, without the pauses, before its last pass begins. It is
-// enough for a small network to stop improving, and short beside a job's rounds.
+// aloneWork is how long a model trains alone, without the pauses, before its last pass begins. It
+// is enough for a small network to stop improving, and short beside a job's rounds.
 const aloneWork = 30 * time.Second
 
 // Alone trains a job's baseline on the rows of one node. It returns the figure of the best pass on

@@ -25,8 +25,8 @@ func (r *Reader) MostOfUser() int {
 	return int(min(max(r.room/8*7/each, 1), 1<<30))
 }
 
-// Private returns the rows of a private job that are of some days. The error wraps store.ErrUnstableSplit
-// if an import does not suit it, or is ErrNoKey.
+// Private returns the rows of a private job that are of some days. The error wraps
+// store.ErrUnstableSplit if an import does not suit it, or is ErrNoKey.
 func (r *Reader) Private(p fedavg.Privacy, days protect.Places) (_ *Private, err error) {
 	if err := r.snapshot.CheckStableSplit(); err != nil {
 		return nil, err

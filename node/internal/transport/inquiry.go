@@ -23,8 +23,8 @@ import (
 // time, the node's membership or a new certificate. Its handshake costs about 6 kB.
 
 const (
-	// InquiryTimeout leaves room for a handshake with each coordinator at once, on a line of 64 kbit/s
-	// with a round trip of 1.5 s that the node has not measured yet.
+	// InquiryTimeout leaves room for a handshake with each coordinator at once, on a line of 64
+	// kbit/s with a round trip of 1.5 s that the node has not measured yet.
 	InquiryTimeout = 30 * time.Second
 	InquiryDial    = 5 * time.Second // of that, for the TCP connection
 
@@ -32,7 +32,8 @@ const (
 	offlineInquiryPause = 30 * time.Second
 
 	HandshakeBytes = 6000
-	// Inquiries in vain may cost freeInquiryBytes. Each further byte must be waited for: 0.4 MB a day.
+	// Inquiries in vain may cost freeInquiryBytes. Each further byte must be waited for: 0.4 MB a
+	// day.
 	freeInquiryBytes    = 300_000
 	inquiryPausePerByte = 200 * time.Millisecond
 )

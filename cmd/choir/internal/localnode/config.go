@@ -38,8 +38,8 @@ type File struct {
 	// variant to serve: float32, int8, pruned-int8, student or student-int8. If a release lacks it,
 	// the node serves int8, then float32
 	Variant string `yaml:"variant"`
-	// the models whose releases the node fetches and serves; default: all. It trains for all jobs that
-	// fit a table
+	// the models whose releases the node fetches and serves; default: all. It trains for all jobs
+	// that fit a table
 	Models []string `yaml:"models"`
 	// serve a release even if it does clearly worse on this node's validation rows
 	ServeWorse bool `yaml:"serve_worse"`
