@@ -20,8 +20,8 @@ func (d Declared) Runs(spec *choirv1.JobSpec) (runs, rounds int) {
 }
 
 // RoundsOfRow returns the most training rounds of a private job that read one row.
-func RoundsOfRow(spec *choirv1.JobSpec) int64 {
-	runs, rounds := Declare(spec).Runs(spec)
+func (d Declared) RoundsOfRow(spec *choirv1.JobSpec) int64 {
+	runs, rounds := d.Runs(spec)
 	return int64(runs) * int64(rounds)
 }
 
@@ -41,9 +41,6 @@ func (d Declared) CheckWindow(spec *choirv1.JobSpec) error {
 	}
 	return nil
 }
-
-// CheckWindow is Declared.CheckWindow for a specification that has not been read.
-func CheckWindow(spec *choirv1.JobSpec) error { return Declare(spec).CheckWindow(spec) }
 
 // CheckJudged refuses a recurring private job that has nothing to compare its releases on.
 // validated says whether the job has public validation rows.

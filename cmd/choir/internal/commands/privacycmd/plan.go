@@ -103,8 +103,8 @@ func (c *planCommand) experimentOfJob(
 	d.StopEarly, d.Release = job.StopEarly{}, "" // private runs evaluate nothing
 	d.ToExperiment(&x)
 	if d.Window != "" {
-		x.Privacy.Window = jobspec.Declare(file.Spec).Privacy.Window
-		x.Rounds = int(jobspec.RoundsOfRow(file.Spec))
+		declared := jobspec.Declare(file.Spec)
+		x.Privacy.Window, x.Rounds = declared.Privacy.Window, int(declared.RoundsOfRow(file.Spec))
 		if x.Local.Optimiser == (model.Optimiser{}) { // the job's default suits only its own epsilon
 			x.Local.LearningRate = named.Local.LearningRate
 		}
