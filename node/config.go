@@ -240,8 +240,10 @@ func (d Deps) dataKey(dir string) (*seal.Box, error) {
 // makes a key if there is none. DataKey refuses a directory with files that a lost key sealed.
 func DataKey(dir string, open func(keys string) (*seal.Box, error)) (*seal.Box, error) {
 	keys := filepath.Join(dir, "keys")
-	sealed := append(identity.Files(), store.FileName, store.KeysFileName, "spool/*", "carry/*",
-		store.ErasedFileName, store.TablesDir+"/*/"+store.FileName, masking.Dir+"/*")
+	// The error names the first that exists, so the most valuable come first.
+	sealed := append([]string{identity.File, store.FileName, store.KeysFileName, "spool/*", "carry/*",
+		store.ErasedFileName, store.TablesDir + "/*/" + store.FileName, masking.Dir + "/*"},
+		identity.TrustFiles()...)
 	if err := seal.KeyLost(keys, dir, sealed...); err != nil {
 		return nil, fmt.Errorf("%w: this node's identity and data are lost unless you put back a "+
 			"copy of %s; otherwise start again with an empty directory, another name and a new token, "+

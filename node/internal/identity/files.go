@@ -21,5 +21,5 @@ func readReplaceable(f sealedfile.File) (plain []byte, found bool, err error) {
 	return plain, found, nil
 }
 
-// Files returns the names of the sealed files that show that a directory has had an identity.
-func Files() []string { return []string{File, rootsFile, officersFile, rosterFile} }
+// TrustFiles returns the names of the sealed files that say whom the node trusts.
+func TrustFiles() []string { return []string{rootsFile, officersFile, rosterFile} }
