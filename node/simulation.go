@@ -15,7 +15,13 @@ import (
 // Simulation supplies the nodes of an experiment. They run in one process, have no data
 // of their own and take turns in a few slots. The Simulation decides what time and data decide in a
 // deployment. Nodes call it concurrently.
-type Simulation interface {
+type Simulation = Lab
+
+// Lab is the former name of Simulation. It stays the declared name, because fields in other
+// packages have this type.
+//
+// Deprecated: Use Simulation.
+type Lab interface {
 	// Part returns how many local epochs a node trains in a round, 0 for as many as the job wants. If
 	// absent is not empty, the node sends nothing, and absent says why.
 	Part(node, job string, round uint64) (epochs int, absent string)
@@ -44,11 +50,6 @@ type Slot struct {
 
 // Saturated returns how many coordinates of the last update were outside the grid's range.
 func (p *Slot) Saturated() int { return p.inner.Saturated() }
-
-// Lab is the former name of Simulation.
-//
-// Deprecated: Use Simulation.
-type Lab = Simulation
 
 // Place is the former name of Slot.
 //
