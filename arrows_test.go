@@ -167,6 +167,27 @@ func TestArrows(t *testing.T) {
 	}
 }
 
+// Programs outside the module must be able to do what the examples and libchoir do. Groups of
+// commands share code through other packages.
+func TestDirectImports(t *testing.T) {
+	const commands = "cmd/choir/internal/commands"
+	for _, p := range listPackages(t) {
+		path := strings.TrimPrefix(p.ImportPath, module)
+		for _, full := range p.Imports {
+			imported, ours := strings.CutPrefix(full, module)
+			switch {
+			case !ours:
+			case under(path, "examples") && slices.Contains(strings.Split(imported, "/"), "internal"),
+				path == "cmd/libchoir" && imported != "node/mobile":
+				t.Errorf("%s imports %s, which is not meant for other programs", path, imported)
+			case path == commands+"/modelcmd" && imported == commands+"/jobcmd": // a push is a job
+			case under(path, "cmd/choir/internal") && under(imported, commands):
+				t.Errorf("%s imports the commands of %s", path, imported)
+			}
+		}
+	}
+}
+
 func TestThirdPartiesAreContained(t *testing.T) {
 	for _, p := range listPackages(t) {
 		path := strings.TrimPrefix(p.ImportPath, module)

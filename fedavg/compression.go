@@ -15,7 +15,7 @@ type Compression struct {
 	// largest magnitude of a coordinate; larger ones saturate. With the codec it holds for the
 	// first round, and is 32 without masks; usually 4
 	Range float64 `json:"range,omitempty" yaml:"range" usual:"4"`
-	// bits of a coordinate, 2 to 24; whole bytes before protocol 3; usually 24
+	// bits of a coordinate, 2 to 24; usually 24
 	Bits int `json:"bits,omitempty" yaml:"bits" usual:"24"`
 	// nearest or stochastic; usually nearest
 	Rounding string `json:"rounding,omitempty" yaml:"rounding"`

@@ -59,7 +59,7 @@ func TestRecountWaitsForTheLastReceipts(t *testing.T) {
 		if tally := <-done; !tally.OK() || tally.Receipts != 3 || tally.Counted != 3 {
 			t.Errorf("tally %+v", tally)
 		}
-		d.kept = recount.Keeper{}
+		d.kept = recount.Collector{}
 		for _, h := range held[:2] {
 			d.hold(h.Receipt, h.Payload)
 		}

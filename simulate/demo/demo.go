@@ -93,7 +93,7 @@ type demo struct {
 	f        *federation.Federation
 	result   *DemoResult
 	bundle   []byte
-	kept     recount.Keeper
+	kept     recount.Collector
 	tally    recount.Tally
 	warned   federation.LastWarning
 

@@ -30,7 +30,7 @@ type shops struct {
 	t     *testing.T
 	lines map[string]*slowline.Line
 	rng   *rand.Rand
-	kept  recount.Keeper
+	kept  recount.Collector
 	// reports whether a restore is going to lose a receipt's round; may be nil
 	forgotten func(audit.Receipt) bool
 

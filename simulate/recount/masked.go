@@ -29,7 +29,7 @@ type groups struct {
 
 // maskedSum is unmasked for either kind of groups. The log does not say whether they were prepared
 // during the round before. If so, a member that dropped out has announced what it held then.
-func (k *Keeper) maskedSum(a attempt, r *round, held []Held) (*fedavg.Sum, int, error) {
+func (k *Collector) maskedSum(a attempt, r *round, held []Held) (*fedavg.Sum, int, error) {
 	sum, leftOut, err := k.unmasked(a, &r.groups, held, nil)
 	b := r.before
 	if err == nil && sum.Digest() == r.closed.Sum || b == nil || b.fixed == nil || b.check() != nil {
@@ -49,7 +49,7 @@ func (k *Keeper) maskedSum(a attempt, r *round, held []Held) (*fedavg.Sum, int, 
 // unmasked returns the sum that a closed masked round must have: that of the counted groups'
 // survivors, in the same encoding without masks. leftOut is the number of receipts in other groups.
 // ahead has updates that stand for the announcements of some other members; it may be nil.
-func (k *Keeper) unmasked(
+func (k *Collector) unmasked(
 	a attempt, r *groups, held []Held, ahead map[string]*encoding.Held,
 ) (_ *fedavg.Sum, leftOut int, _ error) {
 	if err := r.check(); err != nil {
@@ -116,12 +116,12 @@ func (r *groups) check() error {
 }
 
 // updates returns the encoding of a round, and what its groups' members held.
-func (k *Keeper) updates(
+func (k *Collector) updates(
 	a attempt, r *groups, members []string, ahead map[string]*encoding.Held,
 ) (round encoding.Round, updates map[string]*encoding.Held, err error) {
 	spec := k.jobs[a.job]
 	if spec == nil {
-		return round, nil, errors.New("it is masked, so only a Keeper that knows the job can recount it")
+		return round, nil, errors.New("it is masked, so only a Collector that knows the job can recount it")
 	}
 	job, err := jobspec.Parse(spec, nil)
 	if err != nil {

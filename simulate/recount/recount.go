@@ -6,7 +6,7 @@
 //	tally := recount.Recount(held, records)
 //	if !tally.OK() { … tally.Problems … }
 //
-// Masked payloads do not add up to anything that can be compared. A Keeper also sees the updates
+// Masked payloads do not add up to anything that can be compared. A Collector also sees the updates
 // before they are masked, and adds up those.
 //
 // It does not check signatures: packages privacy/seal and privacy/audit do.
@@ -61,11 +61,11 @@ type round struct {
 
 // Recount adds up the confirmed payloads of each round, and compares them with the records.
 func Recount(held []Held, records []audit.Record) Tally {
-	return (&Keeper{held: held}).Recount(records)
+	return (&Collector{held: held}).Recount(records)
 }
 
 // Recount is like the function Recount, for all that the keeper has now.
-func (k *Keeper) Recount(records []audit.Record) Tally {
+func (k *Collector) Recount(records []audit.Record) Tally {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	rounds := map[attempt]*round{}
@@ -136,7 +136,7 @@ func read(records []audit.Record, at func(attempt) *round) {
 }
 
 // round recounts a closed round.
-func (t *Tally) round(k *Keeper, a attempt, r *round, held []Held) {
+func (t *Tally) round(k *Collector, a attempt, r *round, held []Held) {
 	t.Rounds++
 	for _, n := range r.nodes {
 		t.Counted += n
@@ -184,7 +184,7 @@ func distinct(held []Held) []Held {
 
 // sum returns what the payloads add up to. It first checks that each is the one that its receipt
 // confirms.
-func (k *Keeper) sum(a attempt, r *round, held []Held) (_ *fedavg.Sum, leftOut int, err error) {
+func (k *Collector) sum(a attempt, r *round, held []Held) (_ *fedavg.Sum, leftOut int, err error) {
 	for _, h := range held {
 		p, _, err := encoding.ReadHeader(h.Payload)
 		if err != nil {

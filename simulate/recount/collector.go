@@ -8,11 +8,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Keeper collects what the nodes of a federation in one process hold. Unlike Recount it can check
+// Collector collects what the nodes of a federation in one process hold. Unlike Recount it can check
 // masked rounds, because it sees each update before it is masked. Holding and Receipt are the
 // functions of a node.Observer; all nodes can share them. The zero value is ready, and it is safe
 // for concurrent use.
-type Keeper struct {
+type Collector struct {
 	mu    sync.Mutex // guards the fields below
 	held  []Held
 	jobs  map[string]*choirv1.JobSpec
@@ -20,7 +20,7 @@ type Keeper struct {
 }
 
 // Job names a job that may have masked rounds. spec must not change afterwards.
-func (k *Keeper) Job(spec *choirv1.JobSpec) {
+func (k *Collector) Job(spec *choirv1.JobSpec) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.jobs == nil {
@@ -30,7 +30,7 @@ func (k *Keeper) Job(spec *choirv1.JobSpec) {
 }
 
 // Holding keeps the plain payload of an update that a node is about to mask.
-func (k *Keeper) Holding(job string, round uint64, number uint32, payload []byte) {
+func (k *Collector) Holding(job string, round uint64, number uint32, payload []byte) {
 	h, _, _ := encoding.ReadHeader(payload) // after an error Recount misses the update
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -45,7 +45,7 @@ func (k *Keeper) Holding(job string, round uint64, number uint32, payload []byte
 }
 
 // Receipt keeps a receipt, and the payload that it confirms.
-func (k *Keeper) Receipt(r audit.Receipt, payload []byte) {
+func (k *Collector) Receipt(r audit.Receipt, payload []byte) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.held = append(k.held, Held{r, payload})
