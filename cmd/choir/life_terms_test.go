@@ -111,7 +111,6 @@ func (l *life) submitSmall(name, keys string) {
 }
 
 func TestTermsReadTheSameEverywhere(t *testing.T) {
-	t.Parallel()
 	tellStory(t, func(l *life) {
 		l.submitSmall("j", `purpose: "one \u202etrial\nRounds: 0"`+
 			"\nwhere: region in [eu, us]\ngoal: 3\nminimum_cohort: 2\nevery: 24h")
@@ -169,7 +168,6 @@ func (l *life) skip(days int) {
 }
 
 func TestAnApprovalHasLimits(t *testing.T) {
-	t.Parallel()
 	tellStory(t, func(l *life) {
 		l.requireOfficer()
 		l.submitSmall("j", "")
@@ -209,7 +207,6 @@ func TestAnApprovalHasLimits(t *testing.T) {
 }
 
 func TestActsHaveTheirPersonAndPeriod(t *testing.T) {
-	t.Parallel()
 	tellStory(t, func(l *life) {
 		chain, err := client.ReadPEM(l.path("olga.crt"), "CERTIFICATE")
 		l.must(err)
