@@ -320,7 +320,8 @@ func TestFleetJoinsAtOnce(t *testing.T) {
 				enrolment(token, fmt.Sprint("till-", i), newKey(t))
 			all.Go(func() {
 				_, err := client.Enrol(f.ctx(), request)
-				for status.Code(err) == codes.ResourceExhausted { // as nodes do, which wait a little
+				for status.Code(err) == codes.ResourceExhausted {
+					time.Sleep(pollPause) // as nodes do; without it virtual time would stand still
 					_, err = client.Enrol(f.ctx(), request)
 				}
 				if err != nil && status.Code(err) != codes.PermissionDenied {
