@@ -500,12 +500,24 @@ var looks = []look{
 	{"360-dark", "dark", 360},
 }
 
+// loaded evaluates an expression on a page that has loaded completely. Pages reload themselves, and
+// lack their style sheet for a moment.
+func loaded[T any](b *tab, expression string) T {
+	b.Helper()
+	script := `document.readyState === "complete" ? [` + expression + `] : []`
+	for {
+		if values := get(b, chromedp.Evaluate[[]T](script)); len(values) > 0 {
+			return values[0]
+		}
+	}
+}
+
 // see checks a page of the console with every look.
 func (b *tab) see(page string) {
 	b.Helper()
 	for _, l := range looks {
 		b.fit(page, l)
-		paper := get(b, chromedp.Evaluate[string](`getComputedStyle(document.body).backgroundColor`))
+		paper := loaded[string](b, `getComputedStyle(document.body).backgroundColor`)
 		if dark := paper == "rgb(22, 25, 28)"; dark != (l.scheme == "dark") {
 			b.Errorf("%s, %s: the paper is %s", page, l.name, paper)
 		}
@@ -517,7 +529,7 @@ func (b *tab) see(page string) {
 func (b *tab) fit(page string, l look) {
 	b.Helper()
 	b.shape(l)
-	width := get(b, chromedp.Evaluate[int64](`document.documentElement.scrollWidth`))
+	width := loaded[int64](b, `document.documentElement.scrollWidth`)
 	if width > l.width {
 		b.Errorf("%s, %s: the page is %d pixels wide", page, l.name, width)
 	}
@@ -532,8 +544,7 @@ func (b *tab) fit(page string, l look) {
 // text is the page's visible text, with every run of white space as one space.
 func (b *tab) text() string {
 	b.Helper()
-	return strings.Join(strings.Fields(get(b, chromedp.Evaluate[string](`document.body.innerText`))),
-		" ")
+	return strings.Join(strings.Fields(loaded[string](b, `document.body.innerText`)), " ")
 }
 
 // testBrowser clicks through all pages as a person would.
