@@ -1,11 +1,14 @@
 # Runs steps and records their results. $work is a directory that all stages of one run share.
 
-# step TITLE COMMAND... prints how long the command took, and what it printed if it failed.
+# step TITLE COMMAND... prints the command's real time and CPU time, and its output if it failed.
 step() {
-  local title=$1 start=$SECONDS log report
+  local title=$1 TIMEFORMAT='%0R %0U %0S' code=0 log real user system took report
   log=$(mktemp)
-  if ("${@:2}") >"$log" 2>&1; then
-    printf 'ok    %4ds  %s: %s\n' $((SECONDS - start)) "$stage" "$title"
+  { time ("${@:2}") >"$log" 2>&1 || code=1; } 2>"$log.time"
+  read -r real user system < <(tail -n 1 "$log.time")
+  took=$(printf '%4ds %4ds CPU' "$real" $((user + system)))
+  if [ $code = 0 ]; then
+    printf 'ok   %s  %s: %s\n' "$took" "$stage" "$title"
     return 0
   fi
   # What tests say may stand far above the end.
@@ -13,16 +16,16 @@ step() {
     grep -aE '^ *(--- FAIL|[a-z_0-9]+_test\.go:[0-9]+: )' "$log" | cut -c1-500 | head -n 40
     tail -n 120 "$log"
   )
-  printf 'FAIL  %4ds  %s: %s\n%s\n' $((SECONDS - start)) "$stage" "$title" "$report"
+  printf 'FAIL %s  %s: %s\n%s\n' "$took" "$stage" "$title" "$report"
   echo "$stage: $title" >>"$work/failed"
 }
 
 # skip TITLE REASON says that this machine cannot run a step.
-skip() { printf 'SKIP         %s: %s: %s\n' "$stage" "$1" "$2"; }
+skip() { printf 'SKIP                  %s: %s: %s\n' "$stage" "$1" "$2"; }
 
 # fail TEXT records a failure outside of a step.
 fail() {
-  printf 'FAIL         %s\n' "$1"
+  printf 'FAIL                  %s\n' "$1"
   echo "$1" >>"$work/failed"
 }
 
