@@ -4,7 +4,7 @@
 step() {
   local title=$1 TIMEFORMAT='%0R %0U %0S' code=0 log real user system took report
   log=$(mktemp)
-  { time ("${@:2}") >"$log" 2>&1 || code=1; } 2>"$log.time"
+  { time { ("${@:2}") >"$log" 2>&1 || code=1; }; } 2>"$log.time"
   read -r real user system < <(tail -n 1 "$log.time")
   took=$(printf '%4ds %4ds CPU' "$real" $((user + system)))
   if [ $code = 0 ]; then
