@@ -18,11 +18,14 @@ const (
 	// Updates and rounds count the coordinates that were outside the grid's range. The log checks only
 	// the frame of a job; its schema and layers are checked by the coordinator that receives it.
 	V2 = 2
-	// V3 lets uploads resume, and attempts go on while nodes make progress.
+	// V3 is what commit 60732f94 speaks. Uploads resume, and attempts go on while nodes make progress.
 	V3 = 3
+	// V4 sums the evaluations and statistics of masked jobs over fixed sets of nodes, and knows a model
+	// by its weights.
+	V4 = 4
 
 	// Current is the newest version that this program speaks.
-	Current = V3
+	Current = V4
 )
 
 // Of returns the version that a message or a record names, where 0 means V1.
