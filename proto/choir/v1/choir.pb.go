@@ -5635,6 +5635,7 @@ type NodeStatus struct {
 	Revoked   bool                   `protobuf:"varint,4,opt,name=revoked,proto3" json:"revoked,omitempty"`
 	Withdrawn bool                   `protobuf:"varint,60,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`              // it is revoked at its own request
 	Present   bool                   `protobuf:"varint,5,opt,name=present,proto3" json:"present,omitempty"`                   // a coordinator heard from it lately
+	Resting   bool                   `protobuf:"varint,75,opt,name=resting,proto3" json:"resting,omitempty"`                  // it is connected, but takes no tasks now, and so is not present
 	Spent     uint32                 `protobuf:"varint,6,opt,name=spent,proto3" json:"spent,omitempty"`                       // training rounds charged to its budget
 	Protocol  uint32                 `protobuf:"varint,7,opt,name=protocol,proto3" json:"protocol,omitempty"`                 // newest version that it speaks, while it is present
 	TookPart  uint64                 `protobuf:"varint,8,opt,name=took_part,json=tookPart,proto3" json:"took_part,omitempty"` // training rounds that counted an update of this node
@@ -5723,6 +5724,13 @@ func (x *NodeStatus) GetWithdrawn() bool {
 func (x *NodeStatus) GetPresent() bool {
 	if x != nil {
 		return x.Present
+	}
+	return false
+}
+
+func (x *NodeStatus) GetResting() bool {
+	if x != nil {
+		return x.Resting
 	}
 	return false
 }
@@ -9744,6 +9752,7 @@ type Sighting struct {
 	Report               *NodeReport            `protobuf:"bytes,10,opt,name=report,proto3" json:"report,omitempty"`
 	CertificateExpiresMs int64                  `protobuf:"varint,11,opt,name=certificate_expires_ms,json=certificateExpiresMs,proto3" json:"certificate_expires_ms,omitempty"`
 	ReportAgoMs          uint64                 `protobuf:"varint,12,opt,name=report_ago_ms,json=reportAgoMs,proto3" json:"report_ago_ms,omitempty"` // time since the poll that brought or confirmed both
+	Resting              bool                   `protobuf:"varint,75,opt,name=resting,proto3" json:"resting,omitempty"`                              // as in NodeStatus
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -9860,6 +9869,13 @@ func (x *Sighting) GetReportAgoMs() uint64 {
 		return x.ReportAgoMs
 	}
 	return 0
+}
+
+func (x *Sighting) GetResting() bool {
+	if x != nil {
+		return x.Resting
+	}
+	return false
 }
 
 type NodeDecline struct {
@@ -15321,7 +15337,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"d\n" +
 	"\x0eListNodesReply\x12*\n" +
 	"\x05nodes\x18\x01 \x03(\v2\x14.choir.v1.NodeStatusR\x05nodes\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xd7\x05\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xf1\x05\n" +
 	"\n" +
 	"NodeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
@@ -15329,7 +15345,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03key\x18\x03 \x01(\fR\x03key\x12\x18\n" +
 	"\arevoked\x18\x04 \x01(\bR\arevoked\x12\x1c\n" +
 	"\twithdrawn\x18< \x01(\bR\twithdrawn\x12\x18\n" +
-	"\apresent\x18\x05 \x01(\bR\apresent\x12\x14\n" +
+	"\apresent\x18\x05 \x01(\bR\apresent\x12\x18\n" +
+	"\aresting\x18K \x01(\bR\aresting\x12\x14\n" +
 	"\x05spent\x18\x06 \x01(\rR\x05spent\x12\x1a\n" +
 	"\bprotocol\x18\a \x01(\rR\bprotocol\x12\x1b\n" +
 	"\ttook_part\x18\b \x01(\x04R\btookPart\x12\x16\n" +
@@ -15656,7 +15673,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vNodeServing\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
 	"\x06ago_ms\x18\x02 \x01(\x04R\x05agoMs\x12+\n" +
-	"\aserving\x18\x03 \x01(\v2\x11.choir.v1.ServingR\aserving\"\x82\x03\n" +
+	"\aserving\x18\x03 \x01(\v2\x11.choir.v1.ServingR\aserving\"\x9c\x03\n" +
 	"\bSighting\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
 	"\x06ago_ms\x18\x02 \x01(\x04R\x05agoMs\x12\x1a\n" +
@@ -15671,7 +15688,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06report\x18\n" +
 	" \x01(\v2\x14.choir.v1.NodeReportR\x06report\x124\n" +
 	"\x16certificate_expires_ms\x18\v \x01(\x03R\x14certificateExpiresMs\x12\"\n" +
-	"\rreport_ago_ms\x18\f \x01(\x04R\vreportAgoMs\"9\n" +
+	"\rreport_ago_ms\x18\f \x01(\x04R\vreportAgoMs\x12\x18\n" +
+	"\aresting\x18K \x01(\bR\aresting\"9\n" +
 	"\vNodeDecline\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"9\n" +
