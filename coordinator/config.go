@@ -20,6 +20,7 @@ import (
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/setting"
 	"choir.example/privacy/seal"
+	"choir.example/privacy/secagg"
 )
 
 // Config says how one coordinator runs. The zero value is not usable; start from DefaultConfig.
@@ -241,6 +242,11 @@ type Observer struct {
 	RoundClosed func(coordinator string, e RoundEvent)
 	// applied here; the first version is 1
 	Released func(coordinator string, model string, version uint64)
+	// this coordinator leads, and has fixed a masked round's sharers. shares has the sealed shares of
+	// each group. Neither they nor the roster may be changed.
+	Shared func(coordinator string, e RoundEvent, roster *secagg.Roster, shares []secagg.Messages)
+	// a node's answer in the step unmask is opened and verified here. It is secret.
+	Answered func(coordinator string, e RoundEvent, node string, answer []byte)
 }
 
 // RoundEvent names an attempt at a round.

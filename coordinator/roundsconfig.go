@@ -7,6 +7,7 @@ import (
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
+	"choir.example/privacy/secagg"
 )
 
 // openRounds opens what runs rounds: the presence of nodes, the intake of updates, and the rounds.
@@ -38,6 +39,16 @@ func (c *Coordinator) roundsConfig() rounds.Config {
 	return rounds.Config{
 		Log: c.deps.Log, Now: c.deps.Now, BatchUpdates: c.cfg.BatchUpdates, BatchDelay: c.cfg.BatchDelay,
 		Algorithm: c.deps.Algorithm, Available: c.deps.Available, Trusted: c.deps.Trusted,
+		Shared: func(job string, r *state.Round, roster *secagg.Roster, shares []secagg.Messages) {
+			if f := c.deps.Observe.Shared; f != nil {
+				f(c.cfg.Name, roundEvent(job, r), roster, shares)
+			}
+		},
+		Answered: func(job string, r *state.Round, node string, answer []byte) {
+			if f := c.deps.Observe.Answered; f != nil {
+				f(c.cfg.Name, roundEvent(job, r), node, answer)
+			}
+		},
 		StepFailed: func(job string, r *state.Round, err error) {
 			if f := c.deps.Observe.StepFailed; f != nil {
 				f(c.cfg.Name, roundEvent(job, r), err)

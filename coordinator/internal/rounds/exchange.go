@@ -264,6 +264,9 @@ func (rs *Rounds) read(
 		return l, status.Errorf(codes.InvalidArgument, "node %s, round %d, step %s: %v", node, r.Number,
 			stepName(req.Step), wrong)
 	}
+	if f := rs.Config.Answered; f != nil && req.Step == stepUnmask {
+		f(req.Key.Job, r, node, l.message)
+	}
 	return l, nil
 }
 

@@ -189,7 +189,15 @@ func (m masked) fixSharers(ctx context.Context, r *state.Round) error {
 	for _, g := range shares {
 		c.Sharers = append(c.Sharers, uint64(g.Senders()))
 	}
-	return m.commit(ctx, &choirv1.Command{Body: &choirv1.Command_FixSharers{FixSharers: c}})
+	keys, err := m.setup.fixedKeys(ctx, r)
+	if err != nil {
+		return err
+	}
+	err = m.commit(ctx, &choirv1.Command{Body: &choirv1.Command_FixSharers{FixSharers: c}})
+	if f := m.Config.Shared; f != nil && err == nil {
+		f(m.job, r, keys.roster, shares)
+	}
+	return err
 }
 
 // sufficient returns the messages of the groups that have enough from nodes that are not lost, and

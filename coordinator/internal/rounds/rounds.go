@@ -27,6 +27,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/privacy/secagg"
 )
 
 // Config configures Rounds.
@@ -43,7 +44,11 @@ type Config struct {
 	Trusted func(ctx context.Context, w fedavg.Work) (*fedavg.Update, error)
 	// StepFailed is called when no model could be made from an attempt's updates; may be nil.
 	StepFailed func(job string, r *state.Round, err error)
-	Memory     int64 // bytes that the coordinator may use; 0 if that is not known
+	// Shared is called on the leader when a masked round's sharers are fixed; may be nil.
+	Shared func(job string, r *state.Round, roster *secagg.Roster, shares []secagg.Messages)
+	// Answered is called for each verified answer of the step unmask; may be nil.
+	Answered func(job string, r *state.Round, node string, answer []byte)
+	Memory   int64 // bytes that the coordinator may use; 0 if that is not known
 
 	// Spooled is called for each verified update; may be nil.
 	Spooled func(job string, r *state.Round, node string)
