@@ -180,6 +180,14 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 	"choir.v1.AbandonRound.waits":    protocol.V3,
 	"choir.v1.AbandonRound.skip":     protocol.V3,
 	"choir.v1.AbandonRound.wrapped":  protocol.V3,
+
+	"choir.v1.OpenRound.sets":         protocol.V4,
+	"choir.v1.GroupTerms.sets":        protocol.V4,
+	"choir.v1.CloseRound.sets":        protocol.V4,
+	"choir.v1.SetEvaluation.group":    protocol.V4,
+	"choir.v1.SetEvaluation.members":  protocol.V4,
+	"choir.v1.SetEvaluation.examples": protocol.V4,
+	"choir.v1.SetEvaluation.loss":     protocol.V4,
 }
 
 // Needs returns the oldest protocol version that has all fields of a command. An older program

@@ -2617,7 +2617,11 @@ type Task struct {
 	// until a round has set them.
 	Steps []int32 `protobuf:"zigzag32,16,rep,packed,name=steps,proto3" json:"steps,omitempty"`
 	// of a job with a window: the last UTC day of the rows that the round reads, in days since 1970
-	Day           int64 `protobuf:"varint,70,opt,name=day,proto3" json:"day,omitempty"`
+	Day int64 `protobuf:"varint,70,opt,name=day,proto3" json:"day,omitempty"`
+	// masked: names the job's fixed sets; 0: it has none. Above 1 it is the index of the audit record
+	// of a regrouping, which regrouping proves.
+	Grouping      uint64 `protobuf:"varint,40,opt,name=grouping,proto3" json:"grouping,omitempty"`
+	Regrouping    []byte `protobuf:"bytes,41,opt,name=regrouping,proto3" json:"regrouping,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2785,6 +2789,20 @@ func (x *Task) GetDay() int64 {
 	return 0
 }
 
+func (x *Task) GetGrouping() uint64 {
+	if x != nil {
+		return x.Grouping
+	}
+	return 0
+}
+
+func (x *Task) GetRegrouping() []byte {
+	if x != nil {
+		return x.Regrouping
+	}
+	return nil
+}
+
 type ExchangeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -2793,6 +2811,7 @@ type ExchangeRequest struct {
 	Message       []byte `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	WaitMs        uint64 `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"` // how long the coordinator may hold the call; at most 30,000
 	Ahead         bool   `protobuf:"varint,10,opt,name=ahead,proto3" json:"ahead,omitempty"`                // keys or shares for the attempt that the task of key names as next
+	Validates     bool   `protobuf:"varint,11,opt,name=validates,proto3" json:"validates,omitempty"`        // with keys, in a job with fixed sets: the node has evaluations for a set
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2862,14 +2881,23 @@ func (x *ExchangeRequest) GetAhead() bool {
 	return false
 }
 
+func (x *ExchangeRequest) GetValidates() bool {
+	if x != nil {
+		return x.Validates
+	}
+	return false
+}
+
 type ExchangeReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Step  Step                   `protobuf:"varint,1,opt,name=step,proto3,enum=choir.v1.Step" json:"step,omitempty"` // what is asked now. If it is the request's, the node calls again.
 	// of the next step (canonical, privacy/secagg); for confirm the set of survivors, 8 bytes, big-endian
-	Question      []byte `protobuf:"bytes,2,opt,name=question,proto3" json:"question,omitempty"`
-	Over          bool   `protobuf:"varint,3,opt,name=over,proto3" json:"over,omitempty"`                   // the attempt needs nothing more from this node
-	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                // with over: why it does not count the node; empty if it does
-	BusyMs        uint32 `protobuf:"varint,5,opt,name=busy_ms,json=busyMs,proto3" json:"busy_ms,omitempty"` // as in PollReply
+	Question []byte `protobuf:"bytes,2,opt,name=question,proto3" json:"question,omitempty"`
+	Over     bool   `protobuf:"varint,3,opt,name=over,proto3" json:"over,omitempty"`                   // the attempt needs nothing more from this node
+	Reason   string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                // with over: why it does not count the node; empty if it does
+	BusyMs   uint32 `protobuf:"varint,5,opt,name=busy_ms,json=busyMs,proto3" json:"busy_ms,omitempty"` // as in PollReply
+	// with the question of the step input: the node's fixed set within its group; 0: it has none
+	Set           uint64 `protobuf:"varint,10,opt,name=set,proto3" json:"set,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2935,6 +2963,13 @@ func (x *ExchangeReply) GetReason() string {
 func (x *ExchangeReply) GetBusyMs() uint32 {
 	if x != nil {
 		return x.BusyMs
+	}
+	return 0
+}
+
+func (x *ExchangeReply) GetSet() uint64 {
+	if x != nil {
+		return x.Set
 	}
 	return 0
 }
@@ -7231,7 +7266,7 @@ func (x *ListJobsReply) GetNextPageToken() string {
 type ControlJobRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`                            // pause, resume, stop, continue or keep
+	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`                            // pause, resume, stop, continue, keep or regroup
 	Rounds        uint64                 `protobuf:"varint,3,opt,name=rounds,proto3" json:"rounds,omitempty"`                           // continue: number of extra rounds
 	KeepModels    uint32                 `protobuf:"varint,4,opt,name=keep_models,json=keepModels,proto3" json:"keep_models,omitempty"` // keep: number of past rounds whose models are kept
 	unknownFields protoimpl.UnknownFields
@@ -11496,6 +11531,7 @@ type OpenRound struct {
 	StrategyState []byte     `protobuf:"bytes,10,opt,name=strategy_state,json=strategyState,proto3" json:"strategy_state,omitempty"`
 	TimeMs        int64      `protobuf:"varint,11,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the leader's clock; 0 in older logs
 	Adopt         *FixGroups `protobuf:"bytes,20,opt,name=adopt,proto3" json:"adopt,omitempty"`                  // masked: the groups that the round before has prepared
+	Sets          bool       `protobuf:"varint,21,opt,name=sets,proto3" json:"sets,omitempty"`                   // masked: from this round on the job sums its figures over fixed sets
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11614,6 +11650,13 @@ func (x *OpenRound) GetAdopt() *FixGroups {
 	return nil
 }
 
+func (x *OpenRound) GetSets() bool {
+	if x != nil {
+		return x.Sets
+	}
+	return false
+}
+
 // FixGroups ends the step keys of a masked round.
 type FixGroups struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -11705,6 +11748,7 @@ type GroupTerms struct {
 	Threshold     uint32                 `protobuf:"varint,1,opt,name=threshold,proto3" json:"threshold,omitempty"`
 	HideAmong     uint32                 `protobuf:"varint,2,opt,name=hide_among,json=hideAmong,proto3" json:"hide_among,omitempty"`
 	Colluders     uint32                 `protobuf:"varint,3,opt,name=colluders,proto3" json:"colluders,omitempty"`
+	Sets          []uint64               `protobuf:"varint,4,rep,packed,name=sets,proto3" json:"sets,omitempty"` // fixed sets within the group; bit i stands for its i-th member
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11760,6 +11804,82 @@ func (x *GroupTerms) GetColluders() uint32 {
 	return 0
 }
 
+func (x *GroupTerms) GetSets() []uint64 {
+	if x != nil {
+		return x.Sets
+	}
+	return nil
+}
+
+// SetEvaluation is the part of a whole fixed set in a round's first evaluation.
+type SetEvaluation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         uint32                 `protobuf:"varint,1,opt,name=group,proto3" json:"group,omitempty"`     // from 1
+	Members       uint64                 `protobuf:"varint,2,opt,name=members,proto3" json:"members,omitempty"` // as in GroupTerms.sets
+	Examples      int64                  `protobuf:"varint,3,opt,name=examples,proto3" json:"examples,omitempty"`
+	Loss          int64                  `protobuf:"varint,4,opt,name=loss,proto3" json:"loss,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetEvaluation) Reset() {
+	*x = SetEvaluation{}
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetEvaluation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetEvaluation) ProtoMessage() {}
+
+func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
+func (*SetEvaluation) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+}
+
+func (x *SetEvaluation) GetGroup() uint32 {
+	if x != nil {
+		return x.Group
+	}
+	return 0
+}
+
+func (x *SetEvaluation) GetMembers() uint64 {
+	if x != nil {
+		return x.Members
+	}
+	return 0
+}
+
+func (x *SetEvaluation) GetExamples() int64 {
+	if x != nil {
+		return x.Examples
+	}
+	return 0
+}
+
+func (x *SetEvaluation) GetLoss() int64 {
+	if x != nil {
+		return x.Loss
+	}
+	return 0
+}
+
 // FixSharers ends the step shares of a masked round.
 type FixSharers struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -11774,7 +11894,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11786,7 +11906,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11799,7 +11919,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -11845,7 +11965,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11857,7 +11977,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11870,7 +11990,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -11933,7 +12053,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11945,7 +12065,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11958,7 +12078,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *Accepted) GetNode() string {
@@ -11994,7 +12114,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12006,7 +12126,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12019,7 +12139,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -12063,7 +12183,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12075,7 +12195,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12088,7 +12208,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -12141,17 +12261,18 @@ type CloseRound struct {
 	CutPpm uint32 `protobuf:"varint,8,opt,name=cut_ppm,json=cutPpm,proto3" json:"cut_ppm,omitempty"`
 	// share of the sum's coordinates that are zero, in millionths, if the grid is so coarse that
 	// rounding made them so; otherwise 0 (train)
-	ErasedPpm     uint32  `protobuf:"varint,11,opt,name=erased_ppm,json=erasedPpm,proto3" json:"erased_ppm,omitempty"`
-	Counted       []byte  `protobuf:"bytes,9,opt,name=counted,proto3" json:"counted,omitempty"`        // masked: bitmap of the groups that are in the sum
-	Shadow        *Shadow `protobuf:"bytes,20,opt,name=shadow,proto3" json:"shadow,omitempty"`         // what the next round trains from; absent: the model itself
-	Steps         []int32 `protobuf:"zigzag32,10,rep,packed,name=steps,proto3" json:"steps,omitempty"` // of the adaptive codec, for the next round (train); see Task.steps
+	ErasedPpm     uint32           `protobuf:"varint,11,opt,name=erased_ppm,json=erasedPpm,proto3" json:"erased_ppm,omitempty"`
+	Counted       []byte           `protobuf:"bytes,9,opt,name=counted,proto3" json:"counted,omitempty"`        // masked: bitmap of the groups that are in the sum
+	Shadow        *Shadow          `protobuf:"bytes,20,opt,name=shadow,proto3" json:"shadow,omitempty"`         // what the next round trains from; absent: the model itself
+	Steps         []int32          `protobuf:"zigzag32,10,rep,packed,name=steps,proto3" json:"steps,omitempty"` // of the adaptive codec, for the next round (train); see Task.steps
+	Sets          []*SetEvaluation `protobuf:"bytes,40,rep,name=sets,proto3" json:"sets,omitempty"`             // masked: the fixed sets that are in the evaluations
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12163,7 +12284,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12176,7 +12297,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -12263,6 +12384,13 @@ func (x *CloseRound) GetSteps() []int32 {
 	return nil
 }
 
+func (x *CloseRound) GetSets() []*SetEvaluation {
+	if x != nil {
+		return x.Sets
+	}
+	return nil
+}
+
 // Shadow is a rounded copy of a round's model, which nodes reach by a difference.
 type Shadow struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -12276,7 +12404,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12288,7 +12416,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12301,7 +12429,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -12349,7 +12477,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12361,7 +12489,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12374,7 +12502,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -12445,7 +12573,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12457,7 +12585,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12470,7 +12598,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -12549,7 +12677,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12561,7 +12689,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12574,7 +12702,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -12621,7 +12749,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12633,7 +12761,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12646,7 +12774,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -12665,7 +12793,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12677,7 +12805,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12690,7 +12818,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -12710,7 +12838,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12722,7 +12850,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12735,7 +12863,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -12761,7 +12889,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12773,7 +12901,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12786,7 +12914,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -12805,7 +12933,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12817,7 +12945,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12830,7 +12958,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -12850,7 +12978,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12862,7 +12990,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12875,7 +13003,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -12907,7 +13035,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12919,7 +13047,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12932,7 +13060,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -12996,7 +13124,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13008,7 +13136,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13021,7 +13149,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -13062,7 +13190,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13074,7 +13202,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13087,7 +13215,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -13116,7 +13244,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13128,7 +13256,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13141,7 +13269,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -13180,7 +13308,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13192,7 +13320,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13205,7 +13333,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -13269,7 +13397,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13281,7 +13409,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13294,7 +13422,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *EndJob) GetJob() string {
@@ -13344,7 +13472,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13356,7 +13484,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13369,7 +13497,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -13426,7 +13554,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13438,7 +13566,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13451,7 +13579,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -13486,7 +13614,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13498,7 +13626,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13511,7 +13639,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -13541,7 +13669,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13553,7 +13681,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13566,7 +13694,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -13608,7 +13736,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13620,7 +13748,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13633,7 +13761,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -13662,7 +13790,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13674,7 +13802,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13687,7 +13815,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -13724,7 +13852,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13736,7 +13864,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13749,7 +13877,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *RollBack) GetModel() string {
@@ -13793,7 +13921,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13805,7 +13933,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13818,7 +13946,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -13860,7 +13988,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13872,7 +14000,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13885,7 +14013,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -13912,7 +14040,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13924,7 +14052,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13937,7 +14065,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -13960,7 +14088,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13972,7 +14100,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13985,7 +14113,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -14015,7 +14143,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14027,7 +14155,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14040,7 +14168,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -14075,7 +14203,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14087,7 +14215,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14100,7 +14228,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -14127,7 +14255,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14139,7 +14267,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14152,7 +14280,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -14177,7 +14305,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14189,7 +14317,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14202,7 +14330,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 type ListOrdersRequest struct {
@@ -14215,7 +14343,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14227,7 +14355,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14240,7 +14368,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -14267,7 +14395,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14279,7 +14407,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14292,7 +14420,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -14320,7 +14448,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14332,7 +14460,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14345,7 +14473,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -14380,7 +14508,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14392,7 +14520,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14405,7 +14533,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -14441,7 +14569,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14453,7 +14581,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14466,7 +14594,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -14501,7 +14629,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14513,7 +14641,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14526,7 +14654,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -14560,7 +14688,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14572,7 +14700,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14585,7 +14713,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -14612,7 +14740,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14624,7 +14752,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14637,7 +14765,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -14663,7 +14791,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14675,7 +14803,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14688,7 +14816,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -14709,7 +14837,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14721,7 +14849,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14734,7 +14862,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -14754,7 +14882,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14766,7 +14894,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14779,7 +14907,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -14802,7 +14930,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14814,7 +14942,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14827,7 +14955,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -15052,7 +15180,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"ReleaseRef\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xdb\x04\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\x97\x05\n" +
 	"\x04Task\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -15079,20 +15207,27 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04next\x18\x14 \x01(\v2\x12.choir.v1.RoundKeyR\x04next\x12\x1a\n" +
 	"\bshadowed\x18\x1e \x01(\bR\bshadowed\x12\x14\n" +
 	"\x05steps\x18\x10 \x03(\x11R\x05steps\x12\x10\n" +
-	"\x03day\x18F \x01(\x03R\x03day\"\xa4\x01\n" +
+	"\x03day\x18F \x01(\x03R\x03day\x12\x1a\n" +
+	"\bgrouping\x18( \x01(\x04R\bgrouping\x12\x1e\n" +
+	"\n" +
+	"regrouping\x18) \x01(\fR\n" +
+	"regrouping\"\xc2\x01\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\"\n" +
 	"\x04step\x18\x02 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\fR\amessage\x12\x17\n" +
 	"\await_ms\x18\x04 \x01(\x04R\x06waitMs\x12\x14\n" +
 	"\x05ahead\x18\n" +
-	" \x01(\bR\x05ahead\"\x94\x01\n" +
+	" \x01(\bR\x05ahead\x12\x1c\n" +
+	"\tvalidates\x18\v \x01(\bR\tvalidates\"\xa6\x01\n" +
 	"\rExchangeReply\x12\"\n" +
 	"\x04step\x18\x01 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x1a\n" +
 	"\bquestion\x18\x02 \x01(\fR\bquestion\x12\x12\n" +
 	"\x04over\x18\x03 \x01(\bR\x04over\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x17\n" +
-	"\abusy_ms\x18\x05 \x01(\rR\x06busyMs\"W\n" +
+	"\abusy_ms\x18\x05 \x01(\rR\x06busyMs\x12\x10\n" +
+	"\x03set\x18\n" +
+	" \x01(\x04R\x03set\"W\n" +
 	"\fRelayRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
 	"\arequest\x18\x02 \x01(\v2\x19.choir.v1.ExchangeRequestR\arequest\"\f\n" +
@@ -15812,7 +15947,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06Prices\x12\x14\n" +
 	"\x05entry\x18\x01 \x03(\x03R\x05entry\x12\x14\n" +
 	"\x05round\x18\x02 \x03(\x03R\x05round\x12\x16\n" +
-	"\x06budget\x18\x03 \x03(\x03R\x06budget\"\xf8\x02\n" +
+	"\x06budget\x18\x03 \x03(\x03R\x06budget\"\x8c\x03\n" +
 	"\tOpenRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -15829,20 +15964,27 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0estrategy_state\x18\n" +
 	" \x01(\fR\rstrategyState\x12\x17\n" +
 	"\atime_ms\x18\v \x01(\x03R\x06timeMs\x12)\n" +
-	"\x05adopt\x18\x14 \x01(\v2\x13.choir.v1.FixGroupsR\x05adopt\"\xb6\x01\n" +
+	"\x05adopt\x18\x14 \x01(\v2\x13.choir.v1.FixGroupsR\x05adopt\x12\x12\n" +
+	"\x04sets\x18\x15 \x01(\bR\x04sets\"\xb6\x01\n" +
 	"\tFixGroups\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
 	"\x04blob\x18\x03 \x01(\fR\x04blob\x12\x19\n" +
 	"\bgroup_of\x18\x04 \x03(\rR\agroupOf\x12,\n" +
 	"\x06groups\x18\x05 \x03(\v2\x14.choir.v1.GroupTermsR\x06groups\x12\x12\n" +
-	"\x04unit\x18\x06 \x01(\x03R\x04unit\"g\n" +
+	"\x04unit\x18\x06 \x01(\x03R\x04unit\"{\n" +
 	"\n" +
 	"GroupTerms\x12\x1c\n" +
 	"\tthreshold\x18\x01 \x01(\rR\tthreshold\x12\x1d\n" +
 	"\n" +
 	"hide_among\x18\x02 \x01(\rR\thideAmong\x12\x1c\n" +
-	"\tcolluders\x18\x03 \x01(\rR\tcolluders\"t\n" +
+	"\tcolluders\x18\x03 \x01(\rR\tcolluders\x12\x12\n" +
+	"\x04sets\x18\x04 \x03(\x04R\x04sets\"o\n" +
+	"\rSetEvaluation\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\rR\x05group\x12\x18\n" +
+	"\amembers\x18\x02 \x01(\x04R\amembers\x12\x1a\n" +
+	"\bexamples\x18\x03 \x01(\x03R\bexamples\x12\x12\n" +
+	"\x04loss\x18\x04 \x01(\x03R\x04loss\"t\n" +
 	"\n" +
 	"FixSharers\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
@@ -15871,7 +16013,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tmechanism\x18\x02 \x01(\tR\tmechanism\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12$\n" +
 	"\rconfirmations\x18\x04 \x01(\fR\rconfirmations\x12\x1c\n" +
-	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\x82\x03\n" +
+	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\xaf\x03\n" +
 	"\n" +
 	"CloseRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x10\n" +
@@ -15889,7 +16031,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\acounted\x18\t \x01(\fR\acounted\x12(\n" +
 	"\x06shadow\x18\x14 \x01(\v2\x10.choir.v1.ShadowR\x06shadow\x12\x14\n" +
 	"\x05steps\x18\n" +
-	" \x03(\x11R\x05steps\"}\n" +
+	" \x03(\x11R\x05steps\x12+\n" +
+	"\x04sets\x18( \x03(\v2\x17.choir.v1.SetEvaluationR\x04sets\"}\n" +
 	"\x06Shadow\x12\x12\n" +
 	"\x04blob\x18\x01 \x01(\fR\x04blob\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1e\n" +
@@ -16196,7 +16339,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 203)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 204)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -16350,60 +16493,61 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*OpenRound)(nil),                 // 149: choir.v1.OpenRound
 	(*FixGroups)(nil),                 // 150: choir.v1.FixGroups
 	(*GroupTerms)(nil),                // 151: choir.v1.GroupTerms
-	(*FixSharers)(nil),                // 152: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 153: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 154: choir.v1.Accepted
-	(*CutRound)(nil),                  // 155: choir.v1.CutRound
-	(*Charge)(nil),                    // 156: choir.v1.Charge
-	(*CloseRound)(nil),                // 157: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 158: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 159: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 160: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 161: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 162: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 163: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 164: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 165: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 166: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 167: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 168: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 169: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 170: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 171: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 172: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 173: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 174: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 175: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 176: choir.v1.RenewCoordinator
-	(*AdmitOfficer)(nil),              // 177: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 178: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 179: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 180: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 181: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 182: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 183: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 184: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 185: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 186: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 187: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 188: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 189: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 190: choir.v1.ListOrdersReply
-	(*OrderStatus)(nil),               // 191: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 192: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 193: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 194: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 195: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 196: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 197: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 198: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 199: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 200: choir.v1.Baseline
-	nil,                               // 201: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 202: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 203: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 204: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 205: choir.v1.CreateToken.LabelsEntry
+	(*SetEvaluation)(nil),             // 152: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 153: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 154: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 155: choir.v1.Accepted
+	(*CutRound)(nil),                  // 156: choir.v1.CutRound
+	(*Charge)(nil),                    // 157: choir.v1.Charge
+	(*CloseRound)(nil),                // 158: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 159: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 160: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 161: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 162: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 163: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 164: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 165: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 166: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 167: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 168: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 169: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 170: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 171: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 172: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 173: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 174: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 175: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 176: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 177: choir.v1.RenewCoordinator
+	(*AdmitOfficer)(nil),              // 178: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 179: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 180: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 181: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 182: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 183: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 184: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 185: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 186: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 187: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 188: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 189: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 190: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 191: choir.v1.ListOrdersReply
+	(*OrderStatus)(nil),               // 192: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 193: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 194: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 195: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 196: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 197: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 198: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 199: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 200: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 201: choir.v1.Baseline
+	nil,                               // 202: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 203: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 204: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 205: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 206: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	5,   // 0: choir.v1.LearntReply.releases:type_name -> choir.v1.LearntRelease
@@ -16411,7 +16555,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	17,  // 2: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	142, // 3: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	22,  // 4: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	201, // 5: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	202, // 5: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	22,  // 6: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	29,  // 7: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	22,  // 8: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -16428,7 +16572,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	36,  // 19: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	34,  // 20: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	36,  // 21: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	193, // 22: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	194, // 22: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
 	33,  // 23: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
 	22,  // 24: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
 	22,  // 25: choir.v1.Task.key:type_name -> choir.v1.RoundKey
@@ -16463,11 +16607,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	60,  // 54: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
 	61,  // 55: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
 	61,  // 56: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	202, // 57: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	203, // 57: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	66,  // 58: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	203, // 59: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	204, // 59: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	71,  // 60: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	204, // 61: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	205, // 61: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	75,  // 62: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	25,  // 63: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	73,  // 64: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
@@ -16475,10 +16619,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	73,  // 66: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
 	82,  // 67: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
 	89,  // 68: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	175, // 69: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	176, // 69: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
 	90,  // 70: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	175, // 71: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	175, // 72: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	176, // 71: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	176, // 72: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
 	113, // 73: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
 	110, // 74: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
 	53,  // 75: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
@@ -16514,46 +16658,46 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	145, // 105: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
 	146, // 106: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
 	149, // 107: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	153, // 108: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	155, // 109: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	156, // 110: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	157, // 111: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	159, // 112: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	160, // 113: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	161, // 114: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	173, // 115: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	162, // 116: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	163, // 117: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	167, // 118: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	168, // 119: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	169, // 120: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	170, // 121: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	172, // 122: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	174, // 123: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	176, // 124: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	177, // 125: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	184, // 126: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	178, // 127: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	179, // 128: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	154, // 108: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	156, // 109: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	157, // 110: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	158, // 111: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	160, // 112: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	161, // 113: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	162, // 114: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	174, // 115: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	163, // 116: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	164, // 117: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	168, // 118: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	169, // 119: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	170, // 120: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	171, // 121: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	173, // 122: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	175, // 123: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	177, // 124: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	178, // 125: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	185, // 126: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	179, // 127: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	180, // 128: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
 	140, // 129: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	180, // 130: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	181, // 131: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	182, // 132: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	183, // 133: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	181, // 130: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	182, // 131: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	183, // 132: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	184, // 133: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
 	9,   // 134: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	171, // 135: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	172, // 135: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
 	150, // 136: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	152, // 137: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	185, // 138: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	186, // 139: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	164, // 140: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	153, // 137: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	186, // 138: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	187, // 139: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	165, // 140: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
 	139, // 141: choir.v1.Command.act:type_name -> choir.v1.Act
 	142, // 142: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
 	21,  // 143: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	205, // 144: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	206, // 144: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
 	42,  // 145: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
 	148, // 146: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	200, // 147: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	201, // 147: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
 	147, // 148: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
 	22,  // 149: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
 	0,   // 150: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
@@ -16562,144 +16706,145 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	151, // 153: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
 	22,  // 154: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
 	22,  // 155: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	154, // 156: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	155, // 156: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
 	22,  // 157: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
 	22,  // 158: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
 	22,  // 159: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
 	60,  // 160: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	158, // 161: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	22,  // 162: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	22,  // 163: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	59,  // 164: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	60,  // 165: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	22,  // 166: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	200, // 167: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	175, // 168: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	175, // 169: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	191, // 170: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	192, // 171: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	13,  // 172: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	196, // 173: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	193, // 174: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	10,  // 175: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	12,  // 176: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	18,  // 177: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	13,  // 178: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	23,  // 179: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	45,  // 180: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	48,  // 181: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	52,  // 182: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	55,  // 183: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	38,  // 184: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	62,  // 185: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	64,  // 186: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	67,  // 187: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	69,  // 188: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	76,  // 189: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	78,  // 190: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	80,  // 191: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	83,  // 192: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	87,  // 193: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	91,  // 194: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	93,  // 195: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	95,  // 196: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	85,  // 197: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	97,  // 198: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	99,  // 199: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	108, // 200: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	110, // 201: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	112, // 202: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	112, // 203: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	55,  // 204: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	52,  // 205: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	118, // 206: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	121, // 207: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	101, // 208: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	103, // 209: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	197, // 210: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	107, // 211: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	106, // 212: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	105, // 213: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	122, // 214: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	124, // 215: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	187, // 216: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	189, // 217: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	194, // 218: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	3,   // 219: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	165, // 220: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	198, // 221: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	15,  // 222: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	7,   // 223: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	31,  // 224: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	126, // 225: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	53,  // 226: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	52,  // 227: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	128, // 228: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	134, // 229: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	136, // 230: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	40,  // 231: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	11,  // 232: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	11,  // 233: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	19,  // 234: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	14,  // 235: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	30,  // 236: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	47,  // 237: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	49,  // 238: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	53,  // 239: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	56,  // 240: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	39,  // 241: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	63,  // 242: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	65,  // 243: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	68,  // 244: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	70,  // 245: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	77,  // 246: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	79,  // 247: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	81,  // 248: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	84,  // 249: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	88,  // 250: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	92,  // 251: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	94,  // 252: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	96,  // 253: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	86,  // 254: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	98,  // 255: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	100, // 256: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	109, // 257: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	111, // 258: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	113, // 259: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	113, // 260: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	56,  // 261: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	53,  // 262: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	119, // 263: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	53,  // 264: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	102, // 265: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	104, // 266: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	53,  // 267: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	56,  // 268: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	56,  // 269: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	111, // 270: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	123, // 271: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	125, // 272: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	188, // 273: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	190, // 274: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	195, // 275: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	4,   // 276: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	166, // 277: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	199, // 278: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	16,  // 279: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	8,   // 280: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	32,  // 281: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	127, // 282: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	54,  // 283: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	53,  // 284: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	130, // 285: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	135, // 286: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	137, // 287: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	41,  // 288: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	232, // [232:289] is the sub-list for method output_type
-	175, // [175:232] is the sub-list for method input_type
-	175, // [175:175] is the sub-list for extension type_name
-	175, // [175:175] is the sub-list for extension extendee
-	0,   // [0:175] is the sub-list for field type_name
+	159, // 161: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	152, // 162: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	22,  // 163: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	22,  // 164: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	59,  // 165: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	60,  // 166: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	22,  // 167: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	201, // 168: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	176, // 169: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	176, // 170: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	192, // 171: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	193, // 172: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	13,  // 173: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	197, // 174: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	194, // 175: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	10,  // 176: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	12,  // 177: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	18,  // 178: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	13,  // 179: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	23,  // 180: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	45,  // 181: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	48,  // 182: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	52,  // 183: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	55,  // 184: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	38,  // 185: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	62,  // 186: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	64,  // 187: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	67,  // 188: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	69,  // 189: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	76,  // 190: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	78,  // 191: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	80,  // 192: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	83,  // 193: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	87,  // 194: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	91,  // 195: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	93,  // 196: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	95,  // 197: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	85,  // 198: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	97,  // 199: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	99,  // 200: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	108, // 201: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	110, // 202: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	112, // 203: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	112, // 204: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	55,  // 205: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	52,  // 206: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	118, // 207: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	121, // 208: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	101, // 209: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	103, // 210: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	198, // 211: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	107, // 212: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	106, // 213: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	105, // 214: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	122, // 215: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	124, // 216: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	188, // 217: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	190, // 218: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	195, // 219: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	3,   // 220: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	166, // 221: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	199, // 222: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	15,  // 223: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	7,   // 224: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	31,  // 225: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	126, // 226: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	53,  // 227: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	52,  // 228: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	128, // 229: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	134, // 230: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	136, // 231: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	40,  // 232: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	11,  // 233: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	11,  // 234: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	19,  // 235: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	14,  // 236: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	30,  // 237: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	47,  // 238: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	49,  // 239: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	53,  // 240: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	56,  // 241: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	39,  // 242: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	63,  // 243: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	65,  // 244: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	68,  // 245: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	70,  // 246: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	77,  // 247: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	79,  // 248: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	81,  // 249: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	84,  // 250: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	88,  // 251: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	92,  // 252: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	94,  // 253: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	96,  // 254: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	86,  // 255: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	98,  // 256: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	100, // 257: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	109, // 258: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	111, // 259: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	113, // 260: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	113, // 261: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	56,  // 262: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	53,  // 263: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	119, // 264: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	53,  // 265: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	102, // 266: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	104, // 267: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	53,  // 268: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	56,  // 269: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	56,  // 270: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	111, // 271: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	123, // 272: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	125, // 273: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	189, // 274: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	191, // 275: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	196, // 276: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	4,   // 277: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	167, // 278: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	200, // 279: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	16,  // 280: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	8,   // 281: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	32,  // 282: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	127, // 283: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	54,  // 284: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	53,  // 285: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	130, // 286: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	135, // 287: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	137, // 288: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	41,  // 289: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	233, // [233:290] is the sub-list for method output_type
+	176, // [176:233] is the sub-list for method input_type
+	176, // [176:176] is the sub-list for extension type_name
+	176, // [176:176] is the sub-list for extension extendee
+	0,   // [0:176] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -16773,7 +16918,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   203,
+			NumMessages:   204,
 			NumExtensions: 0,
 			NumServices:   16,
 		},
