@@ -98,7 +98,11 @@ func (c *maskedCarrier) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure er
 	r.Steps = m.steps
 	var members []secagg.Member
 	for i, u := range m.each {
-		h, err := r.Hold(u.Update, c.nodeSeed(m.number, u.Node))
+		own := r
+		if !c.x.Privacy.Protects() { // otherwise the weight is a noised count
+			own = r.Coarse(u.Update)
+		}
+		h, err := own.Hold(u.Update, c.nodeSeed(m.number, u.Node))
 		if err != nil {
 			return nil, 0, fmt.Errorf("%s: %w", u.Node, err)
 		}

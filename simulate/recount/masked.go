@@ -138,14 +138,20 @@ func (k *Collector) updates(
 		}
 		p, err := fedavg.DecodePayload(k.plain[a][name])
 		if err == nil {
-			updates[name], err = round.Hold(&p.Update, seeds.Derive("choir/node/v1", seed, name, a.round))
+			own := round
+			if round.Tally != nil { // other updates have their public weight already
+				own = round.Coarse(&p.Update)
+			}
+			updates[name], err = own.Hold(&p.Update, seeds.Derive("choir/node/v1", seed, name, a.round))
 		}
 		if err != nil {
 			return round, nil, fmt.Errorf("what node %s held before masking: %w", name, err)
 		}
 		heaviest = max(heaviest, updates[name].Weight())
 	}
-	if unit := int64(1) << bits.Len64(heaviest-1); r.fixed.Unit != unit {
+	// A tally that does not count its rows does not tell what its node announced.
+	known := round.Tally == nil || heaviest < fedavg.MaxWeight
+	if unit := int64(1) << bits.Len64(heaviest-1); r.fixed.Unit != unit && known {
 		return round, nil, fmt.Errorf("its unit is %d, and the weights need %d", r.fixed.Unit, unit)
 	}
 	return round, updates, nil

@@ -39,6 +39,7 @@ type Round struct {
 
 	members   []uint64 // see Among
 	threshold int
+	public    uint64 // of a tally, see Weigh
 }
 
 // Training describes a training round of an algorithm, without evaluations.
@@ -75,19 +76,6 @@ func Cipher(m mechanism.Masks) secagg.Cipher {
 
 // anyExamples is the announced weight of a tally that does not tell its number of examples.
 const anyExamples = fedavg.MaxWeight
-
-// announced returns the weight that a node makes public with its keys. A tally's update weighs 1.
-// It announces its examples instead, rounded up to a power of two, because they bound its sums.
-func (r Round) announced(u *fedavg.Update) uint64 {
-	if r.Tally == nil {
-		return uint64(u.Weight)
-	}
-	examples := r.Tally.Examples(u.Vectors[0])
-	if examples < 1 || examples > min(r.WeightCap, anyExamples) {
-		return anyExamples
-	}
-	return 1 << bits.Len64(uint64(examples-1))
-}
 
 // weight returns the weight of an update that was announced with a weight.
 func (r Round) weight(announced uint64) int64 {

@@ -43,7 +43,7 @@ type SpentPeriod struct {
 func (l *Ledger) Spent(p policy.Rules) *Spent {
 	b := l.current()
 	noise := p
-	noise.Updates, noise.HideAmong, noise.Colluders, noise.Peers = "", 0, 0, ""
+	noise.Updates, noise.HideAmong, noise.Colluders, noise.Peers, noise.MaxShare = "", 0, 0, "", 0
 	if len(b.Jobs) == 0 && noise == (policy.Rules{}) {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package examples
 
 import (
+	"fmt"
 	"sync"
 
 	"choir.example/fedavg"
@@ -101,7 +102,8 @@ func (r *Reader) reserve(stay, passing int64) {
 // keptFor returns what is kept for the reader's rows with these statistics.
 func (r *Reader) keptFor(stats *data.Statistics) *kept {
 	digest := r.schema.Digest()
-	k, key, revision := r.kept, string(digest[:])+string(stats.Encode()), r.snapshot.Revision()
+	key := string(digest[:]) + fmt.Sprint(r.limits) + string(stats.Encode())
+	k, revision := r.kept, r.snapshot.Revision()
 	if key == k.key && revision == k.revision {
 		return k
 	}

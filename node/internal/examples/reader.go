@@ -1,6 +1,7 @@
 package examples
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -30,7 +31,8 @@ type Reader struct {
 	gathers  bool
 	room     int64 // bytes
 	kept     *kept
-	shared   bool // whether kept is the pool's
+	shared   bool               // whether kept is the pool's
+	limits   map[store.Part]int // see Limit
 
 	batch     store.Batch
 	converted data.Row
@@ -90,9 +92,30 @@ func (r *Reader) Watch(ctx context.Context) (_ context.Context, stop func()) {
 	}
 }
 
+// Count returns how many rows of a part a round uses.
+func (r *Reader) Count(part store.Part) (int, error) {
+	s, err := r.rowsOf(part, r.most(part))
+	if err != nil {
+		return 0, err
+	}
+	return s.n, nil
+}
+
+// Limit makes the round use only the newest rows of a part, at most so many.
+func (r *Reader) Limit(part store.Part, most int) {
+	if r.limits == nil {
+		r.limits = map[store.Part]int{}
+	}
+	r.limits[part] = min(most, r.most(part))
+}
+
+func (r *Reader) most(part store.Part) int {
+	return cmp.Or(r.limits[part], r.pool.budget.Limit(r.schema, part))
+}
+
 // used returns the rows of a part that a round uses.
 func (r *Reader) used(part store.Part) (*rows, error) {
-	s, err := r.rowsOf(part, r.pool.budget.Limit(r.schema, part))
+	s, err := r.rowsOf(part, r.most(part))
 	if err == nil && part == store.Train && s.n == 0 {
 		err = ErrNone
 	}

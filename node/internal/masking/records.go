@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"choir.example/internal/canon"
@@ -36,6 +37,8 @@ type Records struct {
 	cluster string
 	write   func(sealedfile.File, []byte) error
 	exists  atomic.Bool
+
+	weighing sync.Mutex // guards the file of public weights
 }
 
 // OpenRecords opens the records in a node's directory, and creates nothing. Unless they are

@@ -24,6 +24,7 @@ type Work struct {
 	Declared   jobspec.Declared // by the task's job
 	Recipients []string         // the task's verified epoch keys
 	Owner      secagg.Demand    // what the node's owner wants of its group
+	MaxShare   float64          // the owner's bound on its share of the sum; 0: none
 	Weight     uint64
 	Evaluated  bool
 	Withheld   bool  // whether its evaluations were cleared for this round only
@@ -70,6 +71,7 @@ type session struct {
 	// written under all.mu
 	step             choirv1.Step
 	among, threshold int
+	share            float64
 	held             int64
 }
 
@@ -122,7 +124,13 @@ func (s *session) mask(ctx context.Context, w *Work) (*secagg.Node, error) {
 	if err != nil {
 		return j.node, err
 	}
-	s.all.locked(func() { s.among, s.threshold = j.sharers.Len(), j.node.Group().Threshold() })
+	share, err := w.share(j)
+	if err != nil {
+		return j.node, err
+	}
+	s.all.locked(func() {
+		s.among, s.threshold, s.share = j.sharers.Len(), j.node.Group().Threshold(), share
+	})
 	if w.Rows != nil && w.Rows.Err() != nil {
 		return j.node, w.Rows.Err()
 	}
@@ -306,5 +314,6 @@ func (all *Sessions) report(key *choirv1.RoundKey, why error) {
 // describe is called under all.mu.
 func (s *session) describe() Round {
 	return Round{Job: s.key.Job, Round: s.key.Round, Attempt: s.key.Attempt,
-		Step: StepName(max(s.step, choirv1.Step_STEP_KEYS)), Among: s.among, Threshold: s.threshold}
+		Step: StepName(max(s.step, choirv1.Step_STEP_KEYS)), Among: s.among, Threshold: s.threshold,
+		Share: s.share}
 }

@@ -159,6 +159,8 @@ type Round struct {
 	Among int `json:"among,omitempty"`
 	// the fewest updates in a sum that is unmasked; 0 when Among is
 	Threshold int `json:"threshold,omitempty"`
+	// its largest possible share of such a sum, colluders left out; 0 when Among is
+	Share float64 `json:"share,omitempty"`
 }
 
 // Rounds returns the rounds of all sessions, sorted by job.

@@ -140,7 +140,7 @@ func (j *Journal) sending(
 		Mechanism: p.Noise, Outcome: OutcomePending,
 	}
 	if p.Masked {
-		s.Policy, s.Among, s.Threshold = mechanism.Masked, p.Among, p.Threshold
+		s.Policy, s.Among, s.Threshold, s.Share = mechanism.Masked, p.Among, p.Threshold, p.Share
 	}
 	if old, ok := j.find(s.Job, s.Round, s.Attempt, s.Update); ok && old.Outcome != OutcomeRefused &&
 		j.isComplete() {

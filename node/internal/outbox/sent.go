@@ -19,9 +19,11 @@ type Sent struct {
 	Policy string `json:"policy"`
 	// of a masked update: the number of nodes that masked together, and the fewest updates in a sum
 	// that can be unmasked; 0 if the node restarted before it sent the update
-	Among     int    `json:"among,omitempty"`
-	Threshold int    `json:"threshold,omitempty"`
-	Mechanism string `json:"mechanism"` // added noise: none or gaussian
+	Among     int `json:"among,omitempty"`
+	Threshold int `json:"threshold,omitempty"`
+	// likewise: the node's largest possible share of that sum, colluders left out
+	Share     float64 `json:"share,omitempty"`
+	Mechanism string  `json:"mechanism"` // added noise: none or gaussian
 	// L2 norm to which the update was clipped; 0: not clipped
 	Clip    float64 `json:"clip"`
 	Outcome string  `json:"outcome"` // one of the constants below
@@ -55,4 +57,5 @@ type Protection struct {
 	Clip             float64
 	Masked           bool
 	Among, Threshold int
+	Share            float64
 }

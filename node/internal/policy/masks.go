@@ -20,7 +20,7 @@ import (
 // Masks returns the weakest masks that the owner accepts.
 func (p Rules) Masks() mechanism.Masks {
 	keys := mechanism.Privacy{Updates: p.Updates, HideAmong: p.HideAmong, Colluders: p.Colluders}
-	if p.HideAmong != 0 || p.Colluders != 0 || p.pinned() {
+	if p.HideAmong != 0 || p.Colluders != 0 || p.pinned() || p.MaxShare != 0 {
 		keys.Updates = mechanism.Masked
 	}
 	return mechanism.MasksOf(keys)
@@ -33,11 +33,13 @@ func (p Rules) checkUpdates() error {
 	switch {
 	case p.Updates != "" && p.Updates != mechanism.Masked && (p.Updates != mechanism.Plain || m.On):
 		return setting.Errorf("Policy.Updates",
-			" is %.40q, want masked, or plain without hide_among, colluders and peers", p.Updates)
+			" is %.40q, want masked, or plain without hide_among, colluders, peers and max_share",
+			p.Updates)
 	case !m.On:
 		return nil
 	}
-	return cmp.Or(setting.Within("Policy.HideAmong", float64(m.HideAmong), 2, secagg.MaxGroup),
+	return cmp.Or(setting.Within("Policy.MaxShare", cmp.Or(p.MaxShare, 1), 1.0/secagg.MaxGroup, 1),
+		setting.Within("Policy.HideAmong", float64(m.HideAmong), 2, secagg.MaxGroup),
 		setting.Within("Policy.Colluders", float64(m.Colluders), 0,
 			float64(secagg.MaxGroup-m.HideAmong)))
 }
@@ -125,6 +127,8 @@ type MaskPolicy struct {
 	HideAmong int `json:"hide_among"`
 	Colluders int `json:"colluders"`
 	Peers     int `json:"peers"` // number of pinned peers; 0: none, or Trouble says why not
+	// the largest part of a sum that the node may be; 0: any
+	MaxShare float64 `json:"max_share,omitempty"`
 	// why the node can take part in no job
 	Trouble string `json:"trouble,omitempty"`
 }
@@ -135,7 +139,8 @@ func (p Rules) MaskPolicy(key ed25519.PublicKey) *MaskPolicy {
 		return nil
 	}
 	d, err := p.Demand(fedavg.Privacy{}, key)
-	m := &MaskPolicy{HideAmong: d.HideAmong, Colluders: d.Colluders, Peers: len(d.Peers)}
+	m := &MaskPolicy{HideAmong: d.HideAmong, Colluders: d.Colluders, Peers: len(d.Peers),
+		MaxShare: p.MaxShare}
 	if err = cmp.Or(err, enoughPeers(d)); err != nil {
 		m.Trouble = err.Error()
 	}

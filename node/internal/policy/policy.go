@@ -38,6 +38,9 @@ type Policy struct {
 	// file with a line from choir node fingerprint for each peer that the node counts on; it counts
 	// all other nodes as colluders. It is read again for each round
 	Peers string `json:"peers,omitempty" yaml:"peers"`
+	// the node leaves a masked round in which its weight could be a larger part of the sum, such as
+	// 0.6; it implies updates: masked
+	MaxShare float64 `json:"max_share,omitempty" yaml:"max_share" usual:"no limit"`
 }
 
 // Overlap returns what becomes of an import that overlaps an earlier one without a key. Unless the

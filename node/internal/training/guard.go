@@ -51,13 +51,13 @@ func (plain) mark(*Spec) []byte           { return nil }
 
 func (plain) checkCount(w *Trainer, job *Spec, schema *data.Schema) error {
 	n, err := w.countRows(schema, store.Train)
-	if most := w.Examples.Budget().Limit(schema, store.Train); err == nil &&
-		int64(most) < job.MinimumExamples {
+	most := w.Examples.Budget().Limit(schema, store.Train)
+	if err == nil && int64(most) < job.MinimumExamples {
 		return refusal.New(fmt.Sprintf("job %s needs at least %d training examples, but round_rows in "+
 			"this node's configuration is %d", job.Name, job.MinimumExamples, most),
 			fmt.Sprintf("it trains on fewer than %d examples", job.MinimumExamples))
 	}
-	if err == nil && int64(n) < job.MinimumExamples {
+	if err == nil && w.toldRows(job, schema, min(n, most)) < job.MinimumExamples {
 		err = refusal.New(fmt.Sprintf("job %s needs at least %d training examples, but this node has %d",
 			job.Name, job.MinimumExamples, n),
 			fmt.Sprintf("it has fewer than %d training examples", job.MinimumExamples))

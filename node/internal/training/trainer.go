@@ -70,6 +70,7 @@ type Trainer struct {
 	cache      fedavg.Cache     // of the slot's examples
 	rows       *examples.Reader // of the present task; nil if its job has no schema
 	source     *store.Snapshot  // that its update came from, until use returns
+	weighed    int64            // training rows of that source in a masked job; 0 if unknown
 }
 
 // IsBusy reports whether the trainer computes now. It is safe for concurrent use.
@@ -123,7 +124,7 @@ func (w *Trainer) Work(
 	defer func() {
 		w.takeBack()
 		leave()
-		w.source = nil
+		w.source, w.weighed = nil, 0
 	}()
 	var u *fedavg.Update
 	w.busy.Store(true)
@@ -188,6 +189,9 @@ func (w *Trainer) computeOnce(
 		w.rows = nil
 	}()
 	w.rows, w.source = rows, rows.Snapshot()
+	if err := w.countWeighed(t, s); err != nil {
+		return nil, err
+	}
 	u, err := s.spec.guard.compute(ctx, w, t, s)
 	if erased := rows.Err(); erased != nil {
 		return nil, erased

@@ -54,7 +54,7 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	if err != nil {
 		return err
 	}
-	work := masking.Work{Task: t.Task, Declared: t.Spec.Declared,
+	work := masking.Work{Task: t.Task, Declared: t.Spec.Declared, MaxShare: w.Trainer.Policy.MaxShare,
 		Bytes: training.HeldBytes(s, t.Task)}
 	if work.Recipients, err = w.Outbox.Recipients(t.Cluster, t.Keys); err != nil {
 		return err
@@ -75,6 +75,10 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 			work.Withheld = true
 		}
 		round := s.At(t.Steps).Round(t.Kind, t.Key.Round, len(t.Candidates))
+		round, err := w.Trainer.Weigh(t, s, round, u)
+		if err != nil {
+			return err
+		}
 		held, err := round.Hold(u, training.NodeSeed(t.Task, w.Trainer.Name))
 		if err != nil {
 			return err

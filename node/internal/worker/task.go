@@ -103,7 +103,7 @@ func (w *Worker) send(
 		Masked: declared.Masks.On}
 	if t.Grouped {
 		round, _ := w.Sessions.Find(t.Key)
-		p.Among, p.Threshold = round.Among, round.Threshold
+		p.Among, p.Threshold, p.Share = round.Among, round.Threshold, round.Share
 	}
 	return w.Outbox.Send(ctx, outbox.Delivery{Task: t.Task, TimeLeft: t.TimeLeft(), Header: h,
 		Payload: payload, To: to, Protection: p, Disk: w.Fetcher.Cache.TransfersFor(t.Task),

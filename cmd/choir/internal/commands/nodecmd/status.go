@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/format"
+	"choir.example/internal/job/weight"
 	"choir.example/internal/mechanism"
 	"choir.example/node"
 )
@@ -116,6 +119,10 @@ func printMasks(out io.Writer, s *node.Status) {
 	if m := s.Masks; m != nil {
 		fmt.Fprintf(out, "sends only masked updates (hide_among %d, colluders %d), and pins %s\n",
 			m.HideAmong, m.Colluders, format.Count(m.Peers, "peer"))
+		if m.MaxShare > 0 {
+			fmt.Fprintf(out, "leaves a round in which it could be more than %.4g %% of the sum\n",
+				100*m.MaxShare)
+		}
 		if m.Trouble != "" {
 			fmt.Fprintln(out, "can take part in no job:", m.Trouble)
 		}
@@ -123,6 +130,21 @@ func printMasks(out io.Writer, s *node.Status) {
 	for _, r := range s.Masking {
 		fmt.Fprintf(out, "is at step %s of masked round %d of job %s, attempt %d\n", r.Step, r.Round,
 			r.Job, r.Attempt)
+	}
+	printShares(out, s.Sent)
+}
+
+// printShares names the jobs whose last masked update could be most of its sum.
+func printShares(out io.Writer, sent []node.Sent) {
+	last := map[string]float64{}
+	for _, x := range sent {
+		last[x.Job] = cmp.Or(x.Share, last[x.Job])
+	}
+	for _, job := range slices.Sorted(maps.Keys(last)) {
+		if last[job] > weight.Dominant {
+			fmt.Fprintf(out, "can be %d %% of a masked sum of job %s, so masks hide little; weight_cap "+
+				"in the job lowers that, and policy.max_share enforces it\n", weight.Percent(last[job]), job)
+		}
 	}
 }
 
@@ -134,6 +156,9 @@ func printSent(t *cli.Terminal, s *node.Status) error {
 	for _, x := range s.Sent {
 		if x.Among > 0 {
 			x.Policy += fmt.Sprintf(" among %d, threshold %d", x.Among, x.Threshold)
+		}
+		if x.Share > 0 {
+			x.Policy += fmt.Sprintf(", share ≤ %d %%", weight.Percent(x.Share))
 		}
 		tab.Add(x.Time.UTC().Format(time.RFC3339), x.Job, fmt.Sprintf("%d.%d", x.Round, x.Attempt),
 			x.Kind, x.Bytes, x.Policy, x.Mechanism, x.Clip, x.Outcome, x.Update[:min(len(x.Update), 16)])

@@ -1,0 +1,70 @@
+package training
+
+import (
+	"fmt"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/weight"
+	"choir.example/model/data"
+	"choir.example/node/internal/masking"
+	"choir.example/node/store"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Weigh gives a masked update the node's public weight, while Work's use runs. That is one coarse
+// number for rounds of all kinds. A private job's weight stays: it is a noised count.
+func (w *Trainer) Weigh(
+	t Task, s *ParsedJob, round encoding.Round, u *fedavg.Update,
+) (encoding.Round, error) {
+	if t.Spec.IsPrivate() {
+		return round, nil
+	}
+	rows, atLeast := max(w.weighed, round.Rows(u)), false
+	if w.weighed == 0 { // only the update tells
+		atLeast = rows >= t.Job.WeightCap || t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE
+	} else if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
+		rows = w.weighed
+	}
+	public, err := w.Records.Weigh(counted(t.Spec, s.Schema), rows, atLeast)
+	if err != nil {
+		return round, fmt.Errorf("record the public weight: %w", err)
+	}
+	return round.Weigh(u, public, w.Policy.MaxShare > 0 && s.Schema != nil), nil
+}
+
+// countWeighed counts the training rows of a masked task. weight_cap alone limits neither tallies
+// nor evaluations. So if the owner bounds the node's share, a tally reads no more rows than the
+// cap, and an evaluation the same part of the validation rows.
+func (w *Trainer) countWeighed(t *choirv1.Task, s *ParsedJob) error {
+	if !s.Masks().On || s.spec.IsPrivate() {
+		return nil
+	}
+	rows, err := w.rows.Count(store.Train)
+	w.weighed = int64(rows)
+	if err != nil || w.Policy.MaxShare == 0 || w.weighed <= t.Job.WeightCap {
+		return err
+	}
+	validation, err := w.rows.Count(store.Validation)
+	w.rows.Limit(store.Validation, int(max(int64(validation)*t.Job.WeightCap/w.weighed, 1)))
+	if t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && s.Counts(t.Key.Round) {
+		w.rows.Limit(store.Train, int(t.Job.WeightCap))
+	}
+	return err
+}
+
+// toldRows returns the number of training rows by which a node meets a job's minimum_examples.
+// Under masks that is its public weight, or else refusals would count its rows.
+func (w *Trainer) toldRows(job *Spec, schema *data.Schema, rows int) int64 {
+	if !job.Declared.Masks.On || rows < weight.Least {
+		return int64(rows)
+	}
+	return max(w.Records.Weight(counted(job, schema), int64(rows)), int64(rows))
+}
+
+func counted(job *Spec, schema *data.Schema) masking.Counted {
+	if schema == nil {
+		return masking.Counted{Schema: job.Model}
+	}
+	return masking.Counted{Table: schema.Name, Schema: fmt.Sprintf("%x", schema.Digest())}
+}
