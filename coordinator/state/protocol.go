@@ -181,6 +181,10 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 	"choir.v1.AbandonRound.skip":     protocol.V3,
 	"choir.v1.AbandonRound.wrapped":  protocol.V3,
 
+	"choir.v1.GroupTerms.share": protocol.V4,
+	"choir.v1.Share.node":       protocol.V4,
+	"choir.v1.Share.ppm":        protocol.V4,
+
 	"choir.v1.OpenRound.sets":         protocol.V4,
 	"choir.v1.GroupTerms.sets":        protocol.V4,
 	"choir.v1.CloseRound.sets":        protocol.V4,

@@ -464,6 +464,7 @@ type SucceedReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Spent         []byte                 `protobuf:"bytes,1,opt,name=spent,proto3" json:"spent,omitempty"`     // dp.Account in JSON: what the log shows for the rows
 	Entered       []string               `protobuf:"bytes,2,rep,name=entered,proto3" json:"entered,omitempty"` // jobs without a window whose entry they have paid
+	Jobs          []byte                 `protobuf:"bytes,3,opt,name=jobs,proto3" json:"jobs,omitempty"`       // protect.Paid by job, in JSON; older coordinators do not say
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -508,6 +509,13 @@ func (x *SucceedReply) GetSpent() []byte {
 func (x *SucceedReply) GetEntered() []string {
 	if x != nil {
 		return x.Entered
+	}
+	return nil
+}
+
+func (x *SucceedReply) GetJobs() []byte {
+	if x != nil {
+		return x.Jobs
 	}
 	return nil
 }
@@ -8602,6 +8610,7 @@ type GroupStatus struct {
 	Sharers       uint32                 `protobuf:"varint,5,opt,name=sharers,proto3" json:"sharers,omitempty"`
 	Survivors     uint32                 `protobuf:"varint,6,opt,name=survivors,proto3" json:"survivors,omitempty"`
 	Counted       bool                   `protobuf:"varint,7,opt,name=counted,proto3" json:"counted,omitempty"` // the round is closed, and the group is in its sum
+	Share         *Share                 `protobuf:"bytes,70,opt,name=share,proto3" json:"share,omitempty"`     // absent before protocol 4
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8683,6 +8692,13 @@ func (x *GroupStatus) GetCounted() bool {
 		return x.Counted
 	}
 	return false
+}
+
+func (x *GroupStatus) GetShare() *Share {
+	if x != nil {
+		return x.Share
+	}
+	return nil
 }
 
 type StatusRequest struct {
@@ -11743,11 +11759,65 @@ func (x *FixGroups) GetUnit() int64 {
 	return 0
 }
 
+// Share is the largest part of a group's sum that one member can be, by the announced weights.
+type Share struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Ppm           uint32                 `protobuf:"varint,2,opt,name=ppm,proto3" json:"ppm,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Share) Reset() {
+	*x = Share{}
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Share) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Share) ProtoMessage() {}
+
+func (x *Share) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Share.ProtoReflect.Descriptor instead.
+func (*Share) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+}
+
+func (x *Share) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Share) GetPpm() uint32 {
+	if x != nil {
+		return x.Ppm
+	}
+	return 0
+}
+
 type GroupTerms struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Threshold     uint32                 `protobuf:"varint,1,opt,name=threshold,proto3" json:"threshold,omitempty"`
 	HideAmong     uint32                 `protobuf:"varint,2,opt,name=hide_among,json=hideAmong,proto3" json:"hide_among,omitempty"`
 	Colluders     uint32                 `protobuf:"varint,3,opt,name=colluders,proto3" json:"colluders,omitempty"`
+	Share         *Share                 `protobuf:"bytes,70,opt,name=share,proto3" json:"share,omitempty"`
 	Sets          []uint64               `protobuf:"varint,4,rep,packed,name=sets,proto3" json:"sets,omitempty"` // fixed sets within the group; bit i stands for its i-th member
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -11755,7 +11825,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11767,7 +11837,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11780,7 +11850,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -11804,6 +11874,13 @@ func (x *GroupTerms) GetColluders() uint32 {
 	return 0
 }
 
+func (x *GroupTerms) GetShare() *Share {
+	if x != nil {
+		return x.Share
+	}
+	return nil
+}
+
 func (x *GroupTerms) GetSets() []uint64 {
 	if x != nil {
 		return x.Sets
@@ -11824,7 +11901,7 @@ type SetEvaluation struct {
 
 func (x *SetEvaluation) Reset() {
 	*x = SetEvaluation{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11836,7 +11913,7 @@ func (x *SetEvaluation) String() string {
 func (*SetEvaluation) ProtoMessage() {}
 
 func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11849,7 +11926,7 @@ func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
 func (*SetEvaluation) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *SetEvaluation) GetGroup() uint32 {
@@ -11894,7 +11971,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11906,7 +11983,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11919,7 +11996,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -11965,7 +12042,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11977,7 +12054,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11990,7 +12067,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -12053,7 +12130,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12065,7 +12142,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12078,7 +12155,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *Accepted) GetNode() string {
@@ -12114,7 +12191,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12126,7 +12203,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12139,7 +12216,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -12183,7 +12260,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12195,7 +12272,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12208,7 +12285,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -12272,7 +12349,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12284,7 +12361,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12297,7 +12374,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -12404,7 +12481,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12416,7 +12493,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12429,7 +12506,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -12477,7 +12554,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12489,7 +12566,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12502,7 +12579,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -12573,7 +12650,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12585,7 +12662,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12598,7 +12675,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -12677,7 +12754,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12689,7 +12766,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12702,7 +12779,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -12749,7 +12826,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12761,7 +12838,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12774,7 +12851,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -12793,7 +12870,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12805,7 +12882,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12818,7 +12895,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -12838,7 +12915,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12850,7 +12927,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12863,7 +12940,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -12889,7 +12966,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12901,7 +12978,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12914,7 +12991,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -12933,7 +13010,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12945,7 +13022,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12958,7 +13035,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -12978,7 +13055,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12990,7 +13067,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13003,7 +13080,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -13035,7 +13112,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13047,7 +13124,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13060,7 +13137,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -13124,7 +13201,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13136,7 +13213,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13149,7 +13226,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -13190,7 +13267,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13202,7 +13279,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13215,7 +13292,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -13244,7 +13321,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13256,7 +13333,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13269,7 +13346,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -13308,7 +13385,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13320,7 +13397,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13333,7 +13410,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -13397,7 +13474,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13409,7 +13486,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13422,7 +13499,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *EndJob) GetJob() string {
@@ -13472,7 +13549,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13484,7 +13561,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13497,7 +13574,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -13554,7 +13631,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13566,7 +13643,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13579,7 +13656,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -13614,7 +13691,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13626,7 +13703,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13639,7 +13716,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -13669,7 +13746,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13681,7 +13758,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13694,7 +13771,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -13736,7 +13813,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13748,7 +13825,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13761,7 +13838,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -13790,7 +13867,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13802,7 +13879,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13815,7 +13892,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -13852,7 +13929,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13864,7 +13941,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13877,7 +13954,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *RollBack) GetModel() string {
@@ -13921,7 +13998,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13933,7 +14010,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13946,7 +14023,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -13988,7 +14065,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14000,7 +14077,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14013,7 +14090,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -14040,7 +14117,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14052,7 +14129,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14065,7 +14142,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -14088,7 +14165,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14100,7 +14177,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14113,7 +14190,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -14143,7 +14220,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14155,7 +14232,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14168,7 +14245,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -14203,7 +14280,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14215,7 +14292,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14228,7 +14305,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -14255,7 +14332,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14267,7 +14344,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14280,7 +14357,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -14305,7 +14382,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14317,7 +14394,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14330,7 +14407,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 type ListOrdersRequest struct {
@@ -14343,7 +14420,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14355,7 +14432,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14368,7 +14445,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -14395,7 +14472,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14407,7 +14484,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14420,7 +14497,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -14448,7 +14525,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14460,7 +14537,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14473,7 +14550,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -14508,7 +14585,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14520,7 +14597,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14533,7 +14610,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -14569,7 +14646,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14581,7 +14658,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14594,7 +14671,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -14629,7 +14706,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14641,7 +14718,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14654,7 +14731,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -14688,7 +14765,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14700,7 +14777,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14713,7 +14790,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -14740,7 +14817,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14752,7 +14829,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14765,7 +14842,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -14791,7 +14868,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14803,7 +14880,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14816,7 +14893,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -14837,7 +14914,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14849,7 +14926,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14862,7 +14939,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -14882,7 +14959,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14894,7 +14971,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14907,7 +14984,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -14930,7 +15007,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14942,7 +15019,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14955,7 +15032,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -15005,10 +15082,11 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06end_ms\x18\x04 \x01(\x03R\x05endMs\":\n" +
 	"\x0eSucceedRequest\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x12\x10\n" +
-	"\x03key\x18\x02 \x01(\fR\x03key\">\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\"R\n" +
 	"\fSucceedReply\x12\x14\n" +
 	"\x05spent\x18\x01 \x01(\fR\x05spent\x12\x18\n" +
-	"\aentered\x18\x02 \x03(\tR\aentered\">\n" +
+	"\aentered\x18\x02 \x03(\tR\aentered\x12\x12\n" +
+	"\x04jobs\x18\x03 \x01(\fR\x04jobs\">\n" +
 	"\vSucceedNode\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"\x95\x01\n" +
@@ -15702,7 +15780,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04void\x18\x03 \x01(\bR\x04void\x12\x18\n" +
 	"\aadopted\x18\n" +
 	" \x01(\bR\aadopted\x12\x18\n" +
-	"\awrapped\x18\v \x01(\bR\awrapped\"\xd4\x01\n" +
+	"\awrapped\x18\v \x01(\bR\awrapped\"\xfb\x01\n" +
 	"\vGroupStatus\x12\x1c\n" +
 	"\tthreshold\x18\x01 \x01(\rR\tthreshold\x12\x1d\n" +
 	"\n" +
@@ -15711,7 +15789,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\amembers\x18\x04 \x01(\rR\amembers\x12\x18\n" +
 	"\asharers\x18\x05 \x01(\rR\asharers\x12\x1c\n" +
 	"\tsurvivors\x18\x06 \x01(\rR\tsurvivors\x12\x18\n" +
-	"\acounted\x18\a \x01(\bR\acounted\"R\n" +
+	"\acounted\x18\a \x01(\bR\acounted\x12%\n" +
+	"\x05share\x18F \x01(\v2\x0f.choir.v1.ShareR\x05share\"R\n" +
 	"\rStatusRequest\x12 \n" +
 	"\vunconfirmed\x18\x01 \x01(\bR\vunconfirmed\x12\x1f\n" +
 	"\volder_nodes\x18\x02 \x01(\bR\n" +
@@ -15972,13 +16051,17 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04blob\x18\x03 \x01(\fR\x04blob\x12\x19\n" +
 	"\bgroup_of\x18\x04 \x03(\rR\agroupOf\x12,\n" +
 	"\x06groups\x18\x05 \x03(\v2\x14.choir.v1.GroupTermsR\x06groups\x12\x12\n" +
-	"\x04unit\x18\x06 \x01(\x03R\x04unit\"{\n" +
+	"\x04unit\x18\x06 \x01(\x03R\x04unit\"-\n" +
+	"\x05Share\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x10\n" +
+	"\x03ppm\x18\x02 \x01(\rR\x03ppm\"\xa2\x01\n" +
 	"\n" +
 	"GroupTerms\x12\x1c\n" +
 	"\tthreshold\x18\x01 \x01(\rR\tthreshold\x12\x1d\n" +
 	"\n" +
 	"hide_among\x18\x02 \x01(\rR\thideAmong\x12\x1c\n" +
-	"\tcolluders\x18\x03 \x01(\rR\tcolluders\x12\x12\n" +
+	"\tcolluders\x18\x03 \x01(\rR\tcolluders\x12%\n" +
+	"\x05share\x18F \x01(\v2\x0f.choir.v1.ShareR\x05share\x12\x12\n" +
 	"\x04sets\x18\x04 \x03(\x04R\x04sets\"o\n" +
 	"\rSetEvaluation\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x18\n" +
@@ -16339,7 +16422,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 204)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 205)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -16492,62 +16575,63 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*Prices)(nil),                    // 148: choir.v1.Prices
 	(*OpenRound)(nil),                 // 149: choir.v1.OpenRound
 	(*FixGroups)(nil),                 // 150: choir.v1.FixGroups
-	(*GroupTerms)(nil),                // 151: choir.v1.GroupTerms
-	(*SetEvaluation)(nil),             // 152: choir.v1.SetEvaluation
-	(*FixSharers)(nil),                // 153: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 154: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 155: choir.v1.Accepted
-	(*CutRound)(nil),                  // 156: choir.v1.CutRound
-	(*Charge)(nil),                    // 157: choir.v1.Charge
-	(*CloseRound)(nil),                // 158: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 159: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 160: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 161: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 162: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 163: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 164: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 165: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 166: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 167: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 168: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 169: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 170: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 171: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 172: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 173: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 174: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 175: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 176: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 177: choir.v1.RenewCoordinator
-	(*AdmitOfficer)(nil),              // 178: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 179: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 180: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 181: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 182: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 183: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 184: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 185: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 186: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 187: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 188: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 189: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 190: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 191: choir.v1.ListOrdersReply
-	(*OrderStatus)(nil),               // 192: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 193: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 194: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 195: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 196: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 197: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 198: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 199: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 200: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 201: choir.v1.Baseline
-	nil,                               // 202: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 203: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 204: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 205: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 206: choir.v1.CreateToken.LabelsEntry
+	(*Share)(nil),                     // 151: choir.v1.Share
+	(*GroupTerms)(nil),                // 152: choir.v1.GroupTerms
+	(*SetEvaluation)(nil),             // 153: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 154: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 155: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 156: choir.v1.Accepted
+	(*CutRound)(nil),                  // 157: choir.v1.CutRound
+	(*Charge)(nil),                    // 158: choir.v1.Charge
+	(*CloseRound)(nil),                // 159: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 160: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 161: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 162: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 163: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 164: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 165: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 166: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 167: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 168: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 169: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 170: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 171: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 172: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 173: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 174: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 175: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 176: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 177: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 178: choir.v1.RenewCoordinator
+	(*AdmitOfficer)(nil),              // 179: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 180: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 181: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 182: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 183: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 184: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 185: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 186: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 187: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 188: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 189: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 190: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 191: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 192: choir.v1.ListOrdersReply
+	(*OrderStatus)(nil),               // 193: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 194: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 195: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 196: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 197: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 198: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 199: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 200: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 201: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 202: choir.v1.Baseline
+	nil,                               // 203: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 204: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 205: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 206: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 207: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	5,   // 0: choir.v1.LearntReply.releases:type_name -> choir.v1.LearntRelease
@@ -16555,7 +16639,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	17,  // 2: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	142, // 3: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	22,  // 4: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	202, // 5: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	203, // 5: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	22,  // 6: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	29,  // 7: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	22,  // 8: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -16572,7 +16656,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	36,  // 19: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	34,  // 20: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	36,  // 21: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	194, // 22: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	195, // 22: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
 	33,  // 23: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
 	22,  // 24: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
 	22,  // 25: choir.v1.Task.key:type_name -> choir.v1.RoundKey
@@ -16607,11 +16691,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	60,  // 54: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
 	61,  // 55: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
 	61,  // 56: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	203, // 57: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	204, // 57: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	66,  // 58: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	204, // 59: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	205, // 59: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	71,  // 60: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	205, // 61: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	206, // 61: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	75,  // 62: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	25,  // 63: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	73,  // 64: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
@@ -16619,10 +16703,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	73,  // 66: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
 	82,  // 67: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
 	89,  // 68: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	176, // 69: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	177, // 69: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
 	90,  // 70: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	176, // 71: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	176, // 72: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	177, // 71: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	177, // 72: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
 	113, // 73: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
 	110, // 74: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
 	53,  // 75: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
@@ -16638,213 +16722,215 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	116, // 85: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
 	2,   // 86: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
 	117, // 87: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	120, // 88: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	22,  // 89: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	36,  // 90: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	22,  // 91: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 92: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	133, // 93: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	133, // 94: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	132, // 95: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	131, // 96: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	129, // 97: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	27,  // 98: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	24,  // 99: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	25,  // 100: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	20,  // 101: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	141, // 102: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	143, // 103: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	144, // 104: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	145, // 105: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	146, // 106: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	149, // 107: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	154, // 108: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	156, // 109: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	157, // 110: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	158, // 111: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	160, // 112: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	161, // 113: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	162, // 114: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	174, // 115: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	163, // 116: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	164, // 117: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	168, // 118: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	169, // 119: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	170, // 120: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	171, // 121: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	173, // 122: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	175, // 123: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	177, // 124: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	178, // 125: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	185, // 126: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	179, // 127: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	180, // 128: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	140, // 129: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	181, // 130: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	182, // 131: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	183, // 132: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	184, // 133: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	9,   // 134: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	172, // 135: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	150, // 136: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	153, // 137: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	186, // 138: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	187, // 139: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	165, // 140: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	139, // 141: choir.v1.Command.act:type_name -> choir.v1.Act
-	142, // 142: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	21,  // 143: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	206, // 144: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	42,  // 145: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	148, // 146: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	201, // 147: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	147, // 148: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	22,  // 149: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 150: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	150, // 151: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	22,  // 152: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	151, // 153: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	22,  // 154: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	22,  // 155: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	155, // 156: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	22,  // 157: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	22,  // 158: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	22,  // 159: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	60,  // 160: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	159, // 161: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	152, // 162: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	22,  // 163: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	22,  // 164: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	59,  // 165: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	60,  // 166: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	22,  // 167: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	201, // 168: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	176, // 169: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	176, // 170: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	192, // 171: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	193, // 172: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	13,  // 173: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	197, // 174: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	194, // 175: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	10,  // 176: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	12,  // 177: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	18,  // 178: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	13,  // 179: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	23,  // 180: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	45,  // 181: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	48,  // 182: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	52,  // 183: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	55,  // 184: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	38,  // 185: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	62,  // 186: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	64,  // 187: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	67,  // 188: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	69,  // 189: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	76,  // 190: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	78,  // 191: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	80,  // 192: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	83,  // 193: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	87,  // 194: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	91,  // 195: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	93,  // 196: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	95,  // 197: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	85,  // 198: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	97,  // 199: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	99,  // 200: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	108, // 201: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	110, // 202: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	112, // 203: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	112, // 204: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	55,  // 205: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	52,  // 206: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	118, // 207: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	121, // 208: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	101, // 209: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	103, // 210: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	198, // 211: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	107, // 212: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	106, // 213: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	105, // 214: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	122, // 215: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	124, // 216: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	188, // 217: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	190, // 218: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	195, // 219: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	3,   // 220: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	166, // 221: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	199, // 222: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	15,  // 223: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	7,   // 224: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	31,  // 225: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	126, // 226: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	53,  // 227: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	52,  // 228: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	128, // 229: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	134, // 230: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	136, // 231: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	40,  // 232: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	11,  // 233: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	11,  // 234: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	19,  // 235: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	14,  // 236: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	30,  // 237: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	47,  // 238: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	49,  // 239: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	53,  // 240: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	56,  // 241: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	39,  // 242: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	63,  // 243: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	65,  // 244: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	68,  // 245: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	70,  // 246: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	77,  // 247: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	79,  // 248: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	81,  // 249: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	84,  // 250: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	88,  // 251: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	92,  // 252: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	94,  // 253: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	96,  // 254: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	86,  // 255: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	98,  // 256: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	100, // 257: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	109, // 258: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	111, // 259: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	113, // 260: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	113, // 261: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	56,  // 262: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	53,  // 263: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	119, // 264: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	53,  // 265: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	102, // 266: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	104, // 267: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	53,  // 268: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	56,  // 269: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	56,  // 270: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	111, // 271: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	123, // 272: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	125, // 273: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	189, // 274: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	191, // 275: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	196, // 276: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	4,   // 277: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	167, // 278: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	200, // 279: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	16,  // 280: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	8,   // 281: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	32,  // 282: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	127, // 283: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	54,  // 284: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	53,  // 285: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	130, // 286: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	135, // 287: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	137, // 288: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	41,  // 289: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	233, // [233:290] is the sub-list for method output_type
-	176, // [176:233] is the sub-list for method input_type
-	176, // [176:176] is the sub-list for extension type_name
-	176, // [176:176] is the sub-list for extension extendee
-	0,   // [0:176] is the sub-list for field type_name
+	151, // 88: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	120, // 89: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	22,  // 90: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	36,  // 91: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	22,  // 92: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 93: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	133, // 94: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	133, // 95: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	132, // 96: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	131, // 97: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	129, // 98: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	27,  // 99: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	24,  // 100: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	25,  // 101: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	20,  // 102: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	141, // 103: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	143, // 104: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	144, // 105: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	145, // 106: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	146, // 107: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	149, // 108: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	155, // 109: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	157, // 110: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	158, // 111: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	159, // 112: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	161, // 113: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	162, // 114: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	163, // 115: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	175, // 116: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	164, // 117: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	165, // 118: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	169, // 119: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	170, // 120: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	171, // 121: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	172, // 122: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	174, // 123: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	176, // 124: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	178, // 125: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	179, // 126: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	186, // 127: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	180, // 128: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	181, // 129: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	140, // 130: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	182, // 131: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	183, // 132: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	184, // 133: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	185, // 134: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	9,   // 135: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	173, // 136: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	150, // 137: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	154, // 138: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	187, // 139: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	188, // 140: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	166, // 141: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	139, // 142: choir.v1.Command.act:type_name -> choir.v1.Act
+	142, // 143: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	21,  // 144: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	207, // 145: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	42,  // 146: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	148, // 147: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	202, // 148: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	147, // 149: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	22,  // 150: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 151: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	150, // 152: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	22,  // 153: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	152, // 154: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	151, // 155: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	22,  // 156: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	22,  // 157: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	156, // 158: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	22,  // 159: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	22,  // 160: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	22,  // 161: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	60,  // 162: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	160, // 163: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	153, // 164: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	22,  // 165: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	22,  // 166: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	59,  // 167: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	60,  // 168: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	22,  // 169: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	202, // 170: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	177, // 171: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	177, // 172: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	193, // 173: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	194, // 174: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	13,  // 175: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	198, // 176: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	195, // 177: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	10,  // 178: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	12,  // 179: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	18,  // 180: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	13,  // 181: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	23,  // 182: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	45,  // 183: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	48,  // 184: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	52,  // 185: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	55,  // 186: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	38,  // 187: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	62,  // 188: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	64,  // 189: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	67,  // 190: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	69,  // 191: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	76,  // 192: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	78,  // 193: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	80,  // 194: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	83,  // 195: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	87,  // 196: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	91,  // 197: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	93,  // 198: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	95,  // 199: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	85,  // 200: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	97,  // 201: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	99,  // 202: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	108, // 203: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	110, // 204: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	112, // 205: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	112, // 206: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	55,  // 207: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	52,  // 208: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	118, // 209: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	121, // 210: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	101, // 211: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	103, // 212: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	199, // 213: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	107, // 214: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	106, // 215: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	105, // 216: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	122, // 217: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	124, // 218: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	189, // 219: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	191, // 220: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	196, // 221: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	3,   // 222: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	167, // 223: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	200, // 224: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	15,  // 225: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	7,   // 226: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	31,  // 227: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	126, // 228: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	53,  // 229: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	52,  // 230: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	128, // 231: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	134, // 232: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	136, // 233: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	40,  // 234: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	11,  // 235: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	11,  // 236: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	19,  // 237: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	14,  // 238: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	30,  // 239: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	47,  // 240: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	49,  // 241: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	53,  // 242: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	56,  // 243: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	39,  // 244: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	63,  // 245: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	65,  // 246: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	68,  // 247: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	70,  // 248: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	77,  // 249: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	79,  // 250: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	81,  // 251: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	84,  // 252: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	88,  // 253: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	92,  // 254: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	94,  // 255: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	96,  // 256: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	86,  // 257: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	98,  // 258: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	100, // 259: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	109, // 260: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	111, // 261: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	113, // 262: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	113, // 263: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	56,  // 264: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	53,  // 265: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	119, // 266: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	53,  // 267: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	102, // 268: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	104, // 269: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	53,  // 270: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	56,  // 271: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	56,  // 272: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	111, // 273: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	123, // 274: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	125, // 275: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	190, // 276: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	192, // 277: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	197, // 278: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	4,   // 279: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	168, // 280: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	201, // 281: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	16,  // 282: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	8,   // 283: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	32,  // 284: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	127, // 285: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	54,  // 286: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	53,  // 287: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	130, // 288: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	135, // 289: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	137, // 290: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	41,  // 291: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	235, // [235:292] is the sub-list for method output_type
+	178, // [178:235] is the sub-list for method input_type
+	178, // [178:178] is the sub-list for extension type_name
+	178, // [178:178] is the sub-list for extension extendee
+	0,   // [0:178] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -16918,7 +17004,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   204,
+			NumMessages:   205,
 			NumExtensions: 0,
 			NumServices:   16,
 		},
