@@ -16,7 +16,7 @@ import (
 
 const (
 	gatherConfirmations = time.Second // how long the first one waits for others
-	confirmationsAtOnce = 400         // of at most 160 bytes each, so that they fit into a command
+	confirmationsAtOnce = 280         // of at most 220 bytes each, so that they fit into a command
 )
 
 // confirmations are nodes' answers to orders, on their way to the log. They are only in memory: a
@@ -39,7 +39,7 @@ func (q *confirmations) add(s *state.State, node string, encoded [][]byte) error
 		}
 		batch = append(batch, c)
 	}
-	fresh, _ := s.Orders.Sift(batch, s.NodeKey) // a node that restarts repeats itself
+	fresh, _ := s.SiftConfirmations(batch) // a node that restarts repeats itself
 	q.put(fresh)
 	return nil
 }

@@ -69,7 +69,7 @@ func (c nodesService) answer(
 		Over: req.Working != nil && isOver(s, attempt.Of(req.Working.Key), node)}
 	roster := c.offerRoster(node, req, reply)
 	if protocol.Of(req.Protocol) >= protocol.V3 {
-		reply.Orders = orderNews(s.Orders, node)
+		reply.Orders = orderNews(s.Orders, node, s.Speaks())
 	}
 	orders := reply.Orders.GetLast() > req.LastOrder
 	if reply.Task, err = c.taskFor(s, node, req); err != nil {

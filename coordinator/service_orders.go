@@ -82,10 +82,11 @@ func (c ordersService) List(
 			cmp.Or(req.Model, o.Order.Model) != o.Order.Model {
 			continue
 		}
-		one := &choirv1.OrderStatus{Record: audit.Encode(o.Order), Asked: uint32(len(o.Asked))}
+		one := &choirv1.OrderStatus{Record: audit.Encode(o.Order), Asked: uint32(len(o.Asked)),
+			Checked: o.Checked()}
 		for _, node := range o.Outstanding() {
 			one.Outstanding = append(one.Outstanding, &choirv1.OutstandingNode{Name: node,
-				Outcome: o.Answers[node].Outcome, Revoked: s.Nodes[node].Revoked})
+				Outcome: o.Answers[node].Outcome, Gaps: o.Answers[node].Gaps, Revoked: s.Nodes[node].Revoked})
 		}
 		reply.Orders = append(reply.Orders, one)
 	}
@@ -113,7 +114,7 @@ func (c ordersService) Sync(
 		own = slices.DeleteFunc(slices.Clone(own),
 			func(o audit.OrderState) bool { return o.Order.Action != audit.OrderRecall })
 	}
-	reply := &choirv1.SyncOrdersReply{News: orderNews(own, who.Name)}
+	reply := &choirv1.SyncOrdersReply{News: orderNews(own, who.Name, s.Speaks())}
 	for _, o := range own {
 		_, known := slices.BinarySearch(req.Known, o.Order.Number)
 		if known || !o.Order.IsFor(who.Name) || len(reply.Orders) == ordersAtOnce {
@@ -145,13 +146,13 @@ func (c ordersService) proveOrder(
 }
 
 // orderNews sums up the orders for a node. It is nil if there are none.
-func orderNews(all audit.Orders, node string) (news *choirv1.OrderNews) {
+func orderNews(all audit.Orders, node string, speaks uint32) (news *choirv1.OrderNews) {
 	for _, o := range all {
 		if !o.Order.IsFor(node) {
 			continue
 		}
 		if news == nil {
-			news = &choirv1.OrderNews{}
+			news = &choirv1.OrderNews{Protocol: speaks}
 		}
 		news.Count, news.Last = news.Count+1, o.Order.Number
 		if o.Answers[node].Outcome == "" && o.Asks(node) && len(news.Unanswered) < maxUnanswered {

@@ -23,7 +23,7 @@ func TestNextItem(t *testing.T) {
 unit: purchase
 label: item
 columns:
-  - {name: customer, kind: id, hashed: true, max: 100000, owner: true, required: true}
+  - {name: customer, kind: id, hashed: true, owner: true, required: true}
   - {name: at, kind: time, required: true}
   - {name: history, kind: sequence, length: 8, max: 12, of: item, by: customer}
   - {name: item, kind: id, min: 1, max: 12, required: true}

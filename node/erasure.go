@@ -41,9 +41,10 @@ func (n *Node) CancelErasures(ctx context.Context, orders []uint64) ([]Erasure, 
 // tables with an owner column, and remembered predictions.
 func (n *Node) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
 	o, err := n.eraser.Show(ctx, id)
-	if err != nil || o.Count() == 0 {
-		return o, err
+	if err != nil {
+		return nil, err
 	}
+	// It asks even without rows, or the call would tell a coordinator that the node has the owner.
 	if all, err := n.client.AskLearnt(ctx); err != nil {
 		o.ReleasesUnknown = err.Error()
 	} else {
@@ -53,9 +54,16 @@ func (n *Node) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
 }
 
 // EraseOwner destroys what ShowOwner returns, and keeps the owner's earlier rows out from then on.
-// It returns their numbers. The node need not run. See docs/how-to/retention.md for what remains.
+// It returns their numbers, and the gaps that it could not reach. The node need not run. See
+// docs/how-to/retention.md for what remains.
 func (n *Node) EraseOwner(ctx context.Context, id string) (*store.Owned, error) {
 	return n.eraser.Erase(ctx, id)
+}
+
+// EraseOwnerless destroys the rows that lack an owner in tables with an owner column, and forgets
+// such predictions. It returns their numbers. Without confirm it only counts them.
+func (n *Node) EraseOwnerless(ctx context.Context, confirm bool) (*store.Owned, error) {
+	return n.eraser.Ownerless(ctx, confirm)
 }
 
 // LiftTombstone lets rows of an erased owner in again. See store.Tables.Lift.
@@ -91,6 +99,9 @@ func (n *Node) serveRetention(mux *http.ServeMux) {
 		func(ctx context.Context, q forgetRequest) (any, error) { return n.ShowOwner(ctx, q.Owner) })
 	handle("erase",
 		func(ctx context.Context, q forgetRequest) (any, error) { return n.EraseOwner(ctx, q.Owner) })
+	handle("ownerless", func(ctx context.Context, q forgetRequest) (any, error) {
+		return n.EraseOwnerless(ctx, q.Confirm)
+	})
 	handle("lift", func(ctx context.Context, q forgetRequest) (any, error) {
 		return n.LiftTombstone(ctx, q.Owner, q.Earlier)
 	})
@@ -121,6 +132,11 @@ func (c *Controller) ShowOwner(ctx context.Context, id string) (*store.Owned, er
 // EraseOwner is Node.EraseOwner for a running node.
 func (c *Controller) EraseOwner(ctx context.Context, id string) (*store.Owned, error) {
 	return askToForget[*store.Owned](ctx, c, "erase", forgetRequest{Owner: id})
+}
+
+// EraseOwnerless is Node.EraseOwnerless for a running node.
+func (c *Controller) EraseOwnerless(ctx context.Context, confirm bool) (*store.Owned, error) {
+	return askToForget[*store.Owned](ctx, c, "ownerless", forgetRequest{Confirm: confirm})
 }
 
 // LiftTombstone is Node.LiftTombstone for a running node.

@@ -204,7 +204,7 @@ func (n *Node) connectWorker() {
 func (n *Node) openErasure(machine func() time.Time) error {
 	n.eraser = &erasure.Eraser{Tables: n.tables, Server: n.server, Log: n.deps.Log, Now: n.deps.Now,
 		Busy:      func() bool { return n.trainer.IsBusy() || n.sessions.Held("") > 0 },
-		DropState: n.trainer.StrategyState.DropAll}
+		DropState: n.trainer.StrategyState.DropAll, TrainerData: n.trainer.Programs.MayReadOwnData()}
 	n.erasures = &erasure.Queue{Config: n.cfg.Erasures, Rows: n.eraser, Log: n.deps.Log,
 		Confirm: n.orders.Confirm}
 	n.orders.Obey[audit.OrderErase] = n.erasures.Take

@@ -74,6 +74,21 @@ func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 	return nil
 }
 
+// SiftConfirmations is Orders.Sift under the protocol in force.
+func (s *State) SiftConfirmations(batch []audit.Confirmation) ([]audit.Confirmation, error) {
+	var early error
+	batch = slices.DeleteFunc(slices.Clone(batch), func(c audit.Confirmation) bool {
+		if c.Gaps == "" || s.Speaks() >= protocol.V4 {
+			return false
+		}
+		early = fmt.Errorf("confirmation of order %d by node %.64q: its gaps need protocol 4", c.Order,
+			c.Node)
+		return true
+	})
+	fresh, refused := s.Orders.Sift(batch, s.NodeKey)
+	return fresh, cmp.Or(early, refused)
+}
+
 // confirmOrders records the confirmations of a batch that are genuine and new. Several coordinators
 // may have got the same one.
 func (t *transition) confirmOrders(c *choirv1.ConfirmOrders) error {
@@ -82,7 +97,7 @@ func (t *transition) confirmOrders(c *choirv1.ConfirmOrders) error {
 	if err != nil || !ok || len(batch.Confirmations) == 0 {
 		return fmt.Errorf("%w: no record of confirmations", ErrFormat)
 	}
-	fresh, refused := t.Orders.Sift(batch.Confirmations, t.NodeKey)
+	fresh, refused := t.SiftConfirmations(batch.Confirmations)
 	if len(fresh) == 0 {
 		return refused
 	}

@@ -32,6 +32,7 @@ type officerBody struct {
 
 	Awaiting []awaitingRow
 	Orders   []orderRow
+	Advice   []string // about the orders
 	Nodes    []spendingRow
 
 	AwaitingPager, OrderPager, NodePager pager
@@ -58,6 +59,7 @@ func (c *console) officer(r *http.Request, s *state.State) (view, error) {
 		Unit: oversight.Unit}
 	b.Awaiting, b.AwaitingPager = awaiting(r, s, c.now(s))
 	b.Orders, b.OrderPager = openOrders(r, s)
+	b.Advice = advice(s, b.Orders)
 	names := s.NodeNames()
 	b.NodePager = pageBy(r, "nodes", pageRows, len(names))
 	for _, one := range s.Ledger.Spending(cut(b.NodePager, names), b.Delta) {
@@ -109,6 +111,26 @@ func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 		rows = append(rows, orderRow{o, oversight.Some(o.Outstanding, namedNodes)})
 	}
 	return rows, p
+}
+
+// advice says how to close the shown orders, and counts the erasures that were answered under the
+// older rules, which are not open.
+func advice(s *state.State, shown []orderRow) []string {
+	var orders []oversight.Order
+	for _, row := range shown {
+		row.Unchecked = nil
+		orders = append(orders, row.Order)
+	}
+	lines, older := oversight.Advice(orders...), 0
+	for _, o := range s.Orders {
+		if o.Order.Action == audit.OrderErase && len(o.Checked())+len(o.Outstanding()) < len(o.Asked) {
+			older++
+		}
+	}
+	if older > 0 {
+		lines = append(lines, oversight.CountOlder(older), oversight.OlderDone)
+	}
+	return lines
 }
 
 // periodsBody has the periods of one node, newest first.

@@ -48,6 +48,8 @@ type CSV struct {
 	Unlabelled bool `json:"-"`
 	// limits the memory and temporary files of Parquet files, workbooks and images; may be nil
 	Room *Room `json:"-"`
+	// is set before each row is passed on: whether its time is Zoneless, and Zone is empty; may be nil
+	Zoneless *bool `json:"-"`
 
 	// Bad receives every bad row, with all that is wrong in it. The file is then read to the end
 	// before it is rejected for its bad rows. May be nil.
@@ -245,7 +247,8 @@ func matchHeader(s *Schema, header []string, unlabelled bool) ([]int, error) {
 	for k := range s.Columns {
 		if s.Columns[k].Of == "" && !slices.Contains(found, k) &&
 			!(unlabelled && s.Columns[k].Name == s.Label) {
-			return nil, fmt.Errorf("column %q of schema %s is missing", s.Columns[k].Name, s.Name)
+			return nil, errkind.Of(fmt.Errorf("column %q of schema %s is missing", s.Columns[k].Name,
+				s.Name), ErrMissingColumn)
 		}
 	}
 	return columns, nil

@@ -102,7 +102,11 @@ func newReading(name string, s *Schema, how CSV) reading {
 func (f *reading) rows(
 	next func() (line int, row Row, err error), each func(line int, row Row) error,
 ) (Skipped, error) {
+	zoneless, held := f.fields.how.Zoneless, map[*float64]bool{} // gathered rows that are zoneless
 	emit := func(line int, row Row) error {
+		if len(held) > 0 {
+			*zoneless = held[&row[0]]
+		}
 		if err := each(line, row); err != nil {
 			return fmt.Errorf("%s:%d: %w", f.name, line, err)
 		}
@@ -110,7 +114,12 @@ func (f *reading) rows(
 	}
 	take, g := emit, core.NewGathering(f.schema)
 	if g != nil {
-		take = g.Add
+		take = func(line int, row Row) error {
+			if zoneless != nil && *zoneless {
+				held[&row[0]] = true
+			}
+			return g.Add(line, row)
+		}
 	}
 	for {
 		line, row, err := next()
@@ -132,6 +141,9 @@ func (f *reading) rows(
 	}
 	if err := f.doubt(); err != nil || g == nil {
 		return f.skipped, err
+	}
+	if zoneless != nil {
+		*zoneless = false
 	}
 	return f.skipped, g.Each(emit)
 }
@@ -202,7 +214,11 @@ func (f *reading) setText(row Row, k int, text string) error {
 	if math.IsNaN(row[f.places[k]]) {
 		text = ""
 	}
-	return core.SetParts(f.schema, row, f.places, f.fields.times.yearFirst(strings.TrimSpace(text)))
+	text = f.fields.times.yearFirst(strings.TrimSpace(text))
+	if zoneless := f.fields.how.Zoneless; zoneless != nil {
+		*zoneless = f.fields.times.zone == nil && core.Zoneless(text)
+	}
+	return core.SetParts(f.schema, row, f.places, text)
 }
 
 // doubt checks the whole file after the last row. It returns an error if a column's numbers may all
@@ -247,6 +263,9 @@ var ErrLabelWords = errors.New("the label has words of its own")
 // ErrUnknownColumn is wrapped by errors about a column or key that is neither in the schema nor in
 // its Ignore.
 var ErrUnknownColumn = errors.New("the column is not in the schema")
+
+// ErrMissingColumn is wrapped by errors about a header that lacks a column of the schema.
+var ErrMissingColumn = errors.New("the file lacks a column of the schema")
 
 // BadRow is the error for a row that can be left out.
 type BadRow struct {

@@ -14,6 +14,10 @@ func TimeOf(x float64) time.Time {
 	return t
 }
 
+// Zoneless reports whether a text is a date, or a date and time, that names no zone. A time column
+// reads it as UTC, although it may be a local time.
+func Zoneless(text string) bool { return core.Zoneless(text) }
+
 // OwnerHashes is the max of a hashed owner column whose schema names none.
 const OwnerHashes = 1e15
 

@@ -77,7 +77,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 		return nil, err
 	}
 	for i, o := range outcomes {
-		outcomes[i].Undated = p.resent && p.undated[o.row]
+		outcomes[i].Undated, outcomes[i].Zoneless = p.resent && p.undated[o.row], p.zoneless
 	}
 	taken, err := s.addOutcomes(table, own, outcomes, f.Replace, now)
 	if errors.Is(err, store.ErrAnswered) {
@@ -162,12 +162,13 @@ func (s *Server) predicted(f Feedback, id [16]byte, now time.Time) (*prediction,
 		return nil, err
 	}
 	defer done()
-	rows, err := m.rows(in, odd, new(scratch))
+	space := new(scratch)
+	rows, err := m.rows(in, odd, space)
 	if err != nil {
 		return nil, err
 	}
 	p = &prediction{model: m.model, rows: rows, resent: true,
-		undated: undated(m.model.Schema, rows)}
+		undated: undated(m.model.Schema, rows), zoneless: zoneless(m.model.Schema, in, space)}
 	if err := s.readWider(p, m, all, in, odd); err != nil {
 		return nil, err
 	}

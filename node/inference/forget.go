@@ -42,6 +42,8 @@ func (s *Server) Forget(erased *store.Owned, change func() error) error {
 const searchStep = 512
 
 // search adds an owner's predictions to o. With erase it forgets them, and overwrites their inputs.
+// Rows without an owner that go with them still count until their time is up, or the count would
+// tell that the node had the owner.
 func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 	tests := map[knownModel]func(id func() string, at time.Time, row data.Row) bool{}
 	m.mu.Lock()
@@ -53,6 +55,14 @@ func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 			m.mu.Lock()
 		}
 		r := &m.ring[n%uint64(len(m.ring))]
+		if n < m.first { // it was dropped while others had the lock
+			continue
+		}
+		if !o.Nobody {
+			o.OwnerlessPredictions += int(r.orphans)
+		} else if erase {
+			r.orphans = 0
+		}
 		if at, has := m.order[r.id]; !has || at != n || r.width == 0 {
 			continue
 		}
@@ -66,10 +76,12 @@ func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 			tests[k] = o.InPredictions(k.model.Name, schema)
 		}
 		found, id := false, func() string { return hex.EncodeToString(r.id[:]) }
+		before := o.OwnerlessPredictions
 		for row := range slices.Chunk(values, len(values)/int(r.count)) {
 			found = tests[k](id, time.Unix(0, r.at), row) || found
 		}
 		if found && erase {
+			r.orphans = uint16(min(o.OwnerlessPredictions-before, math.MaxUint16))
 			delete(m.order, r.id)
 			clear(m.values(r))
 		}
@@ -88,4 +100,22 @@ func undated(schema *data.Schema, rows []data.Row) []bool {
 		}
 	}
 	return lacks
+}
+
+// zoneless reports whether inputs, which readRows has read into space, have a time as a text that
+// names no zone.
+func zoneless(schema *data.Schema, in inputs, space *scratch) bool {
+	for i := range schema.Columns {
+		c := &schema.Columns[i]
+		if c.Kind != data.Time {
+			continue
+		}
+		k := slices.IndexFunc(in.tensors, func(t Tensor) bool { return t.Name == c.Name })
+		return k >= 0 && (slices.ContainsFunc(space.columns[k].Texts, data.Zoneless) ||
+			slices.ContainsFunc(space.columns[k].Mixed, func(v any) bool {
+				text, ok := v.(string)
+				return ok && data.Zoneless(text)
+			}))
+	}
+	return false
 }

@@ -170,6 +170,7 @@ func (s *Server) answer(m *release, req *inferRequest) (*inferReply, error) {
 		return nil, failed(failedInputs, err)
 	}
 	p.rows, p.count = rows, n
+	p.zoneless = rows != nil && zoneless(m.model.Schema, in, space)
 	if err := s.readWider(&p, m, all, in, &odd); err != nil { // the store must not fail a prediction
 		odd.Note(err.Error() + "; feedback will have no key and no owner")
 	}

@@ -27,6 +27,8 @@ type prediction struct {
 	resent bool // it was forgotten, and its rows came with feedback
 	// if resent: for each row, whether it came without a time
 	undated []bool
+	// the time of some row named no zone
+	zoneless bool
 
 	wider     *data.Schema // nil unless readWider read the inputs again
 	widerRows []data.Row
@@ -69,6 +71,9 @@ type remembered struct {
 	block  uint32
 	offset uint32
 	width  int32 // values in a row; 0 if the inputs are unknown
+
+	zoneless bool   // as in prediction
+	orphans  uint16 // rows without an owner that went with an erased owner's; see search
 }
 
 // block is memory for values. It is dropped when its last prediction is forgotten.
@@ -87,7 +92,8 @@ func newRecentPredictions() *recentPredictions {
 func (m *recentPredictions) remember(p *prediction) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	r := remembered{id: p.id, at: p.at.UnixNano(), model: m.known(p), count: int32(p.count)}
+	r := remembered{id: p.id, at: p.at.UnixNano(), model: m.known(p), count: int32(p.count),
+		zoneless: p.zoneless}
 	if len(p.rows) > 0 {
 		r.width = int32(len(p.rows[0]))
 		r.block, r.offset = m.keep(append(slices.Clip(p.rows), p.widerRows...))
@@ -222,7 +228,7 @@ func (m *recentPredictions) find(id [16]byte, now time.Time) *prediction {
 	}
 	r := m.ring[n%uint64(len(m.ring))]
 	p := &prediction{id: id, model: m.models[r.model].model, count: int(r.count),
-		at: time.Unix(0, r.at)}
+		at: time.Unix(0, r.at), zoneless: r.zoneless}
 	if r.width == 0 {
 		return p
 	}

@@ -15,9 +15,35 @@ import (
 const tombstonesValue = "tombstones"
 
 // gate returns the gate for a change's new rows. Only the confirmed time makes a row too old.
-func (c *change) gate() (*forget.Gate, error) {
+func (c *change) gate() *forget.Gate {
 	_, cutoff := c.s.forgetting.moment(0).cutoffs(c.schema.Name)
 	return forget.NewGate(c.schema, *c.stones, c.s.now().Unix(), cutoff)
+}
+
+// watchZones makes the reader of a source tell which times name no zone, if a tombstone may ask.
+func (s *Store) watchZones(src *Source) {
+	src.CSV.Zoneless = nil
+	if len(s.forgetting.tombstones()) > 0 {
+		src.CSV.Zoneless = new(bool)
+	}
+}
+
+// timing is that of the row which was read last.
+func (src *Source) timing() forget.Timing {
+	if zoneless := src.CSV.Zoneless; zoneless != nil && !*zoneless {
+		return forget.Exact
+	}
+	return forget.Zoneless
+}
+
+func (o *Outcome) timing() forget.Timing {
+	switch {
+	case o.Undated:
+		return forget.Undated
+	case o.Zoneless:
+		return forget.Zoneless
+	}
+	return forget.Exact
 }
 
 // forgottenText describes the rows that a gate has refused, as the end of a sentence.
@@ -37,25 +63,20 @@ func (o *Outcome) admit(gate *forget.Gate) (admitted bool) {
 	o.Rows = slices.Clone(o.Rows)
 	for i := range o.Rows {
 		o.Rows[i] = slices.Clone(o.Rows[i])
-		admitted = gate.Admit(o.Rows[i], o.Undated) // they differ only in their labels
+		admitted = gate.Admit(o.Rows[i], o.timing()) // they differ only in their labels
 	}
 	return admitted
 }
 
 // admit removes the rows from a batch that the gate refuses.
-func (b *arrivals) admit(c *change) error {
-	gate, err := c.gate()
-	if err != nil {
-		return err
-	}
-	kept := 0
+func (b *arrivals) admit(c *change) {
+	gate, kept := c.gate(), 0
 	for i, row := range b.rows {
-		if gate.Admit(row, false) {
+		if gate.Admit(row, b.timings[i]) {
 			b.rows[kept], b.lines[kept], kept = row, b.lines[i], kept+1
 		}
 	}
 	b.rows, b.lines, b.Expired, b.Blocked = b.rows[:kept], b.lines[:kept], gate.Expired, gate.Blocked
-	return nil
 }
 
 // keepErasedOut runs before a change commits, under the edit lock. An erasure that is ordered later
@@ -68,13 +89,10 @@ func (c *change) keepErasedOut() error {
 	case !c.counted || now == c.stones || c.schema == nil:
 		return nil
 	}
-	erased, err := erasedBy(c.schema, now.NotAppliedTo(*c.stones))
-	if err != nil {
-		return err
-	}
+	erased := erasedBy(c.schema, now.NotAppliedTo(*c.stones))
 	own := slices.DeleteFunc(c.blocks(), func(b *block) bool { return c.written[b.place] == nil })
 	v := &sieve{change: c, ctx: context.Background()}
-	err = v.each(own, func(_ *block, rows *Batch) error {
+	err := v.each(own, func(_ *block, rows *Batch) error {
 		for i := range rows.Meta {
 			if m := &rows.Meta[i]; m.Hidden&hiddenErased == 0 && erased(rows.Row(i), m) {
 				return errors.New("a customer of these rows was erased in the meantime; import them again")
@@ -98,12 +116,8 @@ func (c *change) restoreTombstones(own forget.Tombstones) error {
 	}
 	c.remove(tombstonesValue)
 	if since := own.Merge(backup).NotAppliedTo(backup); len(since) > 0 {
-		erased, err := erasedBy(c.schema, since)
-		if err != nil {
-			return err
-		}
 		v := &sieve{change: c, ctx: context.Background()}
-		n, err := v.removeRows(erased)
+		n, err := v.removeRows(erasedBy(c.schema, since))
 		if err := errors.Join(err, v.unread); err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 
 	"choir.example/internal/errkind"
 	"choir.example/model/data"
+	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/keyindex"
 )
 
@@ -81,6 +82,8 @@ type arrivals struct {
 	digest string
 	rows   []data.Row
 	lines  []int
+
+	timings []forget.Timing // of the rows as they were read
 }
 
 // read reads the rows before the change starts, so that a slow sender holds up nobody.
@@ -93,6 +96,7 @@ func (b *arrivals) read(ctx context.Context, r io.Reader, s *Store) (err error) 
 	if b.shares, err = b.src.shares(); err != nil {
 		return err
 	}
+	s.watchZones(b.src)
 	in, most := newInput(ctx, r, b.src, 0), min(batchRows, max(batchValues/schema.Values(), 1))
 	b.Skipped, err = s.readRows(in, schema,
 		func(line int, row data.Row) error {
@@ -100,6 +104,7 @@ func (b *arrivals) read(ctx context.Context, r io.Reader, s *Store) (err error) 
 				return fmt.Errorf("%w: this table takes %d at once", ErrTooManyRows, most)
 			}
 			b.rows, b.lines = append(b.rows, row), append(b.lines, line)
+			b.timings = append(b.timings, b.src.timing())
 			return nil
 		})
 	if err == nil {
@@ -134,8 +139,9 @@ func (b *arrivals) store(ctx context.Context, s *Store) error {
 	if err != nil || b.Already {
 		return err
 	}
-	if err := b.admit(c); err != nil || len(b.rows) == 0 {
-		return err
+	b.admit(c)
+	if len(b.rows) == 0 {
+		return nil
 	}
 	if c.schema.Keyed() {
 		err = b.merge(ctx, c)

@@ -18,7 +18,12 @@ import (
 // and leaves a tombstone. No older copy of the tables' files opens them with the remaining keys. It
 // sets o.Tombstone; if that is unfinished, FinishErasures or the next OpenTables goes on. Models
 // that were trained on the rows do not change.
+//
+// For the result of FindOwnerless it destroys those rows, and leaves no tombstone.
 func (t *Tables) Erase(ctx context.Context, o *Owned) error {
+	if o.Nobody {
+		return t.eraseOwnerless(ctx)
+	}
 	if err := t.order(o); err != nil {
 		return fmt.Errorf("nothing was erased: %w", err)
 	}
@@ -77,24 +82,24 @@ func (t *Tables) destroyOrdered(ctx context.Context, orders forget.Tombstones, h
 		func(ts forget.Tombstones) forget.Tombstones { return ts.Finish(orders) })
 }
 
-// withOrdered calls f for each table with an owner column, also after one has failed.
+// withOrdered calls f for each table with an owner column, with the rows of some orders.
 func (t *Tables) withOrdered(
 	ctx context.Context, orders forget.Tombstones, f func(*sieve, choice) error,
 ) error {
+	return t.siftOwned(ctx, func(v *sieve) error {
+		v.whole = true
+		return f(v, erasedBy(v.schema, orders))
+	})
+}
+
+// siftOwned calls f for each table with an owner column, also after one has failed.
+func (t *Tables) siftOwned(ctx context.Context, f func(*sieve) error) error {
 	tables, failed := t.All()
 	for _, s := range tables {
 		if len(forget.OwnersOf(s.Schema())) == 0 {
 			continue
 		}
-		err := s.sift(ctx, func(v *sieve) error {
-			ordered, err := erasedBy(v.schema, orders)
-			if err != nil {
-				return onlyIf(len(v.blocks()) > 0, err)
-			}
-			v.whole = true
-			return f(v, ordered)
-		})
-		if err != nil {
+		if err := s.sift(ctx, f); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("table %s: %w", s.Schema().Name, err))
 		}
 	}
@@ -102,9 +107,9 @@ func (t *Tables) withOrdered(
 }
 
 // erasedBy selects the stored rows that some tombstones stand for.
-func erasedBy(schema *data.Schema, stones forget.Tombstones) (choice, error) {
-	matcher, err := forget.NewMatcher(schema, stones)
-	return func(row data.Row, m *Meta) bool { return matcher.Erased(row, m.Arrived) }, err
+func erasedBy(schema *data.Schema, stones forget.Tombstones) choice {
+	matcher := forget.NewMatcher(schema, stones)
+	return func(row data.Row, m *Meta) bool { return matcher.Erased(row, m.Arrived) }
 }
 
 // ErrNotErased says that an id has no tombstone.

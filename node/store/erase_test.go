@@ -10,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -82,11 +83,15 @@ func (f *forgetful) restart() {
 // table makes a table whose rows have who, at, n and y.
 func (f *forgetful) table(name, who string) *Store {
 	f.t.Helper()
-	s, err := f.SetSchema(name, nodetest.ParseSchema(f.t, `{"name":"t","unit":"row","label":"y",
-		"columns":[{"name":"who","kind":"id",`+who+`},{"name":"at","kind":"time"},
-		{"name":"n","kind":"numeric","max":1e7},{"name":"y","kind":"boolean"}]}`))
+	s, err := f.SetSchema(name, f.schema(who))
 	f.ok(err)
 	return s
+}
+
+func (f *forgetful) schema(who string) *data.Schema {
+	return nodetest.ParseSchema(f.t, `{"name":"t","unit":"row","label":"y",
+		"columns":[{"name":"who","kind":"id",`+who+`},{"name":"at","kind":"time"},
+		{"name":"n","kind":"numeric","max":1e7},{"name":"y","kind":"boolean"}]}`)
 }
 
 func (f *forgetful) named(name string) *Store {
@@ -318,15 +323,27 @@ func TestRowsFromBeforeTheOwnerColumnAreCounted(t *testing.T) {
 
 func TestOwnersInASmallRangeAreRefused(t *testing.T) {
 	f := threeTables(t)
-	f.table("small", `"hashed":true,"owner":true,"min":1,"max":5000`)
-	id := f.add("small", "77@-3=1").Import.ID
-	_, err := f.FindOwner(t.Context(), "77", false)
-	nodetest.WantError(t, err, "table small", "column who", "1 to 5000", "remove its min and max")
-	_, err = f.named("small").Delete(id)
+	small := f.schema(`"hashed":true,"owner":true,"min":1,"max":5000`)
+	_, err := f.SetSchema("small", small)
+	nodetest.WantError(t, err, "column who", "1 to 5000", "remove its min and max")
+	grown := *f.table("grown", hashedOwner).Schema()
+	grown.Columns = append(slices.Clip(grown.Columns),
+		data.Column{Name: "payer", Kind: data.ID, Hashed: true, Owner: true, Min: 1, Max: 9})
+	_, err = f.SetSchema("", &grown)
+	nodetest.WantError(t, err, "column payer", "remove its min and max")
+
+	small.Name = "small" // as an earlier version took it
+	f.ok(f.table("small", noOwner).SetSchema(small))
+	f.add("small", "77@-3=1")
+	f.ok(f.Suspend(t.Context(), []string{"77"}))
+	if o := f.erase("77"); fmt.Sprint(o.Colliding, o.Gaps()) != "[small] [collisions rows]" {
+		t.Errorf("tables %v, gaps %v", o.Colliding, o.Gaps())
+	}
+	f.want("a", "2 4")
+	_, err = f.SetSchema("", small)
 	f.ok(err)
-	f.erase("77")
-	_, err = f.named("small").Import(t.Context(), strings.NewReader(f.csv("77@-3=1")), Source{})
-	nodetest.WantError(t, err, "erased customers cannot be kept out", "remove its min and max")
+	f.add("small", "5@-2=2")
+	f.want("small", "1 2")
 }
 
 func TestTombstoneBlocksOnlyEarlierRows(t *testing.T) {

@@ -54,8 +54,10 @@ type Imported struct {
 	Unchanged int `json:"unchanged"` // rows with a key that the table has already
 	// stored rows without a key that equal rows of the file, and have got their keys
 	Recognised int `json:"recognised"`
-	Expired    int `json:"expired"` // rows left out, because they are older than Keep allows
-	Blocked    int `json:"blocked"` // rows left out, because their owner was erased
+	// in a table without a key: the same for stored rows without an owner
+	Named   int `json:"named,omitempty"`
+	Expired int `json:"expired"` // rows left out, because they are older than Keep allows
+	Blocked int `json:"blocked"` // rows left out, because their owner was erased
 	// a warning about rows that count twice, with the cure; mostly empty
 	Overlap string `json:"overlap,omitempty"`
 }
@@ -76,6 +78,9 @@ func (i Imported) String() string {
 	if i.Recognised > 0 {
 		text += fmt.Sprintf(", %d recognised from before the key", i.Recognised)
 	}
+	if i.Named > 0 {
+		text += fmt.Sprintf(", %d recognised from before the owner column", i.Named)
+	}
 	if i.Skipped.Rows > 0 {
 		text += fmt.Sprintf(", %d bad rows left out", i.Skipped.Rows)
 	}
@@ -88,19 +93,26 @@ func (i Imported) String() string {
 //
 // If the schema has a key, Import skips the rows that the table has and replaces the changed ones.
 // Without a key all rows count, but Import does nothing if a file with the same bytes was imported
-// before. The result says what happened.
+// before. Stored rows that lack an owner get it from equal rows of the file. The result says what
+// happened.
 func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, error) {
-	if old, err := s.importedBefore(ctx, r); err != nil || old != nil {
+	old, err := s.importedBefore(ctx, r)
+	if err != nil || old != nil && !s.mayGainOwners(old) {
 		return s.alreadyImported(old, src, err)
 	}
+	s.watchZones(&src)
 	in := newInput(ctx, r, &src, 0)
-	return s.load(ctx, src, func(add rowAdder) (data.Skipped, error) {
+	done, err := s.load(ctx, src, func(add rowAdder) (data.Skipped, error) {
 		skipped, err := s.readRows(in, s.Schema(), add)
 		if err == nil { // the digest covers what follows the last row, too
 			_, err = io.Copy(io.Discard, in)
 		}
 		return skipped, err
 	}, func() string { return in.digest() })
+	if old != nil && errors.Is(err, data.ErrMissingColumn) { // it has no owners to give
+		return s.alreadyImported(old, src, nil)
+	}
+	return done, err
 }
 
 // ImportIDX adds images and labels in the format of MNIST. Pixel k becomes the numeric column "pk",
@@ -217,12 +229,7 @@ func (s *Store) beginImport(src Source) (*importWriter, error) {
 		c.abort()
 		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)
 	}
-	gate, err := c.gate()
-	if err != nil {
-		c.abort()
-		return nil, err
-	}
-	f := &importWriter{c: c, src: src, gate: gate, part: shares.only(),
+	f := &importWriter{c: c, src: src, gate: c.gate(), part: shares.only(),
 		file: stagedRows{to: c.newImport(src.Name, shares)}}
 	if c.schema.Keyed() {
 		f.keyed, f.file.to.record.ByKey = c.newUpsert(src.Name), true
@@ -239,7 +246,7 @@ func (f *importWriter) close() {
 
 // add adds one row.
 func (f *importWriter) add(line int, row data.Row) error {
-	if !f.gate.Admit(row, false) {
+	if !f.gate.Admit(row, f.src.timing()) {
 		return nil
 	}
 	if f.keyed == nil {
@@ -270,13 +277,13 @@ func (f *importWriter) commit(
 	switch {
 	case f.keyed != nil:
 		r, err = f.keyed.mergeFile(ctx, &f.file, &done)
-	case old == nil:
-		done.Overlap, err = f.c.checkOverlap(ctx, &f.file, &f.src)
+	default:
+		r, err = f.mergeKeyless(ctx, old, &done)
 	}
 	switch {
 	case err != nil:
 		return Imported{}, err
-	case old != nil && (f.keyed == nil || done.Unchanged == f.file.rows):
+	case old != nil && (f.keyed == nil && done.Named == 0 || done.Unchanged == f.file.rows):
 		return Imported{Import: old.Import, Already: true, Unchanged: done.Unchanged}, nil
 	}
 	if err := f.c.commit(); err != nil {

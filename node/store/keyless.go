@@ -126,10 +126,7 @@ func (u *upsert) recognise(ctx context.Context) (copies int, err error) {
 		}
 		return nil
 	})
-	// Rows that say whose they are choose first.
-	for _, names := range slices.SortedFunc(maps.Keys(kinds), func(a, b string) int {
-		return cmp.Or(strings.Count(a, "\n")-strings.Count(b, "\n"), strings.Compare(a, b))
-	}) {
+	for _, names := range slices.SortedFunc(maps.Keys(kinds), fewerNames) {
 		if err != nil {
 			break
 		}
@@ -141,6 +138,11 @@ func (u *upsert) recognise(ctx context.Context) (copies int, err error) {
 		copies += n
 	}
 	return copies, err
+}
+
+// fewerNames orders the results of lacking, so that rows that say whose they are choose first.
+func fewerNames(a, b string) int {
+	return cmp.Or(strings.Count(a, "\n")-strings.Count(b, "\n"), strings.Compare(a, b))
 }
 
 // lacking returns a function that names the keys and owners that a row without a whole key lacks,

@@ -19,6 +19,8 @@ type Outcome struct {
 	Basket bool // further items may come later
 	// The row's time was filled in after the prediction, so a tombstone takes it as an earlier row.
 	Undated bool
+	// The row's time named no zone, so it may be a local time from before an erasure.
+	Zoneless bool
 }
 
 // Taken says what AddOutcomes has changed.
@@ -89,10 +91,7 @@ func (c *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace bo
 	if err := c.s.mendAnswers(); err != nil {
 		return err
 	}
-	gate, err := c.gate()
-	if err != nil {
-		return err
-	}
+	gate := c.gate()
 	seen := map[string]bool{}
 	for _, o := range outcomes {
 		if err := o.check(plan.schema, seen); err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
+	"choir.example/privacy/audit"
 )
 
 // Owned is what a node holds about one owner of rows, such as a customer. It does not contain the
@@ -17,6 +18,15 @@ type Owned struct {
 	Tables []OwnedRows `json:"tables"` // all tables with an owner column, sorted by name
 	// names of the tables without an owner column, whose rows cannot be found
 	Unowned []string `json:"tables_without_owner"`
+	// names of the tables with an owner column that is hashed to so few values that owners share them.
+	// That column is not searched
+	Colliding []string `json:"tables_with_colliding_owners,omitempty"`
+	// remembered rows of predictions that lack an owner
+	OwnerlessPredictions int `json:"ownerless_predictions,omitempty"`
+	// the node's trainer may read data of its own, which nobody can search. The node fills it in
+	TrainerData bool `json:"trainer_data,omitempty"`
+	// it comes from FindOwnerless, so its rows are those that lack an owner
+	Nobody bool `json:"nobody,omitempty"`
 	// inputs of predictions that are remembered for feedback, by model
 	Predictions []OwnedRows `json:"predictions"`
 	Tombstone   *Tombstone  `json:"tombstone,omitempty"` // nil if the owner was never erased
@@ -45,7 +55,7 @@ type OwnedRows struct {
 	Count   int      `json:"count"`   // of rows
 	// when the table first had one of the rows that rounds read; zero if all are held out
 	Since time.Time `json:"since,omitzero"`
-	// rows of the table that name no owner, such as those from before it had an owner column
+	// rows of the table with an empty owner column, such as those from before it had an owner column
 	Ownerless int        `json:"ownerless"`
 	Rows      []OwnedRow `json:"rows,omitempty"`  // empty after an erasure
 	Error     string     `json:"error,omitempty"` // why some or all of the table was not searched
@@ -68,6 +78,8 @@ type Tombstone struct {
 	Unfinished bool      `json:"unfinished,omitempty"`
 	Until      time.Time `json:"until,omitzero"` // rows up to this time are; zero: none
 	Undated    bool      `json:"undated"`        // whether rows without a time are
+	// Until for times that name no zone, which may be local times
+	UntilZoneless time.Time `json:"until_zoneless,omitzero"`
 }
 
 // Count returns the number of rows in all tables.
@@ -88,28 +100,70 @@ func (o *Owned) Err() (err error) {
 	return err
 }
 
+// Gaps returns the reasons why rows of the owner may be out of reach, as audit.Gaps names them.
+// They are the same for every owner.
+func (o *Owned) Gaps() []string {
+	ownerless := slices.ContainsFunc(o.Tables, func(r OwnedRows) bool { return r.Ownerless > 0 })
+	found := map[string]bool{
+		audit.GapColumn:      len(o.Unowned) > 0,
+		audit.GapCollisions:  len(o.Colliding) > 0,
+		audit.GapRows:        ownerless,
+		audit.GapPredictions: o.OwnerlessPredictions > 0,
+		audit.GapTrainer:     o.TrainerData,
+		audit.GapDamage:      o.Err() != nil,
+	}
+	return slices.DeleteFunc(audit.Gaps(), func(gap string) bool { return !found[gap] })
+}
+
+// collidingOwners returns the owner columns of a schema that cannot tell owners apart.
+func collidingOwners(schema *data.Schema) []data.Column {
+	return slices.DeleteFunc(slices.Clone(schema.Columns),
+		func(c data.Column) bool { return !forget.Collides(&c) })
+}
+
+// checkOwners refuses such a column, unless the table has it already. known may be nil.
+func checkOwners(schema *data.Schema, known *slot) error {
+	var had []data.Column
+	if known != nil && known.store != nil {
+		had = collidingOwners(known.store.Schema())
+	}
+	for _, c := range collidingOwners(schema) {
+		if !slices.ContainsFunc(had, func(old data.Column) bool { return old.Name == c.Name }) {
+			return fmt.Errorf("owner column %s is hashed to the numbers %.0f to %.0f, so an erasure "+
+				"could not tell customers apart; remove its min and max from the schema", short(c.Name),
+				c.Min, c.Max)
+		}
+	}
+	return nil
+}
+
 // FindOwner searches all tables for the rows of an id, hidden ones too. It returns their values
-// only if asked to. It refuses to search if a table with rows cannot tell its owners apart. Damage
-// does not stop it, and is named in the result.
+// only if asked to. The result names what it could not search, damage included.
 func (t *Tables) FindOwner(ctx context.Context, id string, values bool) (*Owned, error) {
 	who, err := forget.Named(id)
 	if err != nil {
 		return nil, err
 	}
-	o := &Owned{Tables: []OwnedRows{}, Unowned: []string{}, Predictions: []OwnedRows{}, who: who,
-		Tombstone: t.tombstoneOf(who)}
+	o := &Owned{who: who, Tombstone: t.tombstoneOf(who)}
 	_, o.suspended = t.forgetting.suspended.Load().Find(who)
+	return o, t.searchAll(ctx, o, values)
+}
+
+func (t *Tables) searchAll(ctx context.Context, o *Owned, values bool) error {
+	o.Tables, o.Unowned, o.Predictions = []OwnedRows{}, []string{}, []OwnedRows{}
 	for _, table := range t.tables() {
 		if table.store == nil {
 			o.Tables = append(o.Tables, OwnedRows{Name: table.name(), Error: table.err.Error()})
 			continue
 		}
-		owners := forget.OwnersOf(table.store.Schema())
-		if err := owners.Check(); err != nil && table.hasRows() {
-			return nil, fmt.Errorf("table %s: %w", table.name(), err)
+		schema := table.store.Schema()
+		owners := forget.OwnersOf(schema)
+		if len(collidingOwners(schema)) > 0 {
+			o.Colliding = append(o.Colliding, table.name())
+		} else if len(owners) == 0 {
+			o.Unowned = append(o.Unowned, table.name())
 		}
 		if len(owners) == 0 {
-			o.Unowned = append(o.Unowned, table.name())
 			continue
 		}
 		found := OwnedRows{Name: table.name()}
@@ -121,7 +175,7 @@ func (t *Tables) FindOwner(ctx context.Context, id string, values bool) (*Owned,
 		}
 		o.Tables = append(o.Tables, found)
 	}
-	return o, ctx.Err()
+	return ctx.Err()
 }
 
 // search finds the owner's rows in one table.
@@ -129,10 +183,7 @@ func (o *Owned) search(v *sieve, found *OwnedRows, values bool, now int64) error
 	owners, times := forget.OwnersOf(v.schema), forget.TimesOf(v.schema)
 	describer := found.describe(v.schema)
 	return v.scan(func(b *block, row data.Row, m *Meta) {
-		if owners.Nobody(row) {
-			found.Ownerless++
-		}
-		if !owners.Has(row, o.who) {
+		if !o.wants(owners, row, &found.Ownerless) {
 			return
 		}
 		found.Count++
@@ -149,6 +200,18 @@ func (o *Owned) search(v *sieve, found *OwnedRows, values bool, now int64) error
 	})
 }
 
+// wants reports whether a row is searched for. It counts every row that lacks an owner, so that the
+// count does not depend on who is asked for.
+func (o *Owned) wants(owners forget.Owners, row data.Row, ownerless *int) bool {
+	if o.Nobody {
+		return owners.Lacks(row)
+	}
+	if owners.Lacks(row) {
+		*ownerless++
+	}
+	return owners.Has(row, o.who)
+}
+
 // describe fills in what follows from the schema.
 func (r *OwnedRows) describe(schema *data.Schema) *forget.Describer {
 	d := forget.NewDescriber(schema)
@@ -159,19 +222,16 @@ func (r *OwnedRows) describe(schema *data.Schema) *forget.Describer {
 
 // InPredictions returns a function that adds a row of a model's prediction to Predictions if it is
 // the owner's. The function reports whether the row may tell something about the owner. That is
-// so for all rows if owners cannot be told apart, or if histories group rows by another column.
+// so for all rows if histories group rows by another column.
 func (o *Owned) InPredictions(
 	model string, schema *data.Schema,
 ) func(id func() string, at time.Time, row data.Row) bool {
 	owners := forget.OwnersOf(schema)
-	if owners.Check() != nil {
-		return func(func() string, time.Time, data.Row) bool { return true }
-	}
 	shared := slices.ContainsFunc(o.Tables, func(r OwnedRows) bool {
 		return r.Name == schema.Name && r.Count > 0 && forget.SharesHistories(schema)
 	})
 	return func(id func() string, at time.Time, row data.Row) bool {
-		if !owners.Has(row, o.who) {
+		if !o.wants(owners, row, &o.OwnerlessPredictions) {
 			return shared
 		}
 		i := slices.IndexFunc(o.Predictions, func(r OwnedRows) bool { return r.Name == model })
@@ -179,9 +239,12 @@ func (o *Owned) InPredictions(
 			i, o.Predictions = len(o.Predictions), append(o.Predictions, OwnedRows{Name: model})
 		}
 		found := &o.Predictions[i]
+		found.Count++
+		if o.Nobody { // there may be very many
+			return true
+		}
 		values := found.describe(schema).Values(row)
 		values[schema.Label] = nil // its place holds no value yet
-		found.Count++
 		found.Rows = append(found.Rows,
 			OwnedRow{From: id(), Arrived: at.UTC(), Hidden: o.suspended, Values: values})
 		return true
@@ -197,6 +260,7 @@ func (t *Tables) tombstoneOf(who forget.Person) *Tombstone {
 		Unfinished: found.State == forget.Ordered, Undated: found.State <= forget.Blocks}
 	if found.State != forget.Lifted {
 		stone.Until = time.Unix(found.Until, 0).UTC()
+		stone.UntilZoneless = time.Unix(found.UntilZoneless(), 0).UTC()
 	}
 	return stone
 }

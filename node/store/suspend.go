@@ -32,12 +32,8 @@ func (t *Tables) Suspend(ctx context.Context, ids []string) error {
 			if len(owners) == 0 && !slices.ContainsFunc(v.blocks(), (*block).hasHidden) {
 				return nil
 			}
-			suspended, err := erasedBy(v.schema, owners)
-			if err != nil {
-				return onlyIf(len(v.blocks()) > 0, err)
-			}
 			v.whole = true
-			return v.hideOnly(hiddenSuspended, suspended)
+			return v.hideOnly(hiddenSuspended, erasedBy(v.schema, owners))
 		})
 		if err != nil {
 			failed = errors.Join(failed, fmt.Errorf("table %s: %w", s.Schema().Name, err))
@@ -49,9 +45,8 @@ func (t *Tables) Suspend(ctx context.Context, ids []string) error {
 // Suspended returns a test for the rows of a schema whose owners Tables.Suspend hides now.
 func (s *Store) Suspended(schema *data.Schema) func(data.Row) bool {
 	if owners := *s.forgetting.suspended.Load(); len(owners) > 0 {
-		if suspended, err := erasedBy(schema, owners); err == nil { // else Suspend has said why
-			return func(row data.Row) bool { return suspended(row, &Meta{}) }
-		}
+		suspended := erasedBy(schema, owners)
+		return func(row data.Row) bool { return suspended(row, &Meta{}) }
 	}
 	return func(data.Row) bool { return false }
 }
@@ -65,15 +60,12 @@ func (c *change) hideSuspended() error {
 	if len(owners) == 0 && !c.restore || c.schema == nil {
 		return nil
 	}
-	suspended, err := erasedBy(c.schema, owners)
-	if err != nil { // the table cannot tell owners apart, and Suspend says so
-		suspended = func(data.Row, *Meta) bool { return false }
-	}
+	suspended := erasedBy(c.schema, owners)
 	own := slices.DeleteFunc(c.blocks(), func(b *block) bool {
 		return !c.staged[b.body.id] || len(owners) == 0 && !b.hasHidden()
 	})
 	v := &sieve{change: c, ctx: context.Background()}
-	err = v.each(own, func(_ *block, rows *Batch) error {
+	err := v.each(own, func(_ *block, rows *Batch) error {
 		if !mark(rows, hiddenSuspended, suspended) {
 			return nil
 		}

@@ -262,6 +262,9 @@ func (t *Tables) SetSchema(name string, schema *data.Schema) (*Store, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	all, known := t.tables(), t.named(renamed.Name)
+	if err := checkOwners(&renamed, known); err != nil {
+		return nil, err
+	}
 	empty := !slices.ContainsFunc(all, (*slot).hasRows)
 	if twins := twinsOf(schema, all); known == nil && name == "" && !empty && len(twins) > 0 {
 		return nil, errkind.Of(fmt.Errorf("schema %s would start a new table with the columns of table %s",

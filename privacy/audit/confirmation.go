@@ -4,6 +4,8 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"choir.example/internal/canon"
 	"choir.example/privacy/seal"
@@ -13,11 +15,29 @@ import (
 const (
 	OutcomeDone      = "done"
 	OutcomeCancelled = "cancelled" // by the node's owner
-	OutcomePartial   = "partial"   // some of the node's tables do not say who owns a row
+	OutcomePartial   = "partial"   // rows may be out of the node's reach; see Gaps
 	OutcomeLost      = "lost"      // the node cannot do it, because coordinators lack the secret
 )
 
 var outcomes = []string{OutcomeDone, OutcomeCancelled, OutcomePartial, OutcomeLost}
+
+// Gaps of an erasure: why rows of the customer may be out of a node's reach. None depends on the
+// customer.
+const (
+	NoGaps = "none" // the node has looked for all gaps
+
+	GapColumn      = "column"      // a table has no owner column
+	GapCollisions  = "collisions"  // an owner column is hashed to so few values that owners share them
+	GapRows        = "rows"        // stored rows lack their owner
+	GapPredictions = "predictions" // remembered predictions lack their owner
+	GapTrainer     = "trainer"     // a trainer may read data of its own
+	GapDamage      = "damage"      // some rows cannot be read
+)
+
+// Gaps returns all gaps, in the order in which answers list them.
+func Gaps() []string {
+	return []string{GapColumn, GapCollisions, GapRows, GapPredictions, GapTrainer, GapDamage}
+}
 
 const domainConfirmation = "choir/confirmation/v1"
 
@@ -28,6 +48,29 @@ type Confirmation struct {
 	Outcome   string
 	TimeMS    int64 // by the node's clock
 	Signature []byte
+	// of an erasure, from protocol 4 on: NoGaps with OutcomeDone, or the gaps of OutcomePartial with
+	// commas between them. If it is empty, the node may have looked only for GapColumn.
+	Gaps string
+}
+
+// checkOutcome refuses an outcome that is unknown, or does not go with the gaps or the order.
+func (c *Confirmation) checkOutcome(o *Order) error {
+	named := strings.Split(c.Gaps, ",")
+	known := slices.DeleteFunc(Gaps(), func(gap string) bool { return !slices.Contains(named, gap) })
+	fit := c.Outcome == OutcomeDone && c.Gaps == NoGaps ||
+		c.Outcome == OutcomePartial && slices.Equal(named, known)
+	if !slices.Contains(outcomes, c.Outcome) || c.Gaps != "" && (!fit || o.Action != OrderErase) {
+		return fmt.Errorf("outcome %.32q is not known", c.word())
+	}
+	return nil
+}
+
+// word is the outcome with its gaps, as it is encoded: "done", "done:none" or "partial:rows,damage".
+func (c *Confirmation) word() string {
+	if c.Gaps == "" {
+		return c.Outcome
+	}
+	return c.Outcome + ":" + c.Gaps
 }
 
 func (c *Confirmation) visit(v visitor) {
@@ -38,7 +81,14 @@ func (c *Confirmation) visit(v visitor) {
 func (c *Confirmation) statement(v visitor) {
 	v.str(&c.Node)
 	v.uint(&c.Order)
-	v.str(&c.Outcome)
+	word := c.word()
+	v.str(&word)
+	if word != c.word() { // it was read
+		c.Outcome, c.Gaps = word, ""
+		if outcome, gaps, _ := strings.Cut(word, ":"); gaps != "" {
+			c.Outcome, c.Gaps = outcome, gaps
+		}
+	}
 	v.int(&c.TimeMS)
 }
 

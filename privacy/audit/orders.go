@@ -30,6 +30,9 @@ type Answer struct {
 	Count   int   // of the node's answers to this order
 	// the number of an order that repeats this one, and that the node has confirmed as done; or 0
 	Redone uint64 `json:",omitempty"`
+	Gaps   string `json:",omitempty"` // as in Confirmation
+	// the node has confirmed a repetition with NoGaps
+	Rechecked bool `json:",omitempty"`
 }
 
 // maxAnswers bounds how often a node may change its answer, and so what it can add to the log.
@@ -58,6 +61,14 @@ func OrdersOf(records []Record) (all Orders) {
 func (o OrderState) Outstanding() []string {
 	return slices.DeleteFunc(slices.Clone(o.Asked), func(node string) bool {
 		return o.Answers[node].Outcome == OutcomeDone || o.Answers[node].Redone > 0
+	})
+}
+
+// Checked returns the nodes that have done an erasure and found no gap, sorted. Others that are not
+// outstanding have answered under the rules before protocol 4.
+func (o OrderState) Checked() []string {
+	return slices.DeleteFunc(slices.Clone(o.Asked), func(node string) bool {
+		return o.Answers[node].Gaps != NoGaps && !o.Answers[node].Rechecked
 	})
 }
 
@@ -141,10 +152,12 @@ func (all Orders) check(c Confirmation, key []byte, digests map[uint64][32]byte)
 	if _, ok := digests[c.Order]; !ok {
 		digests[c.Order] = all[i].Order.Digest()
 	}
+	if err := c.checkOutcome(all[i].Order); err != nil {
+		return err
+	}
 	switch last := all[i].Answers[c.Node]; {
-	case !slices.Contains(outcomes, c.Outcome):
-		return fmt.Errorf("outcome %.32q is not known", c.Outcome)
-	case c.Outcome == last.Outcome || c.TimeMS <= last.TimeMS || last.Count == maxAnswers:
+	case c.Outcome == last.Outcome && (c.Gaps == "" || c.Gaps == last.Gaps),
+		c.TimeMS <= last.TimeMS || last.Count == maxAnswers:
 		return errors.New("it does not follow the node's last answer")
 	case !seal.Verify(key, domainConfirmation, c.message(digests[c.Order]), c.Signature):
 		return seal.ErrSignature
@@ -171,14 +184,14 @@ func (all Orders) Confirmed(r *OrdersConfirmed) Orders {
 			continue
 		}
 		last, first := all[i].Answers[c.Node], all[i].Order.Repeats
-		set(i, c.Node, Answer{c.Outcome, c.TimeMS, last.Count + 1, last.Redone})
+		set(i, c.Node, Answer{c.Outcome, c.TimeMS, last.Count + 1, last.Redone, c.Gaps, last.Rechecked})
 		if first == 0 || c.Outcome != OutcomeDone {
 			continue
 		}
 		for k, o := range all[:i] {
 			a := o.Answers[c.Node]
 			if cmp.Or(o.Order.Repeats, o.Order.Number) == first && o.Asks(c.Node) {
-				a.Redone = c.Order
+				a.Redone, a.Rechecked = c.Order, a.Rechecked || c.Gaps == NoGaps
 				set(k, c.Node, a)
 			}
 		}

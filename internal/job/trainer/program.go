@@ -45,6 +45,9 @@ type Config struct {
 	// texts, numbers and booleans by name, which the trainer gets as node_settings; they stay on this
 	// machine
 	Settings map[string]any `json:"settings,omitempty" yaml:"settings"`
+	// on a node: decline jobs without a schema, in which trainers read data of their own. Without
+	// it every erasure is partial
+	TablesOnly bool `json:"tables_only,omitempty" yaml:"tables_only"`
 	// on a node: trainers for single models, by the model's name
 	Models map[string]Config `json:"models,omitempty" yaml:"models"`
 }
@@ -62,9 +65,11 @@ func (c Config) Check() error {
 		if err := setting.CheckFree("trainer.models."+name+".settings", own.Settings); err != nil {
 			return err
 		}
-		if !c.IsSet() || !own.IsSet() || own.Check() != nil || own.Models != nil || own.Files != "" {
+		if !c.IsSet() || !own.IsSet() || own.Check() != nil || own.Models != nil || own.Files != "" ||
+			own.TablesOnly {
 			return setting.Errorf("trainer.models."+name,
-				": want a command or a socket both here and in trainer, and files and models only there")
+				": want a command or a socket both here and in trainer, and files, tables_only and "+
+					"models only there")
 		}
 	}
 	return setting.CheckFree("trainer.settings", c.Settings)

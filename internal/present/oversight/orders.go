@@ -21,6 +21,8 @@ type Order struct {
 
 	Nodes       []string      `json:"nodes"` // that are to confirm it
 	Outstanding []Outstanding `json:"outstanding"`
+	// those whose "done" for an erasure follows the older rules; see OlderDone
+	Unchecked []string `json:"unchecked,omitempty"`
 }
 
 // Outstanding is a node that has not confirmed an order as done.
@@ -28,6 +30,8 @@ type Outstanding struct {
 	Node    string `json:"node"`
 	Outcome string `json:"outcome,omitempty"` // its last answer
 	Revoked bool   `json:"revoked,omitempty"` // or withdrawn
+	// why its answer is partial, as in audit.Confirmation; older nodes do not say
+	Gaps string `json:"gaps,omitempty"`
 }
 
 // OrderOf describes an order. gone reports whether a node is no longer a member.
@@ -37,7 +41,11 @@ func OrderOf(s audit.OrderState, gone func(node string) bool) Order {
 		Reason: r.Reason, Model: r.Model, Version: r.Version, Repeats: r.Repeats,
 		Nodes: append([]string{}, s.Asked...), Outstanding: []Outstanding{}}
 	for _, node := range s.Outstanding() {
-		o.Outstanding = append(o.Outstanding, Outstanding{node, s.Answers[node].Outcome, gone(node)})
+		a := s.Answers[node]
+		o.Outstanding = append(o.Outstanding, Outstanding{node, a.Outcome, gone(node), a.Gaps})
+	}
+	if r.Action == audit.OrderErase {
+		o.Unchecked = Unchecked(s.Asked, s.Checked(), o.Outstanding)
 	}
 	return o
 }
@@ -65,7 +73,7 @@ func (n Outstanding) String() string {
 	why := map[string]string{
 		"":                     "no answer yet",
 		audit.OutcomeCancelled: "refused by its owner",
-		audit.OutcomePartial:   "a table has no owner column",
+		audit.OutcomePartial:   "partial: " + gapsText(n.Gaps),
 		audit.OutcomeLost:      "restored from a backup; use privacy erase --again",
 		audit.OutcomeInherited: "it has a named node's rows; use privacy erase --again",
 	}[n.Outcome]

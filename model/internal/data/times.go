@@ -65,6 +65,20 @@ func ReadTime(text string, zone *time.Location) (time.Time, error) {
 			Quoted(text))
 }
 
+// Zoneless reports whether a text is a date, or a date and time, that names no zone.
+func Zoneless(text string) bool {
+	var x float64
+	if text = strings.TrimSpace(text); text == "" || strings.HasSuffix(text, "Z") ||
+		ParseNumber(text, &x) == nil {
+		return false
+	}
+	t, err := ReadTime(text, oddZone)
+	return err == nil && t.Location() == oddZone
+}
+
+// oddZone has an offset that no text can name.
+var oddZone = time.FixedZone("", 1)
+
 func inForms(text string, zone *time.Location) (time.Time, bool) {
 	if len(text) < len(time.DateOnly) || text[4] != '-' || text[7] != '-' {
 		return time.Time{}, false

@@ -95,7 +95,7 @@ func counts(l format.LogicalTypeValue, t format.Type, zone *time.Location) func(
 		if l.IsAdjustedToUTC {
 			return times(l.Unit, time.RFC3339Nano, zone)
 		}
-		return times(l.Unit, "2006-01-02T15:04:05.999999999", time.UTC) // the caller's zone applies
+		return times(l.Unit, withoutZone, time.UTC) // the caller's zone applies
 	}
 	return nil
 }
@@ -134,11 +134,16 @@ func stored(t format.Type, zone *time.Location) func(value) grid.Cell {
 			const julian1970 = 2440588
 			day := int64(binary.LittleEndian.Uint32(v.b[8:])) - julian1970
 			at := time.Unix(day*secondsADay, int64(binary.LittleEndian.Uint64(v.b)))
+			if zone == time.UTC { // it names no zone, and some programs write local times
+				return text(at.UTC().Format(withoutZone))
+			}
 			return text(at.In(zone).Format(time.RFC3339Nano))
 		}
 	}
 	return nil
 }
+
+const withoutZone = "2006-01-02T15:04:05.999999999"
 
 func text(s string) grid.Cell { return grid.Cell{Text: s} }
 

@@ -26,6 +26,8 @@ type Eraser struct {
 	// DropState destroys what the node has computed from its rows and keeps on the disk. It keeps
 	// no more of that until resume is called.
 	DropState func() (resume func(), err error)
+	// TrainerData says that the node's trainer may read data of its own, which no erasure reaches.
+	TrainerData bool
 
 	delays atomic.Int32
 
@@ -35,15 +37,24 @@ type Eraser struct {
 
 // Show returns what the node holds about an owner.
 func (r *Eraser) Show(ctx context.Context, id string) (*store.Owned, error) {
-	found, err := r.Tables.FindOwner(ctx, id, true)
-	if err == nil && r.Server != nil {
+	return r.show(r.Tables.FindOwner(ctx, id, true))
+}
+
+// show adds what the tables do not know.
+func (r *Eraser) show(found *store.Owned, err error) (*store.Owned, error) {
+	if err != nil {
+		return nil, err
+	}
+	found.TrainerData = r.TrainerData
+	if r.Server != nil {
 		r.Server.FindOwner(found)
 	}
-	return found, err
+	return found, nil
 }
 
 // Erase destroys what the node holds about an owner, and returns how much that was. Once the order
-// is durable, the end of ctx does not stop it.
+// is durable, the end of ctx does not stop it. If damage keeps it from finishing, it returns both
+// what it found and an error.
 func (r *Eraser) Erase(ctx context.Context, id string) (*store.Owned, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -51,6 +62,26 @@ func (r *Eraser) Erase(ctx context.Context, id string) (*store.Owned, error) {
 	if err != nil {
 		return nil, fmt.Errorf("nothing was erased: %w", err)
 	}
+	return r.erase(ctx, found, "an owner was erased")
+}
+
+// Ownerless counts the rows and remembered predictions that lack an owner, and with destroy erases
+// them.
+func (r *Eraser) Ownerless(ctx context.Context, destroy bool) (*store.Owned, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	found, err := r.Tables.FindOwnerless(ctx)
+	if err != nil || !destroy {
+		return r.show(found, err)
+	}
+	return r.erase(ctx, found, "the rows without an owner were erased")
+}
+
+// erase destroys rows that the tables have found, and logs a message. r.mu must be held.
+func (r *Eraser) erase(
+	ctx context.Context, found *store.Owned, message string,
+) (*store.Owned, error) {
+	found.TrainerData = r.TrainerData
 	if found.Count() > 0 || found.Err() != nil { // first, because a restart finishes only the tables
 		resume, err := r.DropState()
 		defer resume()
@@ -58,15 +89,18 @@ func (r *Eraser) Erase(ctx context.Context, id string) (*store.Owned, error) {
 			return nil, fmt.Errorf("no row was erased: %w", err)
 		}
 	}
-	err = r.change(found, func() error { return r.Tables.Erase(context.WithoutCancel(ctx), found) })
+	err := r.change(found, func() error { return r.Tables.Erase(context.WithoutCancel(ctx), found) })
 	if err != nil {
 		r.Log.Error("an erasure failed", "error", err)
-		return nil, err
+		if found.Err() == nil || found.Tombstone == nil || !found.Tombstone.Unfinished {
+			return nil, err
+		}
+		return found, err
 	}
 	for i := range found.Predictions {
 		found.Predictions[i].Rows = nil
 	}
-	r.Log.Info("an owner was erased", "rows", found.Count())
+	r.Log.Info(message, "rows", found.Count())
 	return found, nil
 }
 

@@ -27,6 +27,7 @@ type entry struct {
 	Arrived    time.Duration // when the node took the order
 	Begun      time.Duration // when the node began to destroy; 0 before
 	Outcome    string        // an answer that is still to be signed
+	Gaps       string        // as in audit.Confirmation
 	Answer     time.Duration // from when on
 
 	failure string // why the last try to destroy has failed

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -61,7 +62,7 @@ type Queue struct {
 	Config  Config
 	Rows    rows
 	Log     *slog.Logger
-	Confirm func(number uint64, outcome string) error // signs an answer, and sends it later
+	Confirm func(number uint64, outcome, gaps string) error // signs an answer, and sends it later
 
 	file sealedfile.File
 	wake chan struct{} // buffers one signal
@@ -213,7 +214,7 @@ func (q *Queue) answer() (failed error) {
 	err := q.change(func(b *pendingOrders) error {
 		for i := range b.Entries {
 			if e := &b.Entries[i]; e.Outcome != "" && e.Answer <= b.Ran {
-				if err := q.Confirm(e.Number, e.Outcome); err != nil {
+				if err := q.Confirm(e.Number, e.Outcome, e.Gaps); err != nil {
 					failed = cmp.Or(failed, err)
 				} else {
 					e.Outcome = ""
@@ -252,15 +253,17 @@ func (q *Queue) destroy(ctx context.Context, all bool) error {
 	return failed
 }
 
-// finish notes the result of an erasure. The outcome depends on the tables' schemas alone.
+// finish notes the result of an erasure. The answer does not depend on the customer. One that is
+// unfinished because of damage is partial, and the tables go on with it by themselves.
 func (e *entry) finish(found *store.Owned, err error, now time.Duration) {
-	if err != nil {
+	if found == nil {
 		e.failure = err.Error()
 		return
 	}
 	e.Owner, e.Outcome, e.Answer = "", audit.OutcomeDone, now-now%slot+slot
-	if len(found.Unowned) > 0 {
-		e.Outcome = audit.OutcomePartial
+	e.Gaps = audit.NoGaps
+	if gaps := found.Gaps(); len(gaps) > 0 {
+		e.Outcome, e.Gaps = audit.OutcomePartial, strings.Join(gaps, ",")
 	}
 }
 

@@ -49,7 +49,12 @@ func inShop(t *testing.T, cfg Config, f func(*shop)) {
 func (s *shop) start() {
 	box, err := seal.OpenKeys(s.dir+"/keys", rand.Reader)
 	s.Queue = &Queue{Config: s.cfg, Rows: s, Log: slog.New(slog.DiscardHandler),
-		Confirm: func(n uint64, outcome string) error { return s.tell(fmt.Sprint(outcome, " ", n)) }}
+		Confirm: func(n uint64, outcome, gaps string) error {
+			if outcome == audit.OutcomePartial {
+				outcome += " for " + gaps
+			}
+			return s.tell(fmt.Sprint(outcome, " ", n))
+		}}
 	if err := errors.Join(err, s.Open(s.dir, box)); err != nil {
 		s.t.Fatal(err)
 	}

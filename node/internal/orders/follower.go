@@ -12,6 +12,7 @@ import (
 
 	"choir.example/internal/canon/blob"
 	"choir.example/internal/pause"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -110,24 +111,30 @@ func (f *Follower) Recalls() (all []*audit.Order) {
 }
 
 // Confirm signs an answer to an order, saves it and has Run send it. It replaces an earlier answer
-// with another outcome.
-func (f *Follower) Confirm(number uint64, outcome string) error {
+// with another outcome. gaps are as in audit.Confirmation.
+func (f *Follower) Confirm(number uint64, outcome, gaps string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	e := f.verified.find(number)
 	if e == nil {
 		return fmt.Errorf("confirm order %d: this node does not know it", number)
 	}
+	e.Gaps = gaps
 	f.answer(e, outcome)
 	f.signal()
 	return f.verified.save()
 }
 
-// answer signs an outcome. f.mu must be held.
+// answer signs an outcome, with the entry's gaps if the coordinators can read them. f.mu must be
+// held.
 func (f *Follower) answer(e *entry, outcome string) {
 	c := &audit.Confirmation{Node: f.Node, Order: e.Number, Outcome: outcome,
 		TimeMS: f.Now().UnixMilli()}
-	if last := e.Answer; last != nil && last.Outcome == outcome {
+	if f.news.GetProtocol() >= protocol.V4 {
+		c.Gaps = e.Gaps
+	}
+	if last := e.Answer; last != nil && last.Outcome == outcome &&
+		(c.Gaps == "" || c.Gaps == last.Gaps) {
 		return
 	} else if last != nil {
 		c.TimeMS = max(c.TimeMS, last.TimeMS+1)
@@ -167,6 +174,9 @@ func (f *Follower) request() (req *choirv1.SyncOrdersRequest, repeats bool) {
 	defer f.mu.Unlock()
 	req = &choirv1.SyncOrdersRequest{Known: f.known()}
 	for _, e := range f.verified.entries {
+		if e.Answer != nil && e.Answer.Gaps != e.Gaps { // the coordinators may have been upgraded
+			f.answer(e, e.Answer.Outcome)
+		}
 		again := e.Sent && time.Since(e.sentAt) >= resendAfter &&
 			slices.Contains(f.news.GetUnanswered(), e.Number)
 		if e.Answer != nil && (!e.Sent || again) && len(req.Confirmations) < sendAtOnce {

@@ -33,6 +33,7 @@ type entry struct {
 	Taken  bool         // its handler has succeeded
 	// the node's last answer; nil until it has one
 	Answer *audit.Confirmation `json:",omitempty"`
+	Gaps   string              `json:",omitempty"` // for Answer, once the coordinators can read them
 	Sent   bool                // a coordinator has taken that answer
 
 	sentAt time.Time

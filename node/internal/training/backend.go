@@ -103,11 +103,15 @@ type byTrainer struct {
 	session *outside.Session
 }
 
-func (byTrainer) check(w *Trainer, _ *Spec, _ *data.Schema) error {
+func (byTrainer) check(w *Trainer, job *Spec, schema *data.Schema) error {
 	if w.Programs.rounds == nil {
 		return ErrNoTrainer
 	}
-	return nil // without a schema the trainer has data of its own
+	if schema == nil && !w.Programs.ownData {
+		return refusal.New(fmt.Sprintf("job %s has no schema, so the trainer would read data of its "+
+			"own, and trainer.tables_only is set", job.Name), "its trainer reads only the node's tables")
+	}
+	return nil
 }
 
 // bound leaves a little of the round, to tell the coordinators of a trainer that hangs.

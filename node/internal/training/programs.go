@@ -20,6 +20,7 @@ import (
 type Programs struct {
 	rounds, predictions *outside.Program
 	models              map[string]Programs // of models that have their own trainer
+	ownData             bool                // they may read data of their own
 }
 
 // OpenPrograms checks a configuration. It starts no process yet. dir is the node's directory.
@@ -28,13 +29,16 @@ func OpenPrograms(cfg outside.Config, dir string) (Programs, error) {
 		return Programs{}, cfg.Check()
 	}
 	cfg.Files = cmp.Or(cfg.Files, filepath.Join(dir, "trainer"))
-	p := Programs{outside.New(cfg), outside.New(cfg), map[string]Programs{}}
+	p := Programs{outside.New(cfg), outside.New(cfg), map[string]Programs{}, !cfg.TablesOnly}
 	for name, own := range cfg.Models {
 		own.Files = cfg.Files
 		p.models[name] = Programs{rounds: outside.New(own), predictions: outside.New(own)}
 	}
 	return p, cmp.Or(cfg.Check(), outside.Sweep(cfg.Files))
 }
+
+// MayReadOwnData reports whether the node takes jobs in which a trainer reads data of its own.
+func (p Programs) MayReadOwnData() bool { return p.ownData }
 
 // of returns the trainer of a model.
 func (p Programs) of(model string) Programs {

@@ -14519,6 +14519,7 @@ type OrderStatus struct {
 	Record        []byte                 `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
 	Asked         uint32                 `protobuf:"varint,2,opt,name=asked,proto3" json:"asked,omitempty"`            // number of nodes that are to confirm it
 	Outstanding   []*OutstandingNode     `protobuf:"bytes,3,rep,name=outstanding,proto3" json:"outstanding,omitempty"` // those that have not confirmed it as done, by name
+	Checked       []string               `protobuf:"bytes,4,rep,name=checked,proto3" json:"checked,omitempty"`         // those that have done an erasure and found no gap
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14574,11 +14575,19 @@ func (x *OrderStatus) GetOutstanding() []*OutstandingNode {
 	return nil
 }
 
+func (x *OrderStatus) GetChecked() []string {
+	if x != nil {
+		return x.Checked
+	}
+	return nil
+}
+
 type OutstandingNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Outcome       string                 `protobuf:"bytes,2,opt,name=outcome,proto3" json:"outcome,omitempty"` // its last answer; empty: none
 	Revoked       bool                   `protobuf:"varint,3,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	Gaps          string                 `protobuf:"bytes,4,opt,name=gaps,proto3" json:"gaps,omitempty"` // of a partial erasure, with commas between them (privacy/audit)
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14634,12 +14643,20 @@ func (x *OutstandingNode) GetRevoked() bool {
 	return false
 }
 
+func (x *OutstandingNode) GetGaps() string {
+	if x != nil {
+		return x.Gaps
+	}
+	return ""
+}
+
 // OrderNews sums up the orders for one node.
 type OrderNews struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Count         uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
 	Last          uint64                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`                    // number of the last one
 	Unanswered    []uint64               `protobuf:"varint,3,rep,packed,name=unanswered,proto3" json:"unanswered,omitempty"` // those whose answer the log lacks, at most 256
+	Protocol      uint32                 `protobuf:"varint,4,opt,name=protocol,proto3" json:"protocol,omitempty"`            // version in force
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14693,6 +14710,13 @@ func (x *OrderNews) GetUnanswered() []uint64 {
 		return x.Unanswered
 	}
 	return nil
+}
+
+func (x *OrderNews) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
+	}
+	return 0
 }
 
 type SyncOrdersRequest struct {
@@ -16266,21 +16290,24 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05model\x18\x02 \x01(\tR\x05model\"T\n" +
 	"\x0fListOrdersReply\x12\x12\n" +
 	"\x04next\x18\x01 \x01(\x04R\x04next\x12-\n" +
-	"\x06orders\x18\x02 \x03(\v2\x15.choir.v1.OrderStatusR\x06orders\"x\n" +
+	"\x06orders\x18\x02 \x03(\v2\x15.choir.v1.OrderStatusR\x06orders\"\x92\x01\n" +
 	"\vOrderStatus\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x12\x14\n" +
 	"\x05asked\x18\x02 \x01(\rR\x05asked\x12;\n" +
-	"\voutstanding\x18\x03 \x03(\v2\x19.choir.v1.OutstandingNodeR\voutstanding\"Y\n" +
+	"\voutstanding\x18\x03 \x03(\v2\x19.choir.v1.OutstandingNodeR\voutstanding\x12\x18\n" +
+	"\achecked\x18\x04 \x03(\tR\achecked\"m\n" +
 	"\x0fOutstandingNode\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aoutcome\x18\x02 \x01(\tR\aoutcome\x12\x18\n" +
-	"\arevoked\x18\x03 \x01(\bR\arevoked\"U\n" +
+	"\arevoked\x18\x03 \x01(\bR\arevoked\x12\x12\n" +
+	"\x04gaps\x18\x04 \x01(\tR\x04gaps\"q\n" +
 	"\tOrderNews\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x1e\n" +
 	"\n" +
 	"unanswered\x18\x03 \x03(\x04R\n" +
-	"unanswered\"\x84\x01\n" +
+	"unanswered\x12\x1a\n" +
+	"\bprotocol\x18\x04 \x01(\rR\bprotocol\"\x84\x01\n" +
 	"\x11SyncOrdersRequest\x12\x14\n" +
 	"\x05known\x18\x01 \x03(\x04R\x05known\x12$\n" +
 	"\rconfirmations\x18\x02 \x03(\fR\rconfirmations\x123\n" +

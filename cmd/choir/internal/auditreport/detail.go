@@ -57,6 +57,8 @@ func (d detail) outstanding(o oversight.Order) string {
 	return oversight.Some(o.Outstanding, 8*int(d))
 }
 
+func advice(orders []oversight.Order) []string { return oversight.Advice(orders...) }
+
 // orders puts open orders last, so that finished ones are left out first.
 func (d detail) orders(all []oversight.Order) excerpt[oversight.Order] {
 	return newest(slices.SortedStableFunc(slices.Values(all), func(a, b oversight.Order) int {

@@ -14,6 +14,7 @@ import (
 type Eraser interface {
 	ShowOwner(ctx context.Context, id string) (*store.Owned, error)
 	EraseOwner(ctx context.Context, id string) (*store.Owned, error)
+	EraseOwnerless(ctx context.Context, confirm bool) (*store.Owned, error)
 	LiftTombstone(ctx context.Context, id string, earlier bool) (*store.Tombstone, error)
 	Expire(ctx context.Context, confirm bool) ([]store.Expiry, error)
 	Erasures(ctx context.Context) ([]node.Erasure, error)

@@ -2,6 +2,9 @@ package forget
 
 import (
 	"math"
+	"strconv"
+	"strings"
+	"time"
 
 	"choir.example/model/data"
 )
@@ -13,6 +16,8 @@ const (
 	earliest = 1_009_843_200
 	// ahead is how far a row's time may follow its arrival. It covers local times in any zone.
 	ahead = day
+	// eastmost is how far a local time can be ahead of UTC.
+	eastmost = 14 * 60 * 60
 
 	day  = 24 * 60 * 60
 	year = 366 * day
@@ -37,6 +42,30 @@ func (t Times) Of(row data.Row, arrived int64) (at int64, ok bool) {
 	}
 	at = data.TimeOf(row[t[0].from]).Unix()
 	return at, at >= earliest && at <= arrived+ahead
+}
+
+// Timing says how well a row's time tells when the row came to be.
+type Timing uint8
+
+// Timings, from the best to the worst.
+const (
+	Exact    Timing = iota
+	Zoneless        // it may be a local time
+	Undated         // there is none, or it is a guess
+)
+
+// timing returns a row's time, and worsens the timing that its source claims by what the value
+// shows. The digits of a date, such as 202003041630, name no zone.
+func (t Times) timing(row data.Row, arrived int64, claimed Timing) (int64, Timing) {
+	at, ok := t.Of(row, arrived)
+	if !ok {
+		return at, Undated
+	}
+	digits := time.Unix(at, 0).UTC().Format("20060102150405")
+	if strings.HasPrefix(digits, strconv.FormatInt(int64(row[t[0].from]), 10)) {
+		return at, max(claimed, Zoneless)
+	}
+	return at, claimed
 }
 
 // Born returns the time from which a row's age counts: its own if that is plausible, else its

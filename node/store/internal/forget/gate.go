@@ -1,7 +1,6 @@
 package forget
 
 import (
-	"fmt"
 	"iter"
 
 	"choir.example/model/data"
@@ -19,11 +18,11 @@ type markedSet struct {
 	stones map[mark]Tombstone
 }
 
-// NewMatcher refuses a schema whose owners cannot be told apart, unless nobody is erased.
-func NewMatcher(s *data.Schema, ts Tombstones) (*Matcher, error) {
+// NewMatcher returns the matcher of some tombstones.
+func NewMatcher(s *data.Schema, ts Tombstones) *Matcher {
 	m := &Matcher{owners: OwnersOf(s), times: TimesOf(s)}
 	if len(m.owners) == 0 {
-		return m, nil
+		return m
 	}
 	for key, stones := range ts {
 		for _, t := range stones {
@@ -33,10 +32,7 @@ func NewMatcher(s *data.Schema, ts Tombstones) (*Matcher, error) {
 			}
 		}
 	}
-	if err := m.owners.Check(); err != nil && !m.Idle() {
-		return nil, fmt.Errorf("rows of erased customers cannot be kept out of table %s: %w", s.Name, err)
-	}
-	return m, nil
+	return m
 }
 
 // Idle reports whether no row can match.
@@ -56,10 +52,10 @@ func (m *Matcher) of(row data.Row) iter.Seq[Tombstone] {
 }
 
 // Erased reports whether a stored row must go: it had arrived before an erasure, or would be
-// blocked if it arrived now.
+// blocked if it arrived now. A stored row does not say whether its time named a zone.
 func (m *Matcher) Erased(row data.Row, arrived int64) bool {
 	for t := range m.of(row) {
-		if arrived <= t.Erased || t.blocks(m.times.Of(row, arrived)) {
+		if arrived <= t.Erased || t.blocks(m.times.timing(row, arrived, Zoneless)) {
 			return true
 		}
 	}
@@ -77,26 +73,24 @@ type Gate struct {
 }
 
 // NewGate returns a gate that refuses rows before cutoff, and those that tombstones block.
-func NewGate(s *data.Schema, ts Tombstones, now, cutoff int64) (*Gate, error) {
-	m, err := NewMatcher(s, ts)
-	return &Gate{matcher: m, histories: HistoriesOf(s), now: now, cutoff: cutoff}, err
+func NewGate(s *data.Schema, ts Tombstones, now, cutoff int64) *Gate {
+	return &Gate{matcher: NewMatcher(s, ts), histories: HistoriesOf(s), now: now, cutoff: cutoff}
 }
 
 // Admit reports whether a row may be stored. It blanks histories that may hold refused or erased
-// rows. undated says that the row's time is a guess.
-func (g *Gate) Admit(row data.Row, undated bool) bool {
+// rows.
+func (g *Gate) Admit(row data.Row, timing Timing) bool {
 	if g.matcher.Idle() && g.cutoff == Never {
 		return true
 	}
-	at, dated := g.matcher.times.Of(row, g.now)
 	for t := range g.matcher.of(row) {
 		g.histories.Note(row)
-		if t.blocks(at, dated && !undated) {
+		if t.blocks(g.matcher.times.timing(row, g.now, timing)) {
 			g.Blocked++
 			return false
 		}
 	}
-	if dated && at < g.cutoff {
+	if at, dated := g.matcher.times.Of(row, g.now); dated && at < g.cutoff {
 		g.histories.Note(row)
 		g.Expired++
 		return false

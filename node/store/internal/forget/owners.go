@@ -4,13 +4,12 @@
 //
 //	who, err := forget.Named("u247")
 //	stones = stones.Order(who, now, newest, key)   // durable before any row goes
-//	gate, err := forget.NewGate(schema, stones, now, cutoff)
-//	if gate.Admit(row) { … }
+//	gate := forget.NewGate(schema, stones, now, cutoff)
+//	if gate.Admit(row, forget.Exact) { … }
 package forget
 
 import (
 	"errors"
-	"fmt"
 	"iter"
 	"math"
 	"regexp"
@@ -22,7 +21,7 @@ import (
 )
 
 // Person is an owner of rows: the hashes of the spellings of an id, and its number. Every owner
-// column that Check accepts yields one of these for the id, so one Person serves all tables.
+// column of OwnersOf yields one of these for the id, so one Person serves all tables.
 type Person []float64
 
 // wholeNumber matches 77, and 77.0 as pandas writes it beside a missing value.
@@ -68,9 +67,9 @@ func place(s *data.Schema, want func(*data.Column) bool) (found []placed) {
 // Owners are the owner columns of a schema.
 type Owners []placed
 
-// OwnersOf returns nothing for a schema without an owner column.
+// OwnersOf returns the owner columns that tell owners apart. There may be none.
 func OwnersOf(s *data.Schema) Owners {
-	return place(s, func(c *data.Column) bool { return c.Owner })
+	return place(s, func(c *data.Column) bool { return c.Owner && !Collides(c) })
 }
 
 // Names returns the names of the columns.
@@ -81,16 +80,9 @@ func (o Owners) Names() (names []string) {
 	return names
 }
 
-// Check refuses a column in which different owners may have the same value.
-func (o Owners) Check() error {
-	for _, c := range o {
-		if c.Hashed && (c.Min != 1 || c.Max != data.OwnerHashes) {
-			return fmt.Errorf("owner column %s is hashed to the numbers %.0f to %.0f, so customers "+
-				"cannot be told apart; remove its min and max from the schema, delete the table's "+
-				"imports, and import the files again", c.Name, c.Min, c.Max)
-		}
-	}
-	return nil
+// Collides reports whether a column hashes owners to so few values that some would share one.
+func Collides(c *data.Column) bool {
+	return c.Owner && c.Hashed && (c.Min != 1 || c.Max != data.OwnerHashes)
 }
 
 // of yields the hash of each owner of a row.
@@ -123,7 +115,17 @@ func (o Owners) Has(row data.Row, who Person) bool {
 	return false
 }
 
-// Nobody reports whether a row names no owner.
-func (o Owners) Nobody(row data.Row) bool {
-	return !slices.ContainsFunc(o, func(c placed) bool { return !math.IsNaN(row[c.from]) })
+// Lacks reports whether a row may have an owner whom it does not name: one of the columns is empty,
+// or there is none.
+func (o Owners) Lacks(row data.Row) bool {
+	return len(o) == 0 ||
+		slices.ContainsFunc(o, func(c placed) bool { return math.IsNaN(row[c.from]) })
+}
+
+// Places returns where a row has the columns' values.
+func (o Owners) Places() (places []int) {
+	for _, c := range o {
+		places = append(places, c.from)
+	}
+	return places
 }

@@ -31,10 +31,20 @@ type Tombstone struct {
 	Orders uint64 // how often the person was erased; between two orders State only grows
 }
 
+// UntilZoneless is Until for times that name no zone.
+func (t Tombstone) UntilZoneless() int64 { return max(t.Until, t.Erased+eastmost) }
+
 // blocks decides about a row of the tombstone's person.
-func (t Tombstone) blocks(at int64, dated bool) bool {
-	return t.State == Ordered || t.State == Blocks && !dated ||
-		t.State != Lifted && dated && at <= t.Until
+func (t Tombstone) blocks(at int64, timing Timing) bool {
+	switch {
+	case t.State == Ordered || t.State == Lifted:
+		return t.State == Ordered
+	case timing == Undated:
+		return t.State == Blocks
+	case timing == Zoneless:
+		return at <= t.UntilZoneless()
+	}
+	return at <= t.Until
 }
 
 type (

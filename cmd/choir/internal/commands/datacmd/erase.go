@@ -4,50 +4,86 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/format"
+	"choir.example/internal/present/oversight"
+	"choir.example/node/store"
 )
 
 // eraseCommand is `choir data erase`.
 type eraseCommand struct {
-	ownerFlags
-	Yes bool `help:"Erase. Without it the command only shows what would go."`
+	localnode.Flag
+	cli.OutputFlag
+	Owner     string `xor:"who" required:"" help:"The customer's id, as files have it in a column with owner: true." placeholder:"ID"`
+	Ownerless bool   `xor:"who" required:"" help:"Erase all rows whose owner column is empty, which no customer's erasure can find."`
+	Yes       bool   `help:"Erase. Without it the command only shows what would go."`
 }
 
 // Help is the text of --help.
 func (eraseCommand) Help() string {
 	return `Destroys what choir data show shows, with the keys to it, and keeps the customer's earlier
 rows out of later imports and restores. If the node is killed meanwhile, its next start finishes the
-erasure. Older backups still hold the rows, and no trained model changes. See docs/how-to/retention.md.
+erasure. If rows may be out of reach, it erases the others, names the cure, and exits 1. Older
+backups still hold the rows, and no trained model changes. See docs/how-to/retention.md.
 
 Example: choir data erase --owner u247 --yes`
 }
 
-// Run erases a customer.
+// Run erases a customer, or the rows without an owner.
 func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	name, o, err := c.find(ctx, t, c.Yes, false)
+	name, o, err := find(ctx, t, c.Flag, c.OutputFlag, func(h localnode.Eraser) (*store.Owned, error) {
+		switch {
+		case c.Ownerless:
+			return h.EraseOwnerless(ctx, c.Yes)
+		case c.Yes:
+			return h.EraseOwner(ctx, c.Owner)
+		}
+		return h.ShowOwner(ctx, c.Owner)
+	}, c.Yes, false)
 	if err != nil {
 		return err
 	}
 	if !c.JSON() {
-		verb := map[bool]string{true: "erased", false: "would erase"}[c.Yes]
-		fmt.Fprintf(t.Out, "node %s %s %s\n", name, verb, format.Count(o.Count(), "row"))
-		for _, table := range o.Tables {
-			fmt.Fprintf(t.Out, "table %s, by %s: %s\n", table.Name, strings.Join(table.Owners, " and "),
-				format.Count(table.Count, "row"))
-		}
-		for _, model := range o.Predictions {
-			fmt.Fprintf(t.Out, "model %s: %s\n", model.Name,
-				format.Count(model.Count, "remembered prediction"))
-		}
-		printLimits(t.Out, o)
+		c.print(t.Out, name, o)
 	}
 	if !c.Yes {
 		return cli.WithHint(errors.Join(errors.New("nothing was erased"), o.Err()),
 			"add --yes if you are sure")
 	}
 	fmt.Fprintln(t.Err, "older backups still hold the rows, and no trained model has changed")
-	return nil
+	var whys, cures []string
+	for _, name := range o.Gaps() {
+		gap := oversight.GapOf(name)
+		whys, cures = append(whys, gap.Why), append(cures, gap.Cure)
+	}
+	if len(whys) == 0 || c.Ownerless {
+		return nil
+	}
+	return cli.WithHint(fmt.Errorf("the erasure is partial, and rows of the customer may remain: %s",
+		strings.Join(whys, "; ")), cures[0])
+}
+
+func (c *eraseCommand) print(w io.Writer, node string, o *store.Owned) {
+	verb, which := "would erase", ""
+	if c.Yes {
+		verb = "erased"
+	}
+	if c.Ownerless {
+		which = " without an owner"
+	} else if len(o.Gaps()) > 0 {
+		which = ", and cannot search everything"
+	}
+	fmt.Fprintf(w, "node %s %s %s%s\n", node, verb, format.Count(o.Count(), "row"), which)
+	for _, table := range o.Tables {
+		fmt.Fprintf(w, "table %s, by %s: %s\n", table.Name, strings.Join(table.Owners, " and "),
+			format.Count(table.Count, "row"))
+	}
+	for _, model := range o.Predictions {
+		fmt.Fprintf(w, "model %s: %s\n", model.Name, format.Count(model.Count, "remembered prediction"))
+	}
+	printLimits(w, o)
 }

@@ -10,7 +10,9 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/format"
+	"choir.example/internal/present/oversight"
 	"choir.example/node/store"
+	"choir.example/privacy/audit"
 )
 
 // ownerFlags are the flags of the commands about one customer.
@@ -20,20 +22,24 @@ type ownerFlags struct {
 	Owner string `required:"" help:"The customer's id, as files have it in a column with owner: true." placeholder:"ID"`
 }
 
-// find looks up the customer's rows, or erases them. With -o json it also prints the result, which
-// includes the rows only if values is set.
-func (c *ownerFlags) find(
-	ctx context.Context, t *cli.Terminal, erase, values bool,
+// search is a call that finds or erases rows.
+type search func(localnode.Eraser) (*store.Owned, error)
+
+// find calls the node. With -o json it also prints the result, which includes the rows only if
+// values is set.
+func find(
+	ctx context.Context, t *cli.Terminal, node localnode.Flag, out cli.OutputFlag, do search,
+	erases, values bool,
 ) (name string, o *store.Owned, err error) {
-	doing, do := "searching all tables", localnode.Eraser.ShowOwner
-	if erase {
-		doing, do = "erasing", localnode.Eraser.EraseOwner
+	doing := "searching all tables"
+	if erases {
+		doing = "erasing"
 	}
-	name, err = c.WithEraser(ctx, t, doing, func(h localnode.Eraser) (err error) {
-		o, err = do(h, ctx, c.Owner)
+	name, err = node.WithEraser(ctx, t, doing, func(h localnode.Eraser) (err error) {
+		o, err = do(h)
 		return err
 	})
-	if err != nil || !c.JSON() {
+	if err != nil || !out.JSON() {
 		return name, o, err
 	}
 	for _, all := range [][]store.OwnedRows{o.Tables, o.Predictions} {
@@ -44,32 +50,57 @@ func (c *ownerFlags) find(
 		}
 	}
 	return name, o, cli.PrintJSON(t.Out, struct {
-		Node   string `json:"node"`
-		Erased bool   `json:"erased"`
+		Node   string   `json:"node"`
+		Erased bool     `json:"erased"`
+		Gaps   []string `json:"gaps"`
 		*store.Owned
-	}{name, erase, o})
+	}{name, erases, o.Gaps(), o})
 }
 
-// printLimits says which rows could not be searched, and what the customer's tombstone keeps out.
+// printLimits says which rows could not be searched and what to do about it, and what the
+// customer's tombstone keeps out.
 func printLimits(w io.Writer, o *store.Owned) {
-	if len(o.Unowned) > 0 {
-		fmt.Fprintf(w, "not searched, because they have no column with owner: true: tables %s\n",
-			strings.Join(o.Unowned, ", "))
-	}
-	for _, table := range o.Tables {
-		if table.Ownerless > 0 {
-			fmt.Fprintf(w, "table %s has %s without an owner, such as those from before it had the "+
-				"column; they cannot be found\n", table.Name, format.Count(table.Ownerless, "row"))
-		}
+	for _, gap := range o.Gaps() {
+		fmt.Fprintf(w, "%s\n  cure: %s\n", gapText(gap, o), oversight.GapOf(gap).Cure)
 	}
 	if o.Tombstone != nil {
 		fmt.Fprintln(w, tombstoneText(o.Tombstone))
 	}
 }
 
+// gapText tells the node's owner more about a gap than an officer learns.
+func gapText(gap string, o *store.Owned) string {
+	switch gap {
+	case audit.GapColumn:
+		return "not searched, because they have no column with owner: true: tables " +
+			strings.Join(o.Unowned, ", ")
+	case audit.GapCollisions:
+		return "not searched, because a min or max makes customers share the values of the owner " +
+			"column: tables " + strings.Join(o.Colliding, ", ")
+	case audit.GapRows:
+		var lines []string
+		for _, table := range o.Tables {
+			if table.Ownerless > 0 {
+				lines = append(lines, fmt.Sprintf("table %s has %s without an owner, such as feedback or "+
+					"rows from before it had the column; they cannot be found", table.Name,
+					format.Count(table.Ownerless, "row")))
+			}
+		}
+		return strings.Join(lines, "\n")
+	case audit.GapPredictions:
+		return "the node has " + format.Count(o.OwnerlessPredictions, "remembered prediction") +
+			" without an owner; they cannot be found"
+	}
+	return "not everything was searched, because " + oversight.GapOf(gap).Why
+}
+
 func tombstoneText(t *store.Tombstone) string {
 	text := "this owner was erased at " + t.Erased.Format(time.RFC3339)
-	switch until := t.Until.Format(time.RFC3339); {
+	until := t.Until.Format(time.RFC3339)
+	if t.UntilZoneless.After(t.Until) {
+		until += " (without a zone, up to " + t.UntilZoneless.Format(time.DateTime) + ")"
+	}
+	switch {
 	case t.Unfinished:
 		return text + "; that is not finished, and choir data erase says why"
 	case t.Undated:

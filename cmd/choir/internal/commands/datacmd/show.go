@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/format"
 	"choir.example/node/store"
 )
@@ -20,7 +21,7 @@ type showCommand struct{ ownerFlags }
 // Help is the text of --help.
 func (showCommand) Help() string {
 	return `Searches every table with an owner column, and the predictions that the node remembers. It shows
-hidden rows too, and names the tables that have no owner column. Texts, keys and hashed ids are
+hidden rows too, and names what it cannot search, with the cure. Texts, keys and hashed ids are
 stored only as hashes. It names the releases that have learnt from the rows, for which it asks a
 coordinator about the whole node. The command works whether the node runs or not.
 
@@ -29,7 +30,8 @@ Example: choir data show --owner u247`
 
 // Run prints a customer's rows.
 func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	name, o, err := c.find(ctx, t, false, true)
+	name, o, err := find(ctx, t, c.Flag, c.OutputFlag,
+		func(h localnode.Eraser) (*store.Owned, error) { return h.ShowOwner(ctx, c.Owner) }, false, true)
 	if err != nil {
 		return err
 	}

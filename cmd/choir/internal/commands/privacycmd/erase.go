@@ -33,14 +33,18 @@ type eraseCommand struct {
 	Again     uint64        `help:"Repeat this order, for the same customer, on the members that have not done it. Their answers close it." placeholder:"ORDER"`
 	Reason    string        `help:"A note for the audit log, such as a ticket's number. Name no person." placeholder:"TEXT"`
 	Wait      time.Duration `help:"Wait this long for the nodes' signed answers, and list them." placeholder:"DURATION"`
+	DryRun    bool          `help:"Say which nodes it would name and what it could reveal, and order nothing."`
 }
 
 // Help is the text of --help.
 func (eraseCommand) Help() string {
 	return `Signs an order to erase a customer; only an officer can. Each named node hides the rows at once. It
 destroys them after a delay in which its owner can cancel, 72 hours unless the owner chose another.
-Then it signs "done", whether or not it held anything. The audit log never holds the id. --wait
-lists the answers, and choir privacy erasures does so at any later time.
+Then it signs "done", whether or not it held anything, or "partial" if rows may be out of its reach.
+--wait lists the answers, and exits 1 if one is not "done". choir privacy erasures lists them later.
+
+The audit log never holds the id. But it has each node's weight in jobs without differential
+privacy, and that can show which node had the customer. The command says so before it orders.
 
 --again repeats an order, such as for a node that has succeeded a named one. Give the id again: the
 coordinators no longer have it, and nothing can check that it is the same.
@@ -77,11 +81,18 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if order.Nodes, err = c.nodes(ctx, o.Federation); err != nil {
 		return err
 	}
+	if err := warnOfWeights(ctx, t, o.Federation); err != nil {
+		return err
+	}
+	if c.DryRun {
+		return c.Tell(t, t.Out, map[string]any{"nodes": order.Nodes, "dry_run": true},
+			"an order would tell %s to erase this customer: %s\nnothing was ordered",
+			format.Count(len(order.Nodes), "node"), oversight.Some(order.Nodes, view.MaxNamedNodes))
+	}
 	if err := o.Give(ctx, order, secret); err != nil {
 		return err
 	}
-	fmt.Fprintln(t.Err, "erasure changes no trained model; choir model recall and retraining do\n"+
-		"in a job without differential privacy, sums from before and after reveal the erased rows")
+	fmt.Fprintln(t.Err, "erasure changes no trained model; choir model recall and retraining do")
 	if c.Wait > 0 {
 		return c.await(ctx, t, o.Federation, order)
 	}
@@ -89,6 +100,29 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		"order %d tells %s to erase this customer: %s\nnote its number, because the log does not "+
 			"have the id; choir privacy erasures lists who is outstanding", order.Number,
 		format.Count(len(order.Nodes), "node"), oversight.Some(order.Nodes, view.MaxNamedNodes))
+}
+
+// warnOfWeights says what an erasure can reveal. It asks no question, because scripts give orders.
+func warnOfWeights(ctx context.Context, t *cli.Terminal, f *client.Federation) error {
+	jobs, err := f.Jobs(ctx)
+	if err != nil {
+		return client.Explain(err)
+	}
+	var plain []string
+	for _, j := range jobs {
+		if j.Epsilon == 0 && (j.Round > 0 || j.Release > 0 || len(j.Rounds) > 0) {
+			plain = append(plain, j.Name)
+		}
+	}
+	if len(plain) > 0 {
+		fmt.Fprintf(t.Err, "warning: the audit log has each node's weight in %s without differential "+
+			"privacy: %s\nafter this order, the next such round can show every reader of the log which "+
+			"node had the customer, and how many rows\n", format.Count(len(plain), "job"),
+			oversight.Some(plain, view.MaxNamedNodes))
+	}
+	fmt.Fprintln(t.Err, "without differential privacy, also in deleted jobs, sums and weights from "+
+		"before and after reveal the erased rows")
+	return nil
 }
 
 // secret returns the id as it travels to the nodes.

@@ -29,8 +29,8 @@ func (c *eraseCommand) await(
 	silent := func(n oversight.Outstanding) bool { return n.Outcome == "" && !n.Revoked }
 	end := time.Now().Add(c.Wait)
 	for step := 250 * time.Millisecond; ; step = min(2*step, time.Minute) {
-		open, err := outstandingOf(ctx, f, o)
-		waits := err != nil || slices.ContainsFunc(open, silent)
+		answers, err := answersTo(ctx, f, o)
+		waits := err != nil || slices.ContainsFunc(answers.Outstanding, silent)
 		if left := time.Until(end); waits && left > 0 && pause.For(ctx, min(step, left)) == nil {
 			continue
 		}
@@ -38,42 +38,49 @@ func (c *eraseCommand) await(
 			return cli.WithHint(fmt.Errorf("order %d is given, but: %w", o.Number, err),
 				"choir privacy erasures lists the answers")
 		}
-		return c.tellAnswers(t, o, open)
+		return c.tellAnswers(t, answers)
 	}
 }
 
-// outstandingOf returns the nodes that have not signed an order as done.
-func outstandingOf(
-	ctx context.Context, f *client.Federation, o *audit.Order,
-) ([]oversight.Outstanding, error) {
+// answersTo returns how far an order is.
+func answersTo(ctx context.Context, f *client.Federation, o *audit.Order) (oversight.Order, error) {
 	reply, err := f.Orders().List(ctx, &choirv1.ListOrdersRequest{Action: o.Action})
 	if err != nil {
-		return nil, client.Explain(err)
+		return oversight.Order{}, client.Explain(err)
 	}
 	record := audit.Encode(o)
 	i := slices.IndexFunc(reply.Orders,
 		func(s *choirv1.OrderStatus) bool { return bytes.Equal(s.Record, record) })
 	if i < 0 {
-		return nil, errors.New("the coordinator does not list it")
+		return oversight.Order{}, errors.New("the coordinator does not list it")
 	}
-	open := []oversight.Outstanding{}
-	for _, n := range reply.Orders[i].Outstanding {
-		open = append(open, oversight.Outstanding{Node: n.Name, Outcome: n.Outcome, Revoked: n.Revoked})
-	}
-	return open, nil
+	return progressOf(o, reply.Orders[i]), nil
 }
 
-func (c *eraseCommand) tellAnswers(
-	t *cli.Terminal, o *audit.Order, open []oversight.Outstanding,
-) error {
-	done, texts := slices.Clone(o.Nodes), []string{}
-	for _, n := range open {
+// tellAnswers fails if a node has given another answer than "done". One that is silent may still
+// be waiting for its delay.
+func (c *eraseCommand) tellAnswers(t *cli.Terminal, o oversight.Order) error {
+	done, failed := slices.Clone(o.Nodes), 0
+	for _, n := range o.Outstanding {
 		done = slices.DeleteFunc(done, func(name string) bool { return name == n.Node })
-		texts = append(texts, n.String())
+		if n.Outcome != "" {
+			failed++
+		}
 	}
-	return c.Tell(t, t.Out,
-		map[string]any{"order": o.Number, "nodes": o.Nodes, "done": done, "outstanding": open},
-		"order %d: %d of %s signed \"done\": %s\noutstanding: %s", o.Number, len(done),
-		format.Count(len(o.Nodes), "node"), cmp.Or(oversight.Some(done, view.MaxNamedNodes), "none"),
-		cmp.Or(oversight.Some(texts, view.MaxNamedNodes), "none"))
+	object := map[string]any{"order": o.Number, "nodes": o.Nodes, "done": done,
+		"outstanding": o.Outstanding}
+	older := ""
+	if len(o.Unchecked) > 0 {
+		object["unchecked"] = o.Unchecked
+		older = "\ndone by the older rules: " + oversight.Some(o.Unchecked, view.MaxNamedNodes)
+	}
+	err := c.Tell(t, t.Out, object, "order %d: %d of %s signed \"done\": %s\noutstanding: %s%s",
+		o.Number, len(done), format.Count(len(o.Nodes), "node"),
+		cmp.Or(oversight.Some(done, view.MaxNamedNodes), "none"),
+		cmp.Or(oversight.Some(o.Outstanding, view.MaxNamedNodes), "none"), older)
+	printAdvice(t, o)
+	if err != nil || failed == 0 {
+		return err
+	}
+	return fmt.Errorf("the customer's rows may remain on %s", format.Count(failed, "node"))
 }

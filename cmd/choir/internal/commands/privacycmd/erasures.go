@@ -38,6 +38,7 @@ type erasureStatus struct {
 	Repeats     uint64                  `json:"repeats,omitempty"` // the customer's first order
 	Nodes       []string                `json:"nodes"`             // that the order names
 	Outstanding []oversight.Outstanding `json:"outstanding"`
+	Unchecked   []string                `json:"unchecked,omitempty"` // as in oversight.Order
 }
 
 // Run lists erasures.
@@ -50,7 +51,8 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return client.Explain(err)
 	}
-	all := []erasureStatus{}
+	all, older := []erasureStatus{}, 0
+	var listed []oversight.Order
 	tab := cli.NewTable("ORDER", "TIME", "OFFICER", "REASON", "DONE", "OUTSTANDING")
 	for _, status := range reply.Orders {
 		record, _ := audit.Decode(status.Record)
@@ -58,22 +60,45 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		if !ok {
 			return errors.New("a coordinator lists a record that is no order; try another")
 		}
+		p := progressOf(o, status)
+		if !c.All && len(p.Outstanding) == 0 {
+			older += min(len(p.Unchecked), 1)
+			continue
+		}
 		e := erasureStatus{o.Number, o.By, time.UnixMilli(o.TimeMS).UTC(), o.Reason, o.Repeats,
-			o.Nodes, []oversight.Outstanding{}}
-		var texts []string
-		for _, n := range status.Outstanding {
-			one := oversight.Outstanding{Node: n.Name, Outcome: n.Outcome, Revoked: n.Revoked}
-			e.Outstanding, texts = append(e.Outstanding, one), append(texts, one.String())
+			o.Nodes, p.Outstanding, p.Unchecked}
+		all, listed = append(all, e), append(listed, p)
+		done := fmt.Sprintf("%d of %d", int(status.Asked)-len(p.Outstanding), status.Asked)
+		if len(p.Unchecked) > 0 {
+			done += " (by the older rules: " + oversight.Some(p.Unchecked, view.MaxNamedNodes) + ")"
 		}
-		if c.All || len(texts) > 0 {
-			all = append(all, e)
-			tab.Add(e.Order, e.Time.Format(time.RFC3339), e.Officer, e.Reason,
-				fmt.Sprintf("%d of %d", int(status.Asked)-len(texts), status.Asked),
-				oversight.Some(texts, view.MaxNamedNodes))
-		}
+		tab.Add(e.Order, e.Time.Format(time.RFC3339), e.Officer, e.Reason, done,
+			oversight.Some(p.Outstanding, view.MaxNamedNodes))
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, all)
 	}
-	return tab.Print(t.Out, "no erasure is open")
+	err = tab.Print(t.Out, "no erasure is open")
+	printAdvice(t, listed...)
+	if older > 0 {
+		fmt.Fprintln(t.Err, oversight.CountOlder(older))
+	}
+	return err
+}
+
+// progressOf returns the number and nodes of an order, and what a coordinator lists of its answers.
+func progressOf(o *audit.Order, status *choirv1.OrderStatus) oversight.Order {
+	open := []oversight.Outstanding{}
+	for _, n := range status.Outstanding {
+		open = append(open,
+			oversight.Outstanding{Node: n.Name, Outcome: n.Outcome, Revoked: n.Revoked, Gaps: n.Gaps})
+	}
+	return oversight.Order{Number: o.Number, Nodes: o.Nodes, Outstanding: open,
+		Unchecked: oversight.Unchecked(o.Nodes, status.Checked, open)}
+}
+
+func printAdvice(t *cli.Terminal, orders ...oversight.Order) {
+	for _, line := range oversight.Advice(orders...) {
+		fmt.Fprintln(t.Err, line)
+	}
 }

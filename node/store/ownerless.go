@@ -1,0 +1,236 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"choir.example/model/data"
+	"choir.example/node/store/internal/forget"
+	"choir.example/node/store/internal/sorter"
+)
+
+// No erasure finds a row that lacks its owner. There are two ways out: an import gives such rows
+// their owners, and the node's owner destroys the rest. In a table with a key, upsert does the
+// former.
+
+// FindOwnerless counts the rows that lack an owner, in the tables that have an owner column. Erase
+// destroys them.
+func (t *Tables) FindOwnerless(ctx context.Context) (*Owned, error) {
+	o := &Owned{Nobody: true}
+	return o, t.searchAll(ctx, o, false)
+}
+
+func (t *Tables) eraseOwnerless(ctx context.Context) error {
+	t.mu.Lock() // a restore under way may bring further tables
+	defer t.mu.Unlock()
+	return t.siftOwned(ctx, func(v *sieve) error {
+		owners := forget.OwnersOf(v.schema)
+		_, err := v.destroyAll(func(row data.Row, _ *Meta) bool { return owners.Lacks(row) })
+		return err
+	})
+}
+
+// mayGainOwners reports whether reading the file of an import again may give its rows owners.
+func (s *Store) mayGainOwners(r *Import) bool {
+	sn := s.snapshot(true)
+	defer sn.Close()
+	digest, owners := sn.Schema().Digest(), forget.OwnersOf(sn.Schema())
+	if len(owners) == 0 || r.Schema == hex.EncodeToString(digest[:]) {
+		return false
+	}
+	var rows Batch
+	for _, b := range sn.state.blocks {
+		if b.owner != r.ID || sn.readFrom(s.readBlob, sn.state.shape, b, &rows) != nil {
+			continue // others report damage
+		}
+		for i := range rows.Len() {
+			if owners.Lacks(rows.Row(i)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// mergeKeyless merges a staged file into a table without a key. old is the earlier import of the
+// same bytes, or nil. It returns the import of the rows that are new, nil if there are none. The
+// change must hold the lock.
+func (f *importWriter) mergeKeyless(
+	ctx context.Context, old *record, done *Imported,
+) (_ *record, err error) {
+	n := &naming{c: f.c, file: &f.file, old: old, owners: forget.OwnersOf(f.c.schema),
+		paired: make([]uint64, f.file.rows/64+1)}
+	if done.Named, err = n.run(ctx); err != nil {
+		return nil, err
+	}
+	staged := f.file.to.record
+	if done.Added -= done.Named; old != nil || done.Added == 0 {
+		done.Added = 0
+		f.c.dropImport(staged.ID)
+		return nil, nil
+	}
+	if done.Named > 0 {
+		err = n.dropPaired()
+	}
+	if err == nil {
+		done.Overlap, err = f.c.checkOverlap(ctx, &f.file, &f.src)
+	}
+	return staged, err
+}
+
+// naming gives stored rows the owners of equal rows in a file. They keep their import, split and
+// arrival. Rows that are equal but for their owners are interchangeable, so any pairing will do.
+type naming struct {
+	c      *change
+	file   *stagedRows
+	old    *record // the earlier import of the same file, which alone is compared; may be nil
+	owners forget.Owners
+	paired []uint64 // a bit for each row of the file that a stored row stands for
+}
+
+func (n *naming) isPaired(i int) bool { return n.paired[i/64]>>(i%64)&1 != 0 }
+
+// run returns the number of stored rows that lacked an owner and now stand for rows of the file.
+func (n *naming) run(ctx context.Context) (recognised int, err error) {
+	if len(n.owners) == 0 {
+		return 0, nil
+	}
+	blocks := slices.DeleteFunc(slices.Clone(n.c.base.state.inOrder()),
+		func(b *block) bool { return n.old != nil && b.owner != n.old.ID })
+	lacks, kinds := lacking(n.c.schema), map[string]bool{}
+	err = n.c.eachRow(ctx, blocks, func(_ *block, rows *Batch, i int) error {
+		// Rows with all their owners count only for the same file. Those of another one overlap.
+		if names, _ := lacks(rows.Row(i)); (n.old != nil || len(names) > 1) && !kinds[string(names)] {
+			kinds[string(names)] = true
+		}
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	for _, names := range slices.SortedFunc(maps.Keys(kinds), fewerNames) {
+		pairs, err := n.pair(ctx, blocks, names, func(row data.Row) bool {
+			own, _ := lacks(row)
+			return string(own) == names
+		})
+		if err != nil {
+			return 0, err
+		}
+		recognised += pairs
+	}
+	return recognised, nil
+}
+
+// pair is run for the stored rows that lack the named columns. It leaves imports alone whose rows
+// may equal those of the file by chance, and recognises nothing unless some row gains an owner.
+func (n *naming) pair(
+	ctx context.Context, blocks []*block, names string, counts func(data.Row) bool,
+) (int, error) {
+	h := newContent(n.c.schema,
+		func(c *data.Column) bool { return !strings.Contains(names, "\n"+c.Name+"\n") })
+	m, err := n.c.compareRows(ctx, h, n.eachLeft, blocks, counts)
+	if err != nil {
+		return 0, err
+	}
+	defer m.Close()
+	var chosen []bool
+	for _, v := range m.verdicts {
+		chosen = append(chosen, n.old != nil || v.Overlaps || v.Distinct && v.Equal == n.file.rows)
+	}
+	pairs, gains := n.c.newSorter(), n.c.newSorter()
+	defer pairs.Close()
+	defer gains.Close()
+	_, err = m.Pairs(chosen,
+		func(i, stored uint64) error { return pairs.Add(sorter.Record{i, stored}) })
+	if err == nil {
+		err = n.collect(pairs, names, gains)
+	}
+	if err != nil || gains.Len() == 0 && n.old == nil {
+		return 0, err
+	}
+	err = pairs.Each(func(r *sorter.Record) error {
+		n.paired[r[0]/64] |= 1 << (r[0] % 64)
+		return nil
+	})
+	if err != nil || gains.Len() == 0 {
+		return 0, err
+	}
+	return pairs.Len(), n.write(ctx, gains)
+}
+
+// eachLeft yields the rows of the file that are not paired yet.
+func (n *naming) eachLeft(each func(i int, row data.Row) error) error {
+	return n.file.each(func(i int, row data.Row) error {
+		if n.isPaired(i) {
+			return nil
+		}
+		return each(i, row)
+	})
+}
+
+// collect adds to gains the stored row, the place in it and the value of each owner that it gets.
+func (n *naming) collect(pairs *sorter.Sorter, names string, gains *sorter.Sorter) error {
+	var places []int
+	for k, name := range n.owners.Names() {
+		if strings.Contains(names, "\n"+name+"\n") {
+			places = append(places, n.owners.Places()[k])
+		}
+	}
+	return pairs.Each(func(r *sorter.Record) error {
+		row, err := n.file.row(int(r[0]))
+		for _, at := range places {
+			if err == nil && !math.IsNaN(row[at]) {
+				err = gains.Add(sorter.Record{r[1], uint64(at), math.Float64bits(row[at])})
+			}
+		}
+		return err
+	})
+}
+
+// write rewrites each block once. There is at least one gain.
+func (n *naming) write(ctx context.Context, gains *sorter.Sorter) error {
+	var rows Batch
+	err := gains.Each(func(r *sorter.Record) (err error) {
+		place := r[0] >> 16
+		if rows.Len() > 0 && rows.place != place {
+			err = n.c.rewrite(&rows)
+		}
+		if rows.place != place {
+			err = cmp.Or(err, ctx.Err(), n.c.read(place, &rows))
+		}
+		if err == nil {
+			rows.Row(int(r[0] & 0xffff))[r[1]] = math.Float64frombits(r[2])
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return n.c.rewrite(&rows)
+}
+
+// dropPaired leaves only the new rows in the staged file.
+func (n *naming) dropPaired() error {
+	f, left := n.file, stagedRows{to: n.file.to}
+	var rows Batch
+	for k, place := range f.places {
+		if err := n.c.read(place, &rows); err != nil {
+			return err
+		}
+		rows.deleteFunc(func(i int) bool { return n.isPaired(f.starts[k] + i) })
+		if err := n.c.rewrite(&rows); err != nil {
+			return err
+		}
+		if rows.Len() > 0 {
+			left.places, left.starts = append(left.places, place), append(left.starts, left.rows)
+			left.rows += rows.Len()
+		}
+	}
+	*f = left
+	return nil
+}
