@@ -47,6 +47,7 @@ var layers = map[string][]string{
 	"internal/predictor":  {"model"},
 	"internal/baseline":   {"model", "fedavg", "internal/job", "privacy", "proto"},
 	"internal/sealedfile": {"privacy/seal"},
+	"internal/mend":       {"privacy/seal"},
 	"internal/rpc":        {"proto"},
 	"internal/present":    {"privacy", "proto"},
 	"internal/job":        {"model", "fedavg", "privacy/dp", "privacy/secagg", "proto"},

@@ -11,9 +11,11 @@ import (
 
 	"choir.example/node/internal/budget"
 	"choir.example/node/internal/identity"
+	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/policy"
 	"choir.example/node/internal/transport"
 	"choir.example/node/store"
+	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -57,6 +59,7 @@ func OpenBudget(
 	if err != nil {
 		return nil, err
 	}
+	l.HoldIfLost(id.Name, id.Public(), dp.DayOf(now()), outbox.HasSentNoised(cfg.Dir))
 	return newBudget(id, l, cfg.rules(), tables, now), nil
 }
 

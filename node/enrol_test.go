@@ -321,6 +321,7 @@ func TestDamagedIdentityIsRefused(t *testing.T) {
 	refused := func(b []byte) {
 		t.Helper()
 		nodetest.WriteFile(t, path, b)
+		nodetest.WriteFile(t, filepath.Join(dir, "spare", "identity"), b)
 		_, err := New(configIn(dir), p.deps())
 		nodetest.WantError(t, err, "identity in "+dir, "does not verify",
 			"damaged, or was sealed under other keys")

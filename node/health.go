@@ -39,8 +39,8 @@ func (n *Node) newHealth(address string) (*health, error) {
 		}
 		inference.Reply(w, http.StatusOK, struct {
 			Ready   bool   `json:"ready"`
-			Damaged string `json:"damaged,omitempty"` // damage in its data, which predictions do not need
-		}{true, n.tables.Damage()})
+			Damaged string `json:"damaged,omitempty"` // damage that predictions do not suffer from
+		}{true, n.damage()})
 	})
 	mux.Handle("GET /metrics", promhttp.HandlerFor(n.metrics.registry, promhttp.HandlerOpts{}))
 	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

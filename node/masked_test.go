@@ -288,13 +288,13 @@ func TestGuardUsedRoundAfterARestore(t *testing.T) {
 		next.end()
 
 		record := m.files("masks/*.used")[0]
-		fedtest.Flip(t, record)
+		fedtest.Lose(t, m.cfg.Dir, filepath.Join("masks", filepath.Base(record)))
 		c.restart(m)
 		task := c.task(6, 2, 1)
 		c.offer(task, m)
 		c.wantDecline(m, task, stepKeys, "unmasked rounds is damaged")
 		if why := fedtest.Must(m.Status()).Declined[0].Reason; !strings.Contains(why,
-			"a copy of "+record) {
+			record+" is damaged") {
 			t.Error(why)
 		}
 	})

@@ -66,6 +66,8 @@ func (m *metrics) observe(n *Node) {
 			names, _ := n.outbox.Spool.Names()
 			return float64(len(names))
 		})
+	gauge("choir_node_damaged", "1 while this node has damage that it cannot mend by itself.", nil,
+		func() float64 { return float64(min(len(n.damages()), 1)) })
 	gauge("choir_node_damaged_rows", "Rows in the store that cannot be read.", nil,
 		func() (rows float64) {
 			all, _ := n.tables.All() // the next gauge tells of the others

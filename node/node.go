@@ -15,8 +15,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -91,7 +89,7 @@ func New(cfg Config, deps Deps) (_ *Node, err error) {
 	}
 	// Check first, without creating keys: another process may be enrolling here now, with its own
 	// keys.
-	if _, err := os.Stat(filepath.Join(cfg.Dir, identity.File)); errors.Is(err, os.ErrNotExist) {
+	if !identity.Exists(cfg.Dir) {
 		return nil, notEnrolled(cfg)
 	}
 	box, err := deps.dataKey(cfg.Dir)

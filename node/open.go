@@ -23,6 +23,7 @@ import (
 	"choir.example/node/internal/worker"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
+	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
 )
 
@@ -86,14 +87,15 @@ func (n *Node) openClient() error {
 // openWitness reads the heads of the audit log that the node has seen.
 func (n *Node) openWitness() error {
 	n.witness = &witness.Witness{Log: n.deps.Log, Now: n.deps.Now, Roots: n.id.Roots.Lineage,
-		Roster: n.id.Roster.Latest, Ask: n.client.ProveHead, IsRevoked: n.client.IsRevoked}
+		Roster: n.id.Roster.Latest, Ask: n.client.ProveHead, IsRevoked: n.client.IsRevoked,
+		Distrust: n.distrust}
 	return n.witness.Open(n.cfg.Dir)
 }
 
 // openOrders reads the orders that the node has verified.
 func (n *Node) openOrders() error {
 	n.orders = &orders.Follower{Node: n.id.Name, Key: n.id.Key, Log: n.deps.Log, Now: n.deps.Now,
-		Roots: n.id.Roots.Lineage, Sync: n.client.SyncOrders,
+		Roots: n.id.Roots.Lineage, Roster: n.id.Roster.Latest, Sync: n.client.SyncOrders,
 		Committed: n.witness.Verify, Obey: map[string]orders.Handler{}}
 
 	return n.orders.Open(n.cfg.Dir, n.box)
@@ -111,6 +113,13 @@ func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error
 	n.trainer = w
 	if w.Ledger, err = budget.OpenLedger(n.cfg.Dir, n.box); err != nil {
 		return err
+	}
+	w.Ledger.HoldIfLost(n.id.Name, n.id.Public(), dp.DayOf(n.deps.Now()),
+		outbox.HasSentNoised(n.cfg.Dir))
+	if !n.env.durable {
+		if err := w.Ledger.KeepNoSpare(); err != nil {
+			return err
+		}
 	}
 	n.budget = newBudget(n.id, w.Ledger, w.Policy, n.tables, n.deps.Now)
 	n.budget.ask = n.askSuccession
@@ -180,7 +189,7 @@ func (n *Node) openReleases() {
 // connectWorker joins the parts through which a task passes.
 func (n *Node) connectWorker() {
 	n.schedule = &schedule.Schedule{Hours: n.cfg.Hours, OnlyOnPower: n.cfg.OnlyOnPower,
-		Now: n.deps.Now, Fork: n.witness.Fork}
+		Now: n.deps.Now, Fork: n.witness.Fork, Damage: n.damageToTraining}
 	progress := &worker.Progress{}
 	fetcher := &blobs.Fetcher{Cache: n.cache, Client: n.client, Releases: n.releases,
 		Progress: progress, Fits: n.trainer.CheckFile, Log: n.deps.Log, KeepAll: n.env.keepAllBlobs}
@@ -211,6 +220,9 @@ func (n *Node) openErasure(machine func() time.Time) error {
 	if err := n.erasures.Open(n.cfg.Dir, n.box); err != nil {
 		return err
 	}
+	n.orders.Retake(n.erasures.Has)
+	n.erasures.Incomplete.Store(n.orders.Behind() != nil)
+	n.orders.CaughtUp = n.erasures.Complete
 	return n.tables.SetKeep(store.Keep{All: n.cfg.Keep, Tables: n.deps.KeepTables, Now: n.deps.Now,
 		Machine: machine})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/mend"
 	"choir.example/internal/pause"
 	"choir.example/internal/protocol"
 	"choir.example/node/internal/refusal"
@@ -125,7 +126,8 @@ func idle(reply *choirv1.PollReply) time.Duration {
 // report returns what operators see of the node.
 func (n *Node) report() *choirv1.NodeReport {
 	r := &choirv1.NodeReport{Version: n.deps.Version, Predicts: n.server != nil,
-		Models: n.releases.ModelReports()}
+		Models: n.releases.ModelReports(), Damage: n.publicDamage(),
+		Mended: len(mend.Notes(n.cfg.Dir)) > 0}
 	if why := n.releaseTrouble(); why != nil {
 		r.Trouble = why.Public
 	}
@@ -140,5 +142,5 @@ func (n *Node) report() *choirv1.NodeReport {
 
 // releaseTrouble explains why the node cannot take releases, nil if it can.
 func (n *Node) releaseTrouble() *refusal.Error {
-	return cmp.Or(n.member.Trouble(), n.releases.Trouble())
+	return cmp.Or(n.damageToReleases(), n.member.Trouble(), n.releases.Trouble())
 }

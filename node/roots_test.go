@@ -80,10 +80,9 @@ func TestNodeLearnsTheRoots(t *testing.T) {
 	if err := again.handshake(t, p, "c1"); err != nil {
 		t.Errorf("a coordinator of the newest root: %v", err)
 	}
-	fedtest.Flip(t, dir+"/roots")
+	fedtest.Lose(t, dir, "roots")
 	_ = again.Close()
-	_, err := New(again.cfg, p.deps())
-	nodetest.WantError(t, err, "roots", "it is damaged; remove it")
+	nodetest.WantError(t, p.node(dir, nil, "c1").releaseTrouble(), "roots is damaged", "new token")
 }
 
 // A node does not learn a foreign root, whatever certificates come with it.

@@ -30,7 +30,10 @@ func (n *Node) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, n.trainer.Programs.StopStarting)()
 	defer n.env.keepRows(n, ctx)()
 	n.releases.FinishRecalls()
-	n.releases.LoadSaved()
+	if !n.orders.LacksRecalls() { // otherwise it takes the releases anew once it has them
+		n.releases.LoadSaved()
+	}
+	n.logDamage()
 	stop, err := n.serveAll()
 	if err != nil {
 		return fmt.Errorf("run node %s: %w", n.id.Name, err)

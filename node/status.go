@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/mend"
 	"choir.example/node/inference"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/witness"
@@ -41,11 +42,13 @@ type Status struct {
 	// records under the newest head of the audit log that the node has verified
 	HeadRecords uint64 `json:"head_records,omitempty"`
 	Fork        string `json:"fork,omitempty"` // the fork of that log that it has seen, and what to do
-	// damage in the store, and what to do
+	// damage that the node has not mended, and what to do
 	Damaged string                 `json:"damaged,omitempty"`
 	Resting string                 `json:"resting,omitempty"` // why the node takes no tasks now
 	Doing   string                 `json:"doing,omitempty"`   // the task under way
 	Models  []inference.ModelInUse `json:"models"`            // releases in use
+	// damaged files that it has mended in the last 30 days
+	Mended []Mended `json:"mended,omitempty"`
 	// the models that the node's configuration limits it to
 	OnlyModels []string `json:"only_models,omitempty"`
 	Spent      *Spent   `json:"spent,omitempty"`   // in private jobs
@@ -86,7 +89,7 @@ func (n *Node) Status() (*Status, error) {
 		Fingerprint:        masking.Fingerprint(n.id.Public()),
 		Coordinators:       n.client.Addresses(),
 		CertificateExpires: n.client.Leaf().NotAfter,
-		Damaged:            n.tables.Damage(), Trainer: n.trainer.Programs.Describe(),
+		Damaged:            n.damage(), Trainer: n.trainer.Programs.Describe(),
 		Spent:   n.budget.spent(),
 		Resting: n.schedule.Rests(), Sent: n.outbox.Journal.All(),
 		Worth: localEvaluations(n.evaluator.Results()),
@@ -109,6 +112,7 @@ func (n *Node) Status() (*Status, error) {
 	if n.server != nil {
 		s.Models, s.Serving = n.server.InUse(), n.releases.Servings()
 	}
+	s.Mended = mend.Notes(n.cfg.Dir)
 	s.Jobs = jobParts(s.Sent)
 	s.Masks, s.Masking = n.cfg.rules().MaskPolicy(n.id.Public()), n.sessions.Rounds()
 	s.Doing, s.Declined = n.worker.Progress.Status()

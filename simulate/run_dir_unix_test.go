@@ -382,7 +382,8 @@ func TestSystemRefusesDamagedFiles(t *testing.T) {
 		{"that were lost, as after a power cut", computed},
 		{"as after a power cut", []string{filepath.Join(cfg.Dir, testbedDir, "sent.jsonl")}},
 		{"is damaged, or from", []string{saved}},
-		{"it is damaged", []string{filepath.Join(site, federation.NodeName(0), "identity")}},
+		{"it is damaged", []string{filepath.Join(site, federation.NodeName(0), "identity"),
+			filepath.Join(site, federation.NodeName(0), "spare", "identity")}},
 		{"raft.db: the file is cut off", []string{log}},
 	} {
 		mend := damage(t, c.files...)

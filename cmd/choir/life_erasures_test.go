@@ -253,7 +253,7 @@ func TestNodesLeave(t *testing.T) {
 		l.choir("node leave --config ./n4.yaml --receipt ./n4.receipt --yes") // it waits for the node
 		l.choir("node leave --config ./n3.yaml --receipt ./n3.receipt --keep-rows --yes")
 		for name, want := range map[string]string{"n4": "left",
-			"n3": "keys ledger left sent.log store.db store.erased store.expiry store.keys tables"} {
+			"n3": "keys ledger left sent.log spare store.db store.erased store.expiry store.keys tables"} {
 			files, _ := fs.Glob(os.DirFS(l.path(name)), "*")
 			if got := strings.Join(files, " "); got != want {
 				t.Errorf("%s has left %s behind, want %s", name, got, want)

@@ -234,7 +234,9 @@ func TestRestoreOnTheSameNodeGivesNothingBack(t *testing.T) {
 		m.wantSpent(n1, spent, 0)
 
 		m.on(n1, true, "", "data drop visits --yes")
-		m.must(os.Remove(m.path("n1/ledger")))
+		for _, name := range []string{"ledger", "spare/ledger", "sent.log"} { // no trace is left
+			m.must(os.Remove(m.path("n1/" + name)))
+		}
 		m.on(n1, true, "ledger is older than its backup", "data restore ./early")
 		m.wantSpent(n1, 1, 1)
 		m.on(n1, true, "", "node succeed --trust-log")

@@ -115,11 +115,11 @@ groups:
           description: A node renews it by itself days before. Its log says why it could not.
 
       - alert: ChoirDamagedRows
-        expr: choir_node_damaged_rows > 0 or choir_node_store_damaged > 0
+        expr: choir_node_damaged_rows > 0 or choir_node_store_damaged > 0 or choir_node_damaged > 0
         labels: {severity: warning}
         annotations:
-          summary: The store of node {{ $labels.instance }} is damaged
-          description: choir node status on that machine names the rows and the cure.
+          summary: Files of node {{ $labels.instance }} are damaged
+          description: choir node status on that machine names the damage and the cure.
 
       - alert: ChoirAuditFork
         expr: choir_node_audit_fork > 0

@@ -10,7 +10,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
+	"choir.example/internal/mend"
 	"choir.example/privacy/seal"
 )
 
@@ -23,7 +26,7 @@ var errToken = errors.New("the bearer token is missing or wrong: send \"Authoriz
 // token is the secret that callers send over TCP.
 type token string
 
-// openToken reads the token, and makes one at the first start.
+// openToken reads the token, and makes one at the first start or in place of a damaged one.
 func openToken(dir string, rand io.Reader) (token, error) {
 	path := filepath.Join(dir, TokenFile)
 	b, err := seal.ReadPrivate(path)
@@ -34,11 +37,22 @@ func openToken(dir string, rand io.Reader) (token, error) {
 		return "", fmt.Errorf("read token: %w", err)
 	}
 	text := strings.TrimSpace(string(b))
+	if isDamagedToken(text) {
+		mend.Note(dir, TokenFile, "made again; give callers the new token")
+		return newToken(path, rand)
+	}
 	if len(text) < 32 {
 		return "", fmt.Errorf("token %s: %d characters, want at least 32; remove the file to get a new token", path,
 			len(text))
 	}
 	return token(text), nil
+}
+
+// isDamagedToken reports whether a text is what is left of a token that newToken made, or has bytes
+// that no header can carry. An owner's own short token is a mistake, which the owner must hear of.
+func isDamagedToken(text string) bool {
+	return len(text) < 32 && strings.Trim(text, "0123456789abcdef") == "" ||
+		!utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl)
 }
 
 func newToken(path string, rand io.Reader) (token, error) {

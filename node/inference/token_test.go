@@ -27,8 +27,14 @@ func TestTokenFileIsSecret(t *testing.T) {
 	}
 	_, err = openToken(dir, rand.Reader)
 	nodetest.WantError(t, err, path, "may be read by others (mode 0644)")
-	nodetest.WriteFile(t, path, nil)
 	_ = os.Chmod(path, 0o600)
+	for _, damaged := range []token{"", first[:9], first[:40] + "\x00\x00"} {
+		nodetest.WriteFile(t, path, []byte(damaged))
+		if next, err := openToken(dir, rand.Reader); err != nil || len(next) != 64 || next == first {
+			t.Errorf("in place of %q: %q, %v", damaged, next, err)
+		}
+	}
+	nodetest.WriteFile(t, path, []byte("my secret"))
 	_, err = openToken(dir, rand.Reader)
-	nodetest.WantError(t, err, path, "0 characters, want at least 32; remove the file")
+	nodetest.WantError(t, err, path, "9 characters, want at least 32; remove the file")
 }

@@ -16,6 +16,7 @@ const tombstonesValue = "tombstones"
 
 // gate returns the gate for a change's new rows. Only the confirmed time makes a row too old.
 func (c *change) gate() *forget.Gate {
+	c.gated = true
 	_, cutoff := c.s.forgetting.moment(0).cutoffs(c.schema.Name)
 	return forget.NewGate(c.schema, *c.stones, c.s.now().Unix(), cutoff)
 }
@@ -83,7 +84,10 @@ func (b *arrivals) admit(c *change) {
 // waits for that lock. One that was ordered while the change ran without it may have missed rows.
 func (c *change) keepErasedOut() error {
 	now := c.s.forgetting.stones.Load()
+	lost := c.s.forgetting.lostStones
 	switch {
+	case lost != nil && (c.gated || c.restore):
+		return lost
 	case c.restore:
 		return c.restoreTombstones(*now)
 	case !c.counted || now == c.stones || c.schema == nil:

@@ -109,6 +109,9 @@ func inBackups(name string) bool {
 }
 
 func (sn *Snapshot) writeValues(out *frameWriter) error {
+	if lost := sn.s.forgetting.lostStones; lost != nil {
+		return lost
+	}
 	// An erasure that finished after the snapshot was taken has ended it.
 	if stones := sn.s.forgetting.tombstones(); len(stones) > 0 {
 		out.writeValue(tombstonesValue, stones.Encode())

@@ -41,6 +41,7 @@ type change struct {
 	bytes   int               // in pending
 	garbage []uint64          // its own blobs in the file that it does not need
 
+	gated           bool // it brings new rows
 	locked, counted bool // it holds the edit lock; it counts as under way
 	newSchema       bool
 	restore         bool

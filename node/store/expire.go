@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -156,7 +155,7 @@ func (t *Tables) Expire(ctx context.Context, how Sweep) ([]Expiry, error) {
 func (f *forgetting) saveExpiry(state *expiryState) error {
 	f.expiry.Store(state)
 	if state.Clock == (forget.Clock{}) {
-		return removeIfThere(filepath.Join(f.dir, expiryFileName))
+		return f.file(expiryFileName).Remove()
 	}
 	plain, err := json.Marshal(state)
 	if err != nil {

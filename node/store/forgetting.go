@@ -1,14 +1,13 @@
 package store
 
 import (
-	"encoding/json"
+	"errors"
 	"fmt"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/sealedfile"
+	"choir.example/internal/mend"
 	"choir.example/node/store/internal/forget"
 	"choir.example/privacy/seal"
 )
@@ -33,6 +32,9 @@ type forgetting struct {
 	// the owners of Tables.Suspend, as unfinished erasures that are never saved
 	suspended atomic.Pointer[forget.Tombstones]
 
+	lostStones error // see Tables.LostTombstones
+	lostExpiry bool  // load found no sound copy of expiryFileName
+
 	saving   sync.Mutex // held while stones is replaced
 	sweeping sync.Mutex // held by Expire, which replaces expiry and swept
 }
@@ -55,42 +57,41 @@ func newForgetting(dir string, box *seal.Box) *forgetting {
 
 // load reads the files.
 func (f *forgetting) load() error {
-	plain, err := f.read(ErasedFileName)
+	plain, _, err := f.file(ErasedFileName).Read()
+	if errors.Is(err, mend.ErrLost) {
+		f.lostStones, err = tombstonesLost(err, f.file(ErasedFileName)), nil
+	}
 	var stones forget.Tombstones
 	if err == nil {
 		stones, err = forget.Decode(plain)
 	}
 	if err != nil {
-		return fmt.Errorf("read the erased customers from %s: %w; put back a copy of the file, "+
-			"or remove it and erase them again", filepath.Join(f.dir, ErasedFileName), err)
+		return fmt.Errorf("read the erased customers: %w", err)
 	}
 	state := &expiryState{}
-	if plain, err = f.read(expiryFileName); err == nil && plain != nil {
-		err = json.Unmarshal(plain, state)
-	}
-	if err != nil {
-		return fmt.Errorf("read the confirmed time from %s: %w; check this machine's clock, "+
-			"and remove the file", filepath.Join(f.dir, expiryFileName), err)
+	err = f.file(expiryFileName).ReadJSON(state)
+	f.lostExpiry = errors.Is(err, mend.ErrLost)
+	if err != nil && !f.lostExpiry {
+		return fmt.Errorf("read the confirmed time: %w", err)
 	}
 	f.stones.Store(&stones)
 	f.expiry.Store(state)
 	return nil
 }
 
-// read returns the contents of a file, nil if there is none.
-func (f *forgetting) read(name string) ([]byte, error) {
-	plain, _, err := sealedfile.In(f.dir, name, f.box).Read()
-	return plain, err
-}
+func (f *forgetting) file(name string) mend.File { return mend.In(f.dir, name, f.box) }
 
 func (f *forgetting) write(name string, plain []byte) error {
-	return diskError(sealedfile.In(f.dir, name, f.box).Write(plain))
+	return diskError(f.file(name).Write(plain))
 }
 
 func (f *forgetting) tombstones() forget.Tombstones { return *f.stones.Load() }
 
 // changeTombstones makes a change durable, and then visible.
 func (f *forgetting) changeTombstones(how func(forget.Tombstones) forget.Tombstones) error {
+	if f.lostStones != nil {
+		return f.lostStones
+	}
 	f.saving.Lock()
 	defer f.saving.Unlock()
 	next := how(f.tombstones())

@@ -57,6 +57,7 @@ func OpenTablesLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Tables,
 	if err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
+	t.mendExpiry()
 	_ = t.FinishErasures(context.Background()) // Erasing tells of a failure
 	return t, nil
 }

@@ -89,6 +89,19 @@ func Problems(n *choirv1.NodeStatus) (out []string) {
 	return out
 }
 
+// Damage says what a node reports about damaged files, and is empty if it reports nothing.
+func Damage(n *choirv1.NodeStatus) string {
+	switch {
+	case n.Revoked:
+		return ""
+	case n.Report.GetDamage() != "":
+		return n.Report.Damage + "; choir node status on its machine names the cure"
+	case n.Report.GetMended():
+		return "it has mended damaged files in the last 30 days; its disk may be failing"
+	}
+	return ""
+}
+
 // Groups counts the nodes that are equally far with a model, newest release first.
 func Groups(nodes []*choirv1.NodeStatus, model string) []*choirv1.UptakeGroup {
 	t := tally{groups: map[groupKey]*choirv1.UptakeGroup{}, reasons: map[string]bool{"": true}}

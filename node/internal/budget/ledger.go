@@ -16,11 +16,10 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
-	"choir.example/internal/sealedfile"
+	"choir.example/internal/mend"
 	"choir.example/node/internal/policy"
 	"choir.example/node/internal/refusal"
 	"choir.example/privacy/dp"
-	"choir.example/privacy/seal"
 )
 
 const ledgerFile = "ledger"
@@ -31,7 +30,8 @@ type Ledger struct {
 	// nil.
 	SentPlain func() []string
 
-	file     sealedfile.File
+	file     mend.File
+	write    func(state any) error
 	changing sync.Mutex // held from reading the state until the next one is saved
 	mu       sync.Mutex // guards state
 	state    ledgerState
@@ -65,17 +65,6 @@ func (b ledgerState) with(t totals) ledgerState {
 	b.Days, b.HonestDays = t.alone, t.honest
 	b.Days.Base, b.HonestDays.Base = dp.Price{}, dp.Price{}
 	return b
-}
-
-// OpenLedger reads the ledger. It refuses a damaged file, because a new one would give the budget
-// back.
-func OpenLedger(dir string, box *seal.Box) (*Ledger, error) {
-	l := &Ledger{file: sealedfile.In(dir, ledgerFile, box)}
-	if err := l.file.ReadJSON(&l.state); err != nil {
-		return nil, fmt.Errorf("privacy ledger: %w; put back a copy of %s: removing it forgets "+
-			"what was spent", err, l.file.Path)
-	}
-	return l, nil
 }
 
 // current returns the state, which the caller must not change.
@@ -128,7 +117,7 @@ func (l *Ledger) save(edit func(ledgerState) (ledgerState, error)) error {
 		return err
 	}
 	next.Estate.Serial++
-	if err := l.file.WriteJSON(next); err != nil {
+	if err := l.write(next); err != nil {
 		return fmt.Errorf("privacy ledger: %w", err)
 	}
 	l.mu.Lock()

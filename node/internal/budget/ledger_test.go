@@ -71,7 +71,7 @@ func TestLedgerStaysSmallOverYears(t *testing.T) {
 	if err := l.pay(charge{}, "job", a); err != nil {
 		t.Fatal(err)
 	}
-	if file, err := os.Stat(l.file.Path); err != nil || file.Size() > 10_000 {
+	if file, err := os.Stat(l.file.Path()); err != nil || file.Size() > 10_000 {
 		t.Errorf("two years take %d bytes: %v", file.Size(), err)
 	}
 }

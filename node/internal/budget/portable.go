@@ -55,7 +55,9 @@ type Hold struct {
 	Quiet bool `json:"quiet,omitempty"`
 	// Kept is set if the node has left this very directory. Then the ledger knows all that it spent,
 	// and only the log must still learn who has the rows.
-	Kept    bool   `json:"kept,omitempty"`
+	Kept bool `json:"kept,omitempty"`
+	// Lost is set if the node's ledger was lost. Then later days count as spent, too.
+	Lost    bool   `json:"lost,omitempty"`
 	Claim   []byte `json:"claim,omitempty"`   // audit.Succeeded, for the coordinators
 	Refused string `json:"refused,omitempty"` // why the last claim has not lifted it
 }
@@ -66,6 +68,9 @@ func (e Estate) Refuses(days dp.Window) (text, public string) {
 	if e.Successor != "" {
 		return fmt.Sprintf("this node has passed its privacy ledger to %s, and takes part in no "+
 			"private job", e.Successor), "it has retired from private jobs"
+	}
+	if lost := e.loss(); lost != nil {
+		return lost.Text, lost.Public
 	}
 	for _, h := range e.Holds {
 		if days.From <= h.Until || days.From >= days.To {
@@ -95,6 +100,7 @@ func (e *Estate) hold(h Hold) {
 	if i := find(e.Holds, h.Key); i >= 0 {
 		old := e.Holds[i]
 		h.Until, h.Quiet = max(h.Until, old.Until), h.Quiet && old.Quiet
+		h.Lost = old.Lost
 		if h.Key != nil && h.Refused == "" {
 			h.Claim, h.Refused = old.Claim, old.Refused
 		}

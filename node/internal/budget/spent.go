@@ -3,8 +3,10 @@ package budget
 import (
 	"math"
 	"slices"
+	"strings"
 
 	"choir.example/node/internal/policy"
+	"choir.example/privacy/dp"
 )
 
 // Spent is what a node has paid in all private jobs together.
@@ -44,13 +46,13 @@ func (l *Ledger) Spent(p policy.Rules) *Spent {
 	b := l.current()
 	noise := p
 	noise.Updates, noise.HideAmong, noise.Colluders, noise.Peers, noise.MaxShare = "", 0, 0, "", 0
-	if len(b.Jobs) == 0 && noise == (policy.Rules{}) {
+	if len(b.Jobs)+len(b.Days.Daily) == 0 && b.Spent == (dp.Price{}) && noise == (policy.Rules{}) {
 		return nil
 	}
 	t := b.totals()
 	s := &Spent{Epsilon: min(t.alone.Epsilon(p.DeltaOrDefault()), math.MaxFloat32),
 		Delta: p.DeltaOrDefault(),
-		Jobs:  len(b.Jobs), Policy: policy.Policy(p), Unprotected: len(l.unprotected())}
+		Jobs:  b.countJobs(), Policy: policy.Policy(p), Unprotected: len(l.unprotected())}
 	if honest := min(t.honest.Epsilon(p.DeltaOrDefault()), math.MaxFloat32); honest < s.Epsilon {
 		s.HonestPeers = honest
 	}
@@ -67,6 +69,16 @@ func (l *Ledger) Spent(p policy.Rules) *Spent {
 		}
 	}
 	return s
+}
+
+// countJobs includes the jobs that only the log knows of.
+func (b ledgerState) countJobs() int {
+	onlyLogged := b.Estate.Entered
+	for key := range b.Jobs {
+		name, _, _ := strings.Cut(key, " ") // see AccountKey
+		onlyLogged = slices.DeleteFunc(slices.Clone(onlyLogged), func(j string) bool { return j == name })
+	}
+	return len(b.Jobs) + len(onlyLogged)
 }
 
 // unprotected returns the jobs to which the node has sent updates without noise.

@@ -17,6 +17,7 @@ type Standing struct {
 type Held struct {
 	From    string `json:"from,omitempty"` // the backup's node; empty if the backup does not say
 	Own     bool   `json:"own,omitempty"`  // it is this node, whose ledger was older than the backup
+	Lost    bool   `json:"lost,omitempty"` // its ledger was lost, so later days are held, too
 	LastDay string `json:"last_day"`       // such as 2026-12-31; earlier days are held, too
 	// the claim that waits for the coordinators: final, log or unspent; empty if there is none
 	Claim   string `json:"claim,omitempty"`
@@ -41,7 +42,7 @@ func (k *Succession) Standing() *Standing {
 			r = &audit.Succeeded{Succession: audit.Succession{From: h.Node}}
 		}
 		s.Holds = append(s.Holds, Held{From: r.From, Own: bytes.Equal(h.Key, k.public()),
-			LastDay: h.Until.String(), Claim: r.Basis, Refused: h.Refused})
+			Lost: h.Lost, LastDay: h.Until.String(), Claim: r.Basis, Refused: h.Refused})
 	}
 	return s
 }

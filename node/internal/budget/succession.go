@@ -48,6 +48,8 @@ func (k *Succession) Retire(successor string) ([]byte, error) {
 		switch e := &b.Estate; {
 		case successor == "" || successor == k.Node:
 			return errors.New("its successor needs a name of its own")
+		case e.loss() != nil: // its successor would take an empty ledger for the final one
+			return e.loss()
 		case e.Successor == "":
 			e.Successor, e.RetiredMS = successor, k.Now().UnixMilli()
 		case e.Successor != successor:

@@ -2,13 +2,16 @@ package compare
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"sync"
 
+	"choir.example/internal/mend"
 	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
@@ -60,6 +63,9 @@ func openResults(dir string, box *seal.Box, log *slog.Logger) *results {
 		log.Warn("what is known about models on this node's rows is lost and measured again",
 			"file", w.file.Path, "error", err)
 		w.byModel = map[string]savedResult{}
+		if errors.Is(err, seal.ErrSealed) && os.Remove(w.file.Path) == nil {
+			mend.Note(dir, resultsFile, "removed; the node measures its models again")
+		}
 	}
 	return w
 }

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"choir.example/internal/mend"
 	"choir.example/internal/pause"
 	"choir.example/internal/platform/lockdir"
 	"choir.example/internal/platform/shred"
@@ -84,7 +85,7 @@ var (
 	ownFiles = []string{"release-*.choir", "kept", "catalogues", "transfers", "spool", "carry",
 		"masks",
 		"worth", "last-token", "officers", "roster", "roots", "clock", "orders", "erasures", "heads",
-		"node.sock", ".new-*"}
+		"node.sock", ".new-*", mend.NotesDir}
 
 	// The ledger and the journal say what the rows have spent, so they stay as long as the rows.
 	rowKeys = []string{"keys/data.key", "keys/unseal.key", "keys/*.key.former", "store.keys*",
@@ -112,7 +113,7 @@ func FinishLeaving(ctx context.Context, dir string) (*Note, error) {
 	if err != nil {
 		return n, err
 	}
-	for _, name := range []string{"keys", "trainer"} {
+	for _, name := range []string{"keys", "trainer", mend.SpareDir} {
 		_ = syscall.Rmdir(filepath.Join(dir, name)) // only if it is empty
 	}
 	n.Finished = true
@@ -122,7 +123,8 @@ func FinishLeaving(ctx context.Context, dir string) (*Note, error) {
 func destroyAll(dir string, patterns []string, destroy func(path string) error) (failed error) {
 	for _, pattern := range patterns {
 		names, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
-		for _, name := range names {
+		spares, _ := fs.Glob(os.DirFS(dir), mend.SpareDir+"/"+pattern)
+		for _, name := range append(spares, names...) {
 			failed = errors.Join(failed, destroy(filepath.Join(dir, name)))
 		}
 	}

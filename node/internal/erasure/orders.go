@@ -1,11 +1,12 @@
 package erasure
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"choir.example/internal/sealedfile"
+	"choir.example/internal/mend"
 )
 
 // ordersFile is the name of the state in the node's directory.
@@ -69,15 +70,21 @@ func (b *pendingOrders) schedule(cfg Config, now time.Duration) map[uint64]time.
 	return at
 }
 
-func (b *pendingOrders) load(file sealedfile.File) error {
-	if err := file.ReadJSON(b); err != nil {
-		return fmt.Errorf("read the pending erasures from %s: %w; remove it, and ask the officer "+
-			"to order them again", file.Path, err)
+// load starts empty if the file is lost. The node's orders know which erasures waited, and it
+// fetches those again.
+func (b *pendingOrders) load(file mend.File) error {
+	err := file.ReadJSON(b)
+	if errors.Is(err, mend.ErrLost) {
+		mend.Note(file.Dir, file.Name, "the waiting erasures are fetched again, and wait anew")
+		err = file.Remove()
+	}
+	if err != nil {
+		return fmt.Errorf("read the pending erasures: %w", err)
 	}
 	return nil
 }
 
-func (b *pendingOrders) save(file sealedfile.File) error {
+func (b *pendingOrders) save(file mend.File) error {
 	if err := file.WriteJSON(b); err != nil {
 		return fmt.Errorf("save the pending erasures: %w", err)
 	}

@@ -9,10 +9,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"choir.example/internal/mend"
 	"choir.example/internal/rpc/ownerid"
-	"choir.example/internal/sealedfile"
 	"choir.example/internal/setting"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
@@ -63,8 +64,10 @@ type Queue struct {
 	Rows    rows
 	Log     *slog.Logger
 	Confirm func(number uint64, outcome, gaps string) error // signs an answer, and sends it later
+	// Incomplete says that orders may have been lost. Until Complete, all hidden rows stay hidden.
+	Incomplete atomic.Bool
 
-	file sealedfile.File
+	file mend.File
 	wake chan struct{} // buffers one signal
 
 	hiding sync.Mutex // held while the tables are told whom to hide
@@ -80,8 +83,21 @@ type Queue struct {
 // Open reads the orders that the node has taken before.
 func (q *Queue) Open(dir string, box *seal.Box) error {
 	q.Config = Config{cmp.Or(q.Config.Delay, 3*day), cmp.Or(q.Config.PerDay, 100)}
-	q.file, q.wake = sealedfile.In(dir, ordersFile, box), make(chan struct{}, 1)
+	q.file, q.wake = mend.In(dir, ordersFile, box), make(chan struct{}, 1)
 	return q.state.load(q.file)
+}
+
+// Has reports whether the queue has an order that it has taken and not answered.
+func (q *Queue) Has(number uint64) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.state.find(number) != nil
+}
+
+// Complete says that the queue has all its orders again, and hides their rows.
+func (q *Queue) Complete(ctx context.Context) {
+	q.Incomplete.Store(false)
+	q.complain(ctx, q.hide(ctx))
 }
 
 // now returns the running time. q.mu must be held.
@@ -187,6 +203,9 @@ func (q *Queue) complain(ctx context.Context, err error) {
 func (q *Queue) hide(ctx context.Context) error {
 	q.hiding.Lock()
 	defer q.hiding.Unlock()
+	if q.Incomplete.Load() {
+		return nil
+	}
 	q.mu.Lock()
 	var ids []string
 	for _, e := range q.state.Entries {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"choir.example/internal/mend"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
 )
@@ -29,4 +30,14 @@ func Box(t testing.TB, dir string) *seal.Box {
 		t.Fatal(err)
 	}
 	return box
+}
+
+// Lose flips a bit in a file of a node's directory, and in its spare if it has one.
+func Lose(t testing.TB, dir, name string) {
+	t.Helper()
+	Flip(t, filepath.Join(dir, name))
+	spare := filepath.Join(dir, mend.SpareDir, name)
+	if _, err := os.Stat(spare); err == nil {
+		Flip(t, spare)
+	}
 }

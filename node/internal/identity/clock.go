@@ -3,14 +3,13 @@ package identity
 import (
 	"errors"
 	"fmt"
-	"os"
 	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/sealedfile"
+	"choir.example/internal/mend"
 	"choir.example/privacy/seal"
 )
 
@@ -39,7 +38,7 @@ func IsNear(a, b time.Time) bool { return a.Sub(b).Abs() <= clockTolerance }
 type Clock struct {
 	now     func() time.Time // the machine's
 	doubted atomic.Bool      // the coordinators should be asked
-	file    sealedfile.File  // keeps the last borrowed time
+	file    mend.File        // keeps the last borrowed time
 
 	mu sync.Mutex // guards the fields below
 	// the latest of: the program's build, the node's and its roster's certificates,
@@ -63,14 +62,15 @@ func newClock(now func() time.Time, floor time.Time) *Clock {
 
 // keepIn reads the last borrowed time from a directory, and saves later ones there.
 func (c *Clock) keepIn(dir string, box *seal.Box) error {
-	c.file = sealedfile.In(dir, clockFile, box)
-	plain, ok, err := readReplaceable(c.file)
+	c.file = mend.In(dir, clockFile, box)
+	plain, ok, err := readReplaceable(c.file,
+		"removed; the node asks for the time when it doubts its own")
 	if err != nil {
 		return err
 	}
 	var last time.Time
 	if err := last.UnmarshalText(plain); ok && err != nil {
-		return fmt.Errorf("clock %s: %w; remove it", c.file.Path, err)
+		return fmt.Errorf("clock: %w; remove %s", err, c.file.Paths())
 	}
 	c.AtLeast(last)
 	c.doubted.Store(c.now().Before(c.floor.was))
@@ -124,7 +124,7 @@ func (c *Clock) Borrow(t time.Time) error {
 	if IsNear(c.now(), t) {
 		c.borrowed, c.floor = clockReading{}, clockReading{t.Add(-clockTolerance), time.Now()}
 		c.doubted.Store(false)
-		return os.RemoveAll(c.file.Path)
+		return c.file.Remove()
 	}
 	if t.Add(clockTolerance).Before(c.floor.was) {
 		return fmt.Errorf("their time is before %s, which this node has verified; "+

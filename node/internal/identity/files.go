@@ -4,21 +4,49 @@ import (
 	"errors"
 	"fmt"
 
-	"choir.example/internal/sealedfile"
-	"choir.example/privacy/seal"
+	"choir.example/internal/mend"
+	"choir.example/node/internal/refusal"
 )
 
-// readReplaceable reads a file whose contents the coordinators send again if it is removed.
-func readReplaceable(f sealedfile.File) (plain []byte, found bool, err error) {
+// readReplaceable reads a file that gives nothing away if it is forgotten. It removes a lost one,
+// with a note of what happens then.
+func readReplaceable(f mend.File, then string) (plain []byte, found bool, err error) {
 	plain, found, err = f.Read()
-	if errors.Is(err, seal.ErrSealed) {
-		return nil, false, fmt.Errorf(
-			"%s %s: %w: it is damaged; remove it, and the coordinators send it again", f.Label, f.Path, err)
+	if errors.Is(err, mend.ErrLost) {
+		mend.Note(f.Dir, f.Name, then)
+		err = f.Remove()
 	}
 	if err != nil {
-		return nil, false, fmt.Errorf("read %s: %w", f.Label, err)
+		return nil, false, fmt.Errorf("read %s: %w", f.Name, err)
 	}
 	return plain, found, nil
+}
+
+// readPin reads a file that says whom the node trusts. A lost one stays as it is, so that the node
+// knows of the loss at its next start, too.
+func readPin(f mend.File) (plain []byte, found bool, lost, err error) {
+	plain, found, err = f.Read()
+	if errors.Is(err, mend.ErrLost) {
+		return nil, false, err, nil
+	}
+	if err != nil {
+		return nil, false, nil, fmt.Errorf("read %s: %w", f.Name, err)
+	}
+	return plain, found, nil, nil
+}
+
+// LostTrust says that the node has lost its roster or its roots, and is nil if it has both. To
+// learn them from whoever answers would let a removed coordinator or a replaced root back in. So
+// only a new token ends this.
+func (id *Identity) LostTrust() *refusal.Error {
+	lost := id.Roster.loss()
+	if lost == nil {
+		return nil
+	}
+	return refusal.New(fmt.Sprintf("%v, so the node cannot tell which coordinators to trust, and "+
+		"takes no tasks, releases or orders; get a new token from an operator, and start the node "+
+		"with choir node --join-file FILE", lost),
+		"it has lost its list of trusted coordinators, and needs a new token")
 }
 
 // TrustFiles returns the names of the sealed files that say whom the node trusts.

@@ -6,15 +6,17 @@
 package identity
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"time"
 
 	"choir.example/internal/canon"
-	"choir.example/internal/sealedfile"
+	"choir.example/internal/mend"
 	"choir.example/privacy/seal"
 )
 
@@ -36,6 +38,9 @@ type Identity struct {
 
 // File is the name of the identity in a node's directory.
 const File = "identity"
+
+// Exists reports whether a directory may have an identity. It needs no key.
+func Exists(dir string) bool { return mend.File{Dir: dir, Name: File}.Exists() }
 
 // Public returns the node's public key.
 func (id *Identity) Public() ed25519.PublicKey { return id.Key.Public().(ed25519.PublicKey) }
@@ -59,16 +64,18 @@ func (id *Identity) Save(dir string, box *seal.Box) error {
 	for _, a := range id.Addresses {
 		w.String(a)
 	}
-	return sealedfile.In(dir, File, box).Write(w.Buf)
+	return mend.In(dir, File, box).Write(w.Buf)
 }
 
 // Load returns nil if there is no identity.
 func Load(dir string, box *seal.Box) (*Identity, error) {
-	b, found, err := sealedfile.In(dir, File, box).ReadPrivate()
+	b, found, err := mend.File{Dir: dir, Name: File, Box: box, Private: true}.Read()
 	switch {
-	case errors.Is(err, seal.ErrSealed):
+	case errors.Is(err, mend.ErrLost):
 		return nil, fmt.Errorf("identity in %s: %w: it is damaged, or was sealed under other keys "+
-			"than those beside it", dir, err)
+			"than those beside it; put back a copy of %s, or start again with an empty directory, "+
+			"another name and a new token, and restore a data backup", dir, seal.ErrSealed,
+			filepath.Join(dir, File))
 	case err != nil:
 		return nil, fmt.Errorf("read identity: %w", err)
 	case !found:
@@ -114,8 +121,12 @@ func (id *Identity) OpenTrust(dir string, box *seal.Box, log *slog.Logger) (err 
 	if id.Roster, err = openRoster(dir, box); err != nil {
 		return err
 	}
-	id.Roots, err = openRoots(dir, id.Root, box, log)
-	return err
+	if id.Roots, err = openRoots(dir, id.Root, box, log); err != nil {
+		return err
+	}
+	// Without its roots the node takes no roster either: a replaced root could sign a restore.
+	id.Roster.lost = cmp.Or(id.Roster.lost, id.Roots.lost)
+	return nil
 }
 
 // OpenClock gives the identity its clock. machine is the machine's own.

@@ -90,9 +90,14 @@ func TestRosterIsTakenFromAMajority(t *testing.T) {
 	if again.Roster.Version() != 7 {
 		t.Errorf("after a restart the roster is %d", again.Roster.Version())
 	}
-	fedtest.Flip(t, dir+"/roster")
-	err := again.OpenTrust(dir, fedtest.Box(t, dir).Sub("identity"), p.Logger())
-	nodetest.WantError(t, err, "roster", "it is damaged; remove it")
+	last, _ := again.Roster.Latest()
+	fedtest.Lose(t, dir, "roster")
+	lost := p.Enrolled(dir, "c1")
+	nodetest.WantError(t, lost.LostTrust(), "roster is damaged", "new token")
+	_, err := lost.Roster.Take(last.Encode(), lost, time.Now())
+	if err == nil || lost.Roster.Advance(last) == nil {
+		t.Error("a node that has lost its roster takes one that no token pins")
+	}
 }
 
 func TestIdentityIsSavedAndLoaded(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/sealedfile"
+	"choir.example/internal/mend"
 	"choir.example/privacy/seal"
 )
 
@@ -20,7 +20,7 @@ const maxOfficers = 64
 // Officers are the fingerprints of the officers' keys, from the token at first and then from the
 // coordinators. It is not safe for concurrent use.
 type Officers struct {
-	file  sealedfile.File
+	file  mend.File
 	log   *slog.Logger
 	known bool // the node has received a list, even if empty
 	keys  [][]byte
@@ -28,8 +28,9 @@ type Officers struct {
 
 // OpenOfficers reads the saved keys.
 func OpenOfficers(dir string, box *seal.Box, log *slog.Logger) (*Officers, error) {
-	o := &Officers{file: sealedfile.In(dir, officersFile, box), log: log}
-	plain, found, err := readReplaceable(o.file)
+	o := &Officers{file: mend.In(dir, officersFile, box), log: log}
+	plain, found, err := readReplaceable(o.file,
+		"learnt again from the coordinators, so a change of officers meanwhile went unnoticed")
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +38,7 @@ func OpenOfficers(dir string, box *seal.Box, log *slog.Logger) (*Officers, error
 	for line := range strings.Lines(string(plain)) {
 		key, err := hex.DecodeString(strings.TrimSpace(line))
 		if err != nil {
-			return nil, fmt.Errorf("officers %s: %w", o.file.Path, err)
+			return nil, fmt.Errorf("officers %s: %w", o.file.Path(), err)
 		}
 		o.keys = append(o.keys, key)
 	}
@@ -46,7 +47,7 @@ func OpenOfficers(dir string, box *seal.Box, log *slog.Logger) (*Officers, error
 
 // SaveOfficers saves the keys with which a node enrols.
 func SaveOfficers(dir string, box *seal.Box, keys [][]byte) error {
-	return sealedfile.In(dir, officersFile, box).Write([]byte(joinKeys(keys, "\n")))
+	return mend.In(dir, officersFile, box).Write([]byte(joinKeys(keys, "\n")))
 }
 
 // Update saves the keys that a coordinator names, and warns if they have changed.

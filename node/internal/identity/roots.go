@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/internal/canon"
-	"choir.example/internal/sealedfile"
+	"choir.example/internal/mend"
 	"choir.example/privacy/seal"
 )
 
@@ -19,21 +19,23 @@ const rootsFile = "roots"
 // several rotations at once. Only the newest root is trusted: the key of an older one cannot lead
 // the node back.
 type Roots struct {
-	file sealedfile.File
+	file mend.File
 	log  *slog.Logger
 
-	mu    sync.Mutex // guards roots
+	mu    sync.Mutex // guards the fields below
 	roots seal.Lineage
+	lost  error // see Identity.LostTrust
 }
 
 // openRoots reads the roots learnt since enrolment.
 func openRoots(
 	dir string, enrolled *x509.Certificate, box *seal.Box, log *slog.Logger,
 ) (*Roots, error) {
-	b := &Roots{file: sealedfile.In(dir, rootsFile, box), log: log,
+	b := &Roots{file: mend.In(dir, rootsFile, box), log: log,
 		roots: seal.LineageFrom(enrolled)}
-	plain, ok, err := readReplaceable(b.file)
+	plain, ok, lost, err := readPin(b.file)
 	if err != nil || !ok {
+		b.lost = lost
 		return b, err
 	}
 	r := canon.NewReader(plain)
@@ -42,11 +44,11 @@ func openRoots(
 		certificates = append(certificates, r.Bytes())
 	}
 	if err := r.Close(); err != nil {
-		return nil, fmt.Errorf("roots %s: %w", b.file.Path, err)
+		return nil, fmt.Errorf("roots %s: %w", b.file.Path(), err)
 	}
 	known, err := seal.Recall(certificates...)
 	if err != nil {
-		return nil, fmt.Errorf("roots %s: %w", b.file.Path, err)
+		return nil, fmt.Errorf("roots %s: %w", b.file.Path(), err)
 	}
 	if _, ok := known.Find(seal.Fingerprint(enrolled.Raw)); ok {
 		// otherwise they are from before the node enrolled again
@@ -85,6 +87,10 @@ func (b *Roots) Learn(shown []*x509.Certificate, now time.Time) {
 	if next.Len() == b.roots.Len() {
 		return
 	}
+	if b.lost != nil { // enough to tell the coordinators of the loss
+		b.roots = next
+		return
+	}
 	if err := b.save(next); err != nil {
 		b.log.Error("new root not saved", "root", seal.Fingerprint(next.Present().Raw), "error", err)
 		return // the next handshake shows it again
@@ -92,6 +98,21 @@ func (b *Roots) Learn(shown []*x509.Certificate, now time.Time) {
 	b.log.Warn("the federation has a new root, certified by the old one",
 		"was", seal.Fingerprint(b.roots.Present().Raw), "is", seal.Fingerprint(next.Present().Raw))
 	b.roots = next
+}
+
+// Regain replaces lost roots by some that the owner vouches for. It keeps those that are not lost.
+func (b *Roots) Regain(roots seal.Lineage) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.lost == nil {
+		return nil
+	}
+	if err := b.save(roots); err != nil {
+		return err
+	}
+	b.roots, b.lost = roots, nil
+	mend.Note(b.file.Dir, rootsFile, "learnt again with a new token")
+	return nil
 }
 
 func (b *Roots) save(roots seal.Lineage) error {

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/sealedfile"
+	"choir.example/internal/mend"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )
@@ -22,25 +22,27 @@ var ErrNotListed = errors.New("its key is not in the list of coordinators")
 // node refuses all other coordinators, even if the root certified them. Before the first roster it
 // accepts every coordinator with a certificate. A nil Roster has no roster.
 type Roster struct {
-	file sealedfile.File
+	file mend.File
 
 	SawUnlisted atomic.Bool // a coordinator outside the roster was refused
 	SawNewKey   atomic.Bool // one was refused for the first time
 
 	mu       sync.Mutex // guards the fields below
 	current  *audit.Roster
+	lost     error    // see Identity.LostTrust
 	unlisted []string // keys that were refused since the roster came, at most MaxAddresses
 }
 
 func openRoster(dir string, box *seal.Box) (*Roster, error) {
-	b := &Roster{file: sealedfile.In(dir, rosterFile, box)}
-	plain, ok, err := readReplaceable(b.file)
+	b := &Roster{file: mend.In(dir, rosterFile, box)}
+	plain, ok, lost, err := readPin(b.file)
 	if err != nil || !ok {
+		b.lost = lost
 		return b, err
 	}
 	r, err := audit.DecodeRoster(plain)
 	if err != nil {
-		return nil, fmt.Errorf("roster %s: %w", b.file.Path, err)
+		return nil, fmt.Errorf("roster %s: %w", b.file.Path(), err)
 	}
 	b.current = &r
 	return b, nil
@@ -111,8 +113,35 @@ func (b *Roster) Advance(next audit.Roster) error {
 	return b.keep(next)
 }
 
+// Regain replaces a lost roster by one that the owner vouches for. It keeps one that is not lost.
+func (b *Roster) Regain(next audit.Roster) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.lost == nil {
+		return nil
+	}
+	if err := b.file.Write(next.Encode()); err != nil {
+		return err
+	}
+	b.current, b.lost = &next, nil
+	mend.Note(b.file.Dir, rosterFile, "learnt again with a new token")
+	return nil
+}
+
+func (b *Roster) loss() error {
+	if b == nil {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.lost
+}
+
 // keep is advance for a caller that holds b.mu.
 func (b *Roster) keep(next audit.Roster) error {
+	if b.lost != nil {
+		return b.lost
+	}
 	if err := b.file.Write(next.Encode()); err != nil {
 		return err
 	}

@@ -3,7 +3,7 @@ package identity
 import (
 	"fmt"
 
-	"choir.example/internal/sealedfile"
+	"choir.example/internal/mend"
 	"choir.example/privacy/seal"
 )
 
@@ -11,19 +11,19 @@ const tokenFile = "last-token"
 
 // LoadToken returns the last token that the owner gave, or an empty one.
 func LoadToken(dir string, box *seal.Box) (*seal.Token, error) {
-	file := sealedfile.In(dir, tokenFile, box)
-	text, ok, err := readReplaceable(file)
+	file := mend.In(dir, tokenFile, box)
+	text, ok, err := readReplaceable(file, "removed; the node needs no token while it is a member")
 	if err != nil || !ok {
 		return &seal.Token{}, err
 	}
 	token, err := seal.ParseToken(string(text))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w; remove it", file.Path, err)
+		return nil, fmt.Errorf("last token: %w; remove %s", err, file.Paths())
 	}
 	return token, nil
 }
 
 // SaveToken keeps a token for LoadToken.
 func SaveToken(dir string, box *seal.Box, token *seal.Token) error {
-	return sealedfile.In(dir, tokenFile, box).Write([]byte(token.String()))
+	return mend.In(dir, tokenFile, box).Write([]byte(token.String()))
 }

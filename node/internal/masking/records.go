@@ -39,16 +39,20 @@ type Records struct {
 	exists  atomic.Bool
 
 	weighing sync.Mutex // guards the file of public weights
+	durable  bool
+	keeping  sync.Mutex            // held while a file that has a spare is read or written
+	lost     atomic.Pointer[error] // the first record without a sound copy
 }
 
 // OpenRecords opens the records in a node's directory, and creates nothing. Unless they are
 // durable, they survive the process but not the machine, which is enough for an experiment.
 func OpenRecords(dir string, box *seal.Box, cluster string, durable bool) (*Records, error) {
 	r := &Records{dir: filepath.Join(dir, Dir), box: box, cluster: cluster,
-		write: sealedfile.File.Write}
+		write: sealedfile.File.Write, durable: durable}
 	if !durable {
 		r.write = sealedfile.File.WriteUnsynced
 	}
+	r.mendAll()
 	entries, err := os.ReadDir(r.dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return r, nil
@@ -89,11 +93,17 @@ func (r *Records) path(job, kind string) string {
 }
 
 func (r *Records) save(path string, body []byte) error {
+	if r.hasSpare(path) {
+		return r.saveWithSpare(path, body)
+	}
 	return r.write(sealedfile.In(r.dir, filepath.Base(path), r.box), body)
 }
 
 // load returns nil if there is no such file.
 func (r *Records) load(path string) ([]byte, error) {
+	if r.hasSpare(path) {
+		return r.loadWithSpare(path)
+	}
 	body, _, err := sealedfile.In(r.dir, filepath.Base(path), r.box).Read()
 	return body, err
 }
@@ -151,8 +161,8 @@ func (r *Records) used(job string) (u used, err error) {
 		err = in.Close()
 	}
 	if err != nil {
-		return u, fmt.Errorf("%w: %w; put back a copy of %s, or ask for a job of another name: "+
-			"without the file, coordinators could unmask a round twice", ErrDamaged, err, path)
+		return u, fmt.Errorf("%w: %w; ask for a job of another name: without the file, "+
+			"coordinators could unmask a round twice", ErrDamaged, err)
 	}
 	return u, nil
 }

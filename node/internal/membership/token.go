@@ -34,6 +34,12 @@ func (e *enrolment) takeToken(ctx context.Context, name string) error {
 		}
 	}
 	d.token = e.token
+	if e.id.LostTrust() != nil {
+		if err := d.regainTrust(ctx); err != nil { // the node can still answer predictions
+			e.deps.Log.Warn("the token does not restore the node's trust", "error", err)
+			return nil
+		}
+	}
 	if !d.needsEnrolment(ctx) {
 		e.deps.Log.Info("this node is enrolled already; the token is not used, " +
 			"except to find newer coordinators")

@@ -34,17 +34,20 @@ type Handler func(ctx context.Context, o *audit.Order, secret []byte) (outcome s
 // Follower fetches a node's orders. Fill in the exported fields, then call Open and Run. It is safe
 // for concurrent use.
 type Follower struct {
-	Node  string
-	Key   ed25519.PrivateKey
-	Log   *slog.Logger
-	Now   func() time.Time
-	Roots func() seal.Lineage
+	Node   string
+	Key    ed25519.PrivateKey
+	Log    *slog.Logger
+	Now    func() time.Time
+	Roots  func() seal.Lineage
+	Roster func() (r audit.Roster, ok bool)
 	// Committed returns the record of a proof, if a majority of the present coordinators signed it.
 	Committed func(ctx context.Context, proof []byte) (audit.Record, error)
 	// Sync calls one coordinator after the other, until take accepts a reply.
 	Sync func(ctx context.Context, req *choirv1.SyncOrdersRequest,
 		take func(*choirv1.SyncOrdersReply) error) error
 	Obey map[string]Handler // by action; Run calls them one at a time
+	// CaughtUp is called when a node that was Behind has its orders again, just before Behind says so.
+	CaughtUp func(context.Context)
 
 	wake chan struct{} // buffers one signal
 
@@ -54,12 +57,15 @@ type Follower struct {
 	refused  []uint64  // orders in the log whose signers this node cannot verify
 	inquired time.Time // of the last call of Inquire that counted
 	inquire  bool      // the next step calls a coordinator, whatever the news
+	heard    bool      // a poll has brought news, or told that there are none
+	behind   bool      // see Behind
 }
 
 // Open reads the orders that the node has verified before.
 func (f *Follower) Open(dir string, box *seal.Box) (err error) {
 	f.wake = make(chan struct{}, 1)
 	f.verified, err = openVerified(dir, box)
+	f.behind = f.verified.lost != nil
 	return err
 }
 
@@ -67,8 +73,8 @@ func (f *Follower) Open(dir string, box *seal.Box) (err error) {
 func (f *Follower) Hear(news *choirv1.OrderNews) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.news = news
-	if news != nil {
+	f.news, f.heard = news, true
+	if news != nil || f.behind {
 		f.signal()
 	}
 }
@@ -146,6 +152,7 @@ func (f *Follower) answer(e *entry, outcome string) {
 // Run follows orders until ctx ends.
 func (f *Follower) Run(ctx context.Context) {
 	for wait := firstPause; ctx.Err() == nil; {
+		f.catchUp(ctx)
 		req, repeats := f.request()
 		if req == nil {
 			select {

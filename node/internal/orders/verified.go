@@ -13,11 +13,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
-	"choir.example/internal/sealedfile"
+	"choir.example/internal/mend"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )
@@ -41,24 +40,26 @@ type entry struct {
 
 // verified is the orders that a node has verified, ascending.
 type verified struct {
-	file    sealedfile.File
+	file    mend.File
+	lost    error // neither copy of the file is sound, and entries may not be all
 	entries []*entry
 }
 
 func openVerified(dir string, box *seal.Box) (verified, error) {
-	b := verified{file: sealedfile.In(dir, File, box)}
+	b := verified{file: mend.In(dir, File, box)}
 	err := b.file.ReadJSON(&b.entries)
-	if _, unreadable := errors.AsType[*os.PathError](err); unreadable {
+	if errors.Is(err, mend.ErrLost) {
+		b.lost = err
+	} else if err != nil {
 		return b, fmt.Errorf("read orders: %w", err)
-	}
-	if err != nil {
-		return b, fmt.Errorf("orders %s: %w: it is damaged; remove it, and the coordinators send "+
-			"the orders again", b.file.Path, err)
 	}
 	return b, nil
 }
 
 func (b *verified) save() error {
+	if b.lost != nil { // some of the orders must not pass for all at the next start
+		return nil
+	}
 	if err := b.file.WriteJSON(b.entries); err != nil {
 		return fmt.Errorf("save orders: %w", err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/mechanism"
+	"choir.example/internal/mend"
 	"choir.example/internal/rpc"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -42,21 +43,42 @@ type Journal struct {
 }
 
 func openJournal(dir string) (*Journal, error) {
-	j := &Journal{path: filepath.Join(dir, journalFile)}
-	b, err := os.ReadFile(j.path)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("read journal of updates: %w", err)
+	j, damaged, err := readJournal(dir)
+	if err != nil {
+		return nil, err
 	}
-	for line := range bytes.Lines(b) {
-		var s Sent
-		if json.Unmarshal(line, &s) == nil {
-			j.add(s)
-		}
+	if damaged {
+		mend.Note(dir, journalFile, "its damaged lines were dropped")
 	}
 	if err := j.rewrite(); !store.IsDiskFull(err) {
 		return j, err
 	}
 	return j, nil // keep the old file
+}
+
+// readJournal reports whether a complete line is damaged.
+func readJournal(dir string) (j *Journal, damaged bool, _ error) {
+	j = &Journal{path: filepath.Join(dir, journalFile)}
+	b, err := os.ReadFile(j.path)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return j, false, fmt.Errorf("read journal of updates: %w", err)
+	}
+	for line := range bytes.Lines(b) {
+		var s Sent
+		if json.Unmarshal(line, &s) == nil {
+			j.add(s)
+		} else if bytes.HasSuffix(line, []byte("\n")) {
+			damaged = true
+		}
+	}
+	return j, damaged, nil
+}
+
+// HasSentNoised reports whether the journal in a node's directory shows an update with noise, which
+// the node has paid for.
+func HasSentNoised(dir string) bool {
+	b, _ := os.ReadFile(filepath.Join(dir, journalFile)) // Open reports a failure
+	return bytes.Contains(b, []byte(`"mechanism":"gaussian"`))
 }
 
 // rewrite writes a new file with one line for each entry.

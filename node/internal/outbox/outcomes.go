@@ -3,9 +3,11 @@ package outbox
 import (
 	"context"
 	"errors"
+	"path/filepath"
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
+	"choir.example/internal/mend"
 	"choir.example/node/internal/transport"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -92,6 +94,7 @@ func (o *Outbox) spooled(name string) (*fedavg.Header, []byte, error) {
 		return &h, payload, nil
 	}
 	o.deps.Log.Error("spooled update is damaged and is removed", "file", name, "error", err)
+	mend.Note(filepath.Dir(o.Spool.dir), "spool/"+name, "removed; its round may count without it")
 	return nil, nil, o.Spool.remove(name)
 }
 

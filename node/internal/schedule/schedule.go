@@ -31,6 +31,8 @@ type Schedule struct {
 	// Fork describes a fork of the audit log, and is empty without one. A fork stops all training,
 	// because a task does not show which history approved it.
 	Fork func() string
+	// Damage returns the damage that stops all training, or nil. It may be nil itself.
+	Damage func() *refusal.Error
 
 	mu      sync.Mutex // guards the fields below
 	mode    Mode
@@ -53,6 +55,11 @@ func (s *Schedule) CheckPower(log *slog.Logger) {
 func (s *Schedule) Rests() string {
 	if fork := s.Fork(); fork != "" {
 		return fork
+	}
+	if s.Damage != nil {
+		if damage := s.Damage(); damage != nil {
+			return damage.Text
+		}
 	}
 	switch s.currentMode() {
 	case Paused:

@@ -207,9 +207,12 @@ func TestFurtherAttemptIsFree(t *testing.T) {
 	if got := b.Ledger.Spent(b.Policy).Epsilon; got > 3 || got < 2.99 {
 		t.Errorf("the job cost %v, want just below 3", got)
 	}
-	nodetest.WriteFile(t, filepath.Join(b.dir, "ledger"), []byte("damaged"))
-	_, err := budget.OpenLedger(b.dir, fedtest.Box(t, b.dir))
-	nodetest.WantError(t, err, "forgets what was spent")
+	fedtest.Lose(t, b.dir, "ledger")
+	lost, err := budget.OpenLedger(b.dir, fedtest.Box(t, b.dir))
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodetest.WantError(t, lost.Admit(budget.Job{Spec: &choirv1.JobSpec{}}, 0), "--trust-log")
 }
 
 // The codec rounds what is paid for. An update answers only the steps that it was rounded to.

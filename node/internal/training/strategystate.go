@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
+	"choir.example/internal/mend"
 	"choir.example/internal/platform/shred"
 	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
@@ -189,9 +190,15 @@ func (c *StrategyState) write(name string, body []byte) error {
 	return c.file(name).Write(body)
 }
 
-// read returns the contents of a file, nil if there is none.
+// read returns the contents of a file, nil if there is none. It removes a damaged one: a strategy
+// then starts from zero, and a paid update is paid again.
 func (c *StrategyState) read(name string) ([]byte, error) {
 	body, _, err := c.file(name).Read()
+	if errors.Is(err, seal.ErrSealed) && shred.File(c.file(name).Path) == nil {
+		mend.Note(filepath.Dir(c.dir), filepath.Join(filepath.Base(c.dir), name),
+			"removed; the node starts anew in that job")
+		return nil, nil
+	}
 	if err != nil {
 		return nil, fmt.Errorf("read state of a strategy: %w; remove %s to start again without it", err,
 			filepath.Join(c.dir, name))

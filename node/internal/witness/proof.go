@@ -32,6 +32,11 @@ func (w *Witness) Verify(ctx context.Context, proof []byte) (audit.Record, error
 	if err != nil {
 		return nil, identity.ClockError(err, now)
 	}
+	if w.Distrust != nil {
+		if why := w.Distrust(record); why != nil {
+			return nil, why
+		}
+	}
 	_, isOrder := record.(*audit.Order)
 	if err := w.Admit(ctx, p.Head, isOrder); err != nil {
 		return nil, err

@@ -20,6 +20,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/mend"
+	"choir.example/node/internal/refusal"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -47,8 +49,11 @@ type Witness struct {
 
 	// IsRevoked reports whether the coordinators have revoked the node. Only Verify calls it.
 	IsRevoked func() bool
+	// Distrust returns the damage that makes Verify refuse a record, or nil. It may be nil itself.
+	Distrust func(audit.Record) *refusal.Error
 
-	path string
+	file mend.File
+	lost error                           // neither copy of the file is sound; set by Open
 	kept atomic.Pointer[audit.KeptHeads] // nil before the first head; the value does not change
 	turn chan struct{}                   // full while somebody may replace kept
 	news chan []byte                     // buffers the head in a poll's reply
@@ -56,14 +61,19 @@ type Witness struct {
 
 // Open reads the heads that the node has kept.
 func (w *Witness) Open(dir string) error {
-	w.path, w.turn, w.news = filepath.Join(dir, File), make(chan struct{}, 1), make(chan []byte, 1)
-	kept, err := Read(dir)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
+	w.turn, w.news = make(chan struct{}, 1), make(chan []byte, 1)
+	w.file = mend.File{Dir: dir, Name: File, Check: func(file []byte) error {
+		_, err := audit.DecodeKeptHeads(file)
+		return err
+	}}
+	file, found, err := w.file.Read()
+	if errors.Is(err, mend.ErrLost) {
+		w.lost, err = err, nil
 	}
-	if err != nil {
+	if !found {
 		return err
 	}
+	kept, _ := audit.DecodeKeptHeads(file) // Check has decoded it
 	// Under an unknown root they are from before the node enrolled again.
 	if _, ok := w.Roots().Find(kept.Root); ok {
 		w.kept.Store(&kept)
@@ -80,10 +90,20 @@ func Read(dir string) (audit.KeptHeads, error) {
 	}
 	kept, err := audit.DecodeKeptHeads(file)
 	if err != nil {
-		return kept, fmt.Errorf("%s: %w; remove it, and the node starts from the next head that it sees",
-			path, err)
+		return kept, fmt.Errorf("%s: %w; choir node status mends it, or names the cure", path, err)
 	}
 	return kept, nil
+}
+
+// Loss says that the node has lost its heads, and is nil if it has not. They may have shown a fork,
+// and a new first head could be of any history. So only the owner can let the node start over.
+func (w *Witness) Loss() *refusal.Error {
+	if w.lost == nil {
+		return nil
+	}
+	return refusal.New(fmt.Sprintf("%v, so the node would not notice a fork of the audit log, and "+
+		"takes no tasks or releases; tell the privacy officer, then stop the node, remove %s, and "+
+		"start it", w.lost, w.file.Paths()), "it has lost its heads of the audit log")
 }
 
 // Records returns the size of the newest head, 0 if there is none.
@@ -104,7 +124,7 @@ func (w *Witness) Fork() string {
 		"records of different histories. Save both with choir node head, and tell the privacy officer. "+
 		"A restore by the root ends this; or stop the node, move %s elsewhere, and start it",
 		time.UnixMilli(kept.Fork[1].TimeMS).UTC().Format(time.DateOnly),
-		kept.Fork[0].Head.Size, kept.Fork[1].Head.Size, w.path)
+		kept.Fork[0].Head.Size, kept.Fork[1].Head.Size, w.file.Paths())
 }
 
 // Admit returns nil if a head, such as the one in a proof, is signed by a majority and belongs to
@@ -228,7 +248,10 @@ func (w *Witness) step(ctx context.Context, f func(*view) error) error {
 		w.Log.Error("this node stops training, and refuses the other history", "error", w.Fork())
 	}
 	// A full disk must not hold up a recall. The head in memory guards until the next write.
-	if err := seal.WriteFile(w.path, file); err != nil {
+	if w.lost != nil { // the next start must know of the loss, too
+		return err
+	}
+	if err := w.file.Write(file); err != nil {
 		w.Log.Warn("head of the audit log not saved", "error", err)
 	}
 	return err

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/mend"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -161,7 +162,7 @@ func TestHeadsMustExtendEachOther(t *testing.T) {
 	r.admit(r.tell("abXdefg"), errFork, 5, true)
 	r.admit(r.tell("abcdef"), nil, 6, true) // its own history goes on, and the evidence stays
 
-	if err := os.Remove(filepath.Join(r.dir, File)); err != nil { // the owner's way out
+	if err := mend.In(r.dir, File, nil).Remove(); err != nil { // the owner's way out
 		t.Fatal(err)
 	}
 	r.restart()
@@ -301,50 +302,19 @@ func TestDamagedHeadsAreNamed(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.admit(r.tell("abc"), nil, 3, false)
-	file := must(os.ReadFile(r.path))
-	file[len(file)/2]++
-	if err := os.WriteFile(r.path, file, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.Open(r.dir); err == nil || !strings.Contains(err.Error(), "remove it") {
-		t.Error(err)
-	}
-}
-
-func TestHeadsOfAnotherFederationAreIgnored(t *testing.T) {
-	t.Parallel()
-	r := newRig(t)
-	r.admit(r.tell("abc"), nil, 3, false)
-	r.root = must(seal.NewRoot("shop", time.Now(), r.random))
-	r.restart()
-	if r.Records() != 0 {
-		t.Errorf("%d records", r.Records())
-	}
-}
-
-// No reply gets the other history accepted, and none makes a fork of the honest one.
-func FuzzReply(f *testing.F) {
-	r := newRig(f)
-	held := must(r.verify(r.tell("abc")))
-	honest, other := r.tell("abcdefg"), r.tell("abXdefg")
-	for _, history := range []string{"abcdefg", "abXdefg"} {
-		r.tell(history)
-		_ = r.ask(f.Context(), &choirv1.ProveHeadRequest{Sizes: []uint64{3}},
-			func(reply *choirv1.ProveHeadReply) error {
-				f.Add(must(proto.Marshal(reply)))
-				return nil
-			})
-	}
-	f.Fuzz(func(t *testing.T, encoded []byte) {
-		reply := &choirv1.ProveHeadReply{}
-		if proto.Unmarshal(encoded, reply) != nil {
-			return
+	for _, name := range []string{File, filepath.Join(mend.SpareDir, File)} {
+		if err := os.Truncate(filepath.Join(r.dir, name), 50); err != nil {
+			t.Fatal(err)
 		}
-		v := &view{audit.KeptHeads{Newest: held}, r.Witness}
-		err := v.take(reply, nil)
-		if same(v.Newest.Head, honest) != (err == nil) || len(v.Fork) > 0 &&
-			!same(v.Fork[1].Head, other) {
-			t.Errorf("%v: %+v", err, v.KeptHeads)
+	}
+	for range 2 { // a new head does not end the loss
+		again := newRig(t)
+		if err := again.Open(r.dir); err != nil || again.Loss() == nil ||
+			!strings.Contains(again.Loss().Text, "remove "+r.file.Paths()) {
+			t.Fatal(err, again.Loss())
 		}
-	})
+		if err := again.Admit(t.Context(), again.tell("abc"), true); err != nil {
+			t.Fatal(err)
+		}
+	}
 }

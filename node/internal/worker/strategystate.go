@@ -2,9 +2,11 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"choir.example/fedavg"
+	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -20,10 +22,10 @@ func (w *Worker) SettleStrategyState(ended []*choirv1.RoundEnd) error {
 		}
 		payload, err := w.Outbox.Spool.Get(fedavg.Header{Job: k.Job, Round: k.Round, Attempt: k.Attempt})
 		switch {
+		case payload != nil || errors.Is(err, seal.ErrSealed): // Resume removes a damaged one
+			w.Outbox.Unanswered, err = true, nil
 		case err != nil:
 			return err
-		case payload != nil:
-			w.Outbox.Unanswered = true
 		case e.Closed:
 			err = w.Trainer.StrategyState.Commit(k.Job)
 		default:

@@ -1687,6 +1687,8 @@ type NodeReport struct {
 	Models        []*ModelReport         `protobuf:"bytes,3,rep,name=models,proto3" json:"models,omitempty"`                           // by name, at most 64
 	Trouble       string                 `protobuf:"bytes,4,opt,name=trouble,proto3" json:"trouble,omitempty"`                         // why it cannot take releases, as in Decline; empty if it can
 	OnlyModels    []string               `protobuf:"bytes,5,rep,name=only_models,json=onlyModels,proto3" json:"only_models,omitempty"` // the models that its owner lets it fetch, at most 64; none: all
+	Damage        string                 `protobuf:"bytes,20,opt,name=damage,proto3" json:"damage,omitempty"`                          // the worst that it has not mended, as in Decline; empty without any
+	Mended        bool                   `protobuf:"varint,21,opt,name=mended,proto3" json:"mended,omitempty"`                         // it has mended a damaged file in the last 30 days
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1754,6 +1756,20 @@ func (x *NodeReport) GetOnlyModels() []string {
 		return x.OnlyModels
 	}
 	return nil
+}
+
+func (x *NodeReport) GetDamage() string {
+	if x != nil {
+		return x.Damage
+	}
+	return ""
+}
+
+func (x *NodeReport) GetMended() bool {
+	if x != nil {
+		return x.Mended
+	}
+	return false
 }
 
 // ModelReport says which release of a model a node serves.
@@ -15207,7 +15223,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12%\n" +
 	"\x05stage\x18\x02 \x01(\x0e2\x0f.choir.v1.StageR\x05stage\x12\x12\n" +
 	"\x04done\x18\x03 \x01(\x04R\x04done\x12\x14\n" +
-	"\x05total\x18\x04 \x01(\x04R\x05total\"\xac\x01\n" +
+	"\x05total\x18\x04 \x01(\x04R\x05total\"\xdc\x01\n" +
 	"\n" +
 	"NodeReport\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x1a\n" +
@@ -15215,7 +15231,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06models\x18\x03 \x03(\v2\x15.choir.v1.ModelReportR\x06models\x12\x18\n" +
 	"\atrouble\x18\x04 \x01(\tR\atrouble\x12\x1f\n" +
 	"\vonly_models\x18\x05 \x03(\tR\n" +
-	"onlyModels\"\xb0\x01\n" +
+	"onlyModels\x12\x16\n" +
+	"\x06damage\x18\x14 \x01(\tR\x06damage\x12\x16\n" +
+	"\x06mended\x18\x15 \x01(\bR\x06mended\"\xb0\x01\n" +
 	"\vModelReport\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12#\n" +

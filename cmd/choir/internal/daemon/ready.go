@@ -59,6 +59,10 @@ func (a AliveFlag) Ask(ctx context.Context, t *cli.Terminal, who, address string
 		return fmt.Errorf("%s does not answer: %w", who, err)
 	}
 	if reply.StatusCode == http.StatusOK {
+		var page struct{ Damaged string }
+		if json.Unmarshal(body, &page) == nil && page.Damaged != "" {
+			good += ", but damaged: " + page.Damaged
+		}
 		_, err = fmt.Fprintln(t.Out, who+" is "+good)
 		return err
 	}

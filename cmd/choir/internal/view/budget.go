@@ -38,9 +38,13 @@ func PrintStanding(w io.Writer, s *node.Standing) {
 		if h.Claim == audit.BasisUnspent {
 			continue // a matter of seconds once the node runs
 		}
-		fmt.Fprintf(w, "rows up to %s count as spent, because %s may have spent more than its backup "+
-			"shows; private jobs get only later rows, by a window\n", h.LastDay,
-			cmp.Or(h.From, "the old node"))
+		if h.Lost {
+			fmt.Fprintf(w, "all rows count as spent, because the ledger of %s was lost\n", h.From)
+		} else {
+			fmt.Fprintf(w, "rows up to %s count as spent, because %s may have spent more than its "+
+				"backup shows; private jobs get only later rows, by a window\n", h.LastDay,
+				cmp.Or(h.From, "the old node"))
+		}
 		if h.Refused != "" {
 			fmt.Fprintf(w, "  refused: %s\n", h.Refused)
 		}
@@ -55,6 +59,8 @@ func holdHint(h node.Hold) string {
 	case h.From == "":
 		return "cure: choir node succeed --trust-log --from NAME, with the node that made the backup; " +
 			"or --final-ledger FILE, from choir node retire there"
+	case h.Own && h.Lost:
+		return "cure: choir node succeed --trust-log"
 	case h.Own:
 		return "cure: this node's ledger is older than its backup; choir node succeed --trust-log"
 	}

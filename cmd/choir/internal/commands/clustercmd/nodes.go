@@ -21,8 +21,9 @@ type nodesCommand struct{ client.ListFlags }
 // Help is the text of --help.
 func (nodesCommand) Help() string {
 	return `Lists each node with its last contact, the version of its program, the end of its certificate, and
-the releases that it serves. Lines below the table say why a node lacks a release. A node that is
-away is shown as it last reported; nodes before protocol 3 send no report.
+the releases that it serves. Lines below the table say why a node lacks a release, and name damage
+to its files. A node that is away is shown as it last reported; nodes before protocol 3 send no
+report.
 
 Example: choir cluster nodes -o json`
 }
@@ -49,6 +50,8 @@ type nodeRow struct {
 	Reported    bool            `json:"reported"`
 	Version     string          `json:"version,omitempty"`
 	Trouble     string          `json:"trouble,omitempty"` // why it cannot take releases
+	Damage      string          `json:"damage,omitempty"`  // the worst that it has not mended
+	Mended      bool            `json:"mended,omitempty"`  // it has mended files in the last 30 days
 	Releases    []view.Delivery `json:"releases,omitempty"`
 
 	status *choirv1.NodeStatus
@@ -60,7 +63,7 @@ func newNodeRow(n *choirv1.NodeStatus) nodeRow {
 		TookPart: n.TookPart, Rounds: n.Rounds,
 		LastContact: cli.Timestamp(n.LastContactMs), Expires: cli.Timestamp(n.CertificateExpiresMs),
 		Reported: n.Report != nil, Version: n.Report.GetVersion(), Trouble: n.Report.GetTrouble(),
-		Epsilon: n.Epsilon, status: n}
+		Damage: n.Report.GetDamage(), Mended: n.Report.GetMended(), Epsilon: n.Epsilon, status: n}
 	spent := view.SpendingOfStatus(n)
 	r.NewRows, r.Periods = spent.NewRows, spent.Periods
 	for _, u := range n.Uptake {
@@ -82,7 +85,7 @@ func (c *nodesCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		Head: []string{"NODE", "STATE", "TOOK PART", "ROUNDS CHARGED", "PROTOCOL", "VERSION",
 			"LAST CONTACT", "CERTIFICATE ENDS", "EPSILON", "SERVES", "LABELS"},
 		Cells: func(n nodeRow) []any {
-			return []any{n.Name, n.State, n.tookPart(), n.Spent, formatProtocol(n.Protocol),
+			return []any{n.Name, n.state(), n.tookPart(), n.Spent, formatProtocol(n.Protocol),
 				n.Version, n.LastContact, n.Expires, fmt.Sprintf("%.2f", n.Epsilon),
 				strings.Join(rollout.Serves(n.status), ", "),
 				cli.Pairs(n.Labels)}
@@ -105,6 +108,9 @@ func printNodeNotes(w io.Writer, nodes []nodeRow) {
 		for _, job := range n.LeftOut {
 			fmt.Fprintf(w, "%s is left out of %s: %s\n", n.Name, job.Job, job.Reason)
 		}
+		if damage := rollout.Damage(n.status); damage != "" {
+			fmt.Fprintf(w, "%s: %s\n", n.Name, damage)
+		}
 		for _, problem := range rollout.Problems(n.status) {
 			fmt.Fprintf(w, "%s: %s\n", n.Name, problem)
 		}
@@ -122,6 +128,14 @@ func printNodeNotes(w io.Writer, nodes []nodeRow) {
 type leftOutOf struct {
 	Job    string `json:"job"`
 	Reason string `json:"reason"`
+}
+
+// state adds damage to the state of a member.
+func (n *nodeRow) state() string {
+	if n.Damage != "" && !n.status.Revoked {
+		return n.State + ", damaged"
+	}
+	return n.State
 }
 
 // tookPart formats the share of training rounds that counted the node's update.

@@ -58,7 +58,7 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 		state = "runs, but is not ready: " + s.NotReady
 	case s.Running && s.Doing != "":
 		state = "runs: " + s.Doing
-	case s.Running && s.Fork != "":
+	case s.Running && (s.Fork != "" || s.Resting != "" && strings.Contains(s.Damaged, s.Resting)):
 		state = "runs, and does not train"
 	case s.Running && s.Resting != "":
 		state = "runs, rests: " + s.Resting
@@ -79,6 +79,9 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 	}
 	if s.Damaged != "" {
 		fmt.Fprintln(t.Out, "damaged:", s.Damaged)
+	}
+	for _, m := range s.Mended {
+		fmt.Fprintf(t.Out, "mended %s on %s: %s\n", m.File, m.Time.Format(time.DateOnly), m.How)
 	}
 	if s.Fork != "" {
 		fmt.Fprintln(t.Out, s.Fork)

@@ -23,6 +23,8 @@ private jobs are declined for them. This command takes over the old node's spend
 the coordinators, and so frees what is left of the budget. If the node is stopped or the
 coordinators refuse, the node keeps asking them; choir node status shows the outcome.
 
+A node that has lost its own ledger uses --trust-log, too, and need not be revoked.
+
 Example: choir node succeed --final-ledger n1.final`
 }
 

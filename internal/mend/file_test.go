@@ -1,0 +1,86 @@
+package mend
+
+import (
+	"crypto/rand"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/internal/sealedfile"
+	"choir.example/privacy/seal"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// written returns a file that holds "one".
+func written(t *testing.T) File {
+	dir := t.TempDir()
+	box, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)
+	must(t, err)
+	f := In(dir, "ledger", box)
+	must(t, f.Write([]byte("one")))
+	return f
+}
+
+func wantContents(t *testing.T, f File, want string) {
+	t.Helper()
+	if got, _, err := f.Read(); string(got) != want || err != nil {
+		t.Fatalf("got %q, %v; want %q", got, err, want)
+	}
+}
+
+func TestEitherCopyMendsTheOther(t *testing.T) {
+	f := written(t)
+	for _, path := range []string{f.Path(), f.sparePath(), f.Path()} {
+		must(t, os.Truncate(path, 5))
+		wantContents(t, f, "one")
+	}
+	must(t, os.Remove(f.Path()))
+	wantContents(t, f, "one")
+	if notes := Notes(f.Dir); len(notes) != 2 || notes[0].File != "ledger" ||
+		notes[0].How != "restored from its spare" || notes[1].File != "spare/ledger" {
+		t.Errorf("notes %v", notes)
+	}
+}
+
+func TestNotesLastAMonth(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		Note(dir, "old", "made again")
+		time.Sleep(29 * 24 * time.Hour)
+		Note(dir, "new", "made again")
+		time.Sleep(2 * 24 * time.Hour)
+		if notes := Notes(dir); len(notes) != 1 || notes[0].File != "new" {
+			t.Errorf("notes %v", notes)
+		}
+	})
+}
+
+func TestFileStaysLostUntilItIsRemoved(t *testing.T) {
+	f := written(t)
+	must(t, errors.Join(os.Remove(f.Path()), os.Truncate(f.sparePath(), 0)))
+	for range 2 {
+		if _, found, err := f.Read(); found || !errors.Is(err, ErrLost) {
+			t.Fatalf("found %v, %v", found, err)
+		}
+	}
+	must(t, f.Remove())
+	wantContents(t, f, "")
+}
+
+// An older program, or a crash, leaves the spare behind the file.
+func TestSpareFollowsTheFile(t *testing.T) {
+	f := written(t)
+	must(t, sealedfile.In(f.Dir, f.Name, f.Box).Write([]byte("two")))
+	wantContents(t, f, "two")
+	must(t, os.Remove(f.Path()))
+	wantContents(t, f, "two")
+}

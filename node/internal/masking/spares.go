@@ -1,0 +1,64 @@
+package masking
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"choir.example/internal/mend"
+)
+
+// hasSpare reports whether a record is kept twice. All are, but for prepared answers: those are
+// secrets, and cost one round if they are lost.
+func (r *Records) hasSpare(path string) bool {
+	return r.durable && !strings.HasSuffix(path, answerFile)
+}
+
+func (r *Records) withSpare(path string) mend.File {
+	return mend.In(filepath.Dir(r.dir), filepath.Join(Dir, filepath.Base(path)), r.box)
+}
+
+func (r *Records) saveWithSpare(path string, body []byte) error {
+	r.keeping.Lock()
+	defer r.keeping.Unlock()
+	return r.withSpare(path).Write(body)
+}
+
+func (r *Records) loadWithSpare(path string) ([]byte, error) {
+	r.keeping.Lock()
+	defer r.keeping.Unlock()
+	file := r.withSpare(path)
+	body, _, err := file.Read()
+	if errors.Is(err, mend.ErrLost) && filepath.Base(path) == weightsFile {
+		mend.Note(file.Dir, file.Name, "removed; the node rounds its public weights anew")
+		return nil, file.Remove()
+	}
+	if errors.Is(err, mend.ErrLost) {
+		r.lost.CompareAndSwap(nil, new(fmt.Errorf("%w, so the node declines that masked job; have an "+
+			"operator stop the job for good, then stop the node, remove %s, and start it", err,
+			file.Paths())))
+	}
+	return body, err
+}
+
+// mendAll reads each record that has a copy, which mends the other one.
+func (r *Records) mendAll() {
+	for _, dir := range []string{r.dir, filepath.Join(filepath.Dir(r.dir), mend.SpareDir, Dir)} {
+		entries, _ := os.ReadDir(dir) // a node without masked jobs has neither
+		for _, e := range entries {
+			if name := e.Name(); name[0] != '.' && r.hasSpare(name) {
+				_, _ = r.loadWithSpare(name) // Loss and the job's tasks tell of a failure
+			}
+		}
+	}
+}
+
+// Loss names a record without a sound copy, and the cure. It is nil if there is none.
+func (r *Records) Loss() error {
+	if lost := r.lost.Load(); lost != nil {
+		return *lost
+	}
+	return nil
+}

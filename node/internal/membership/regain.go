@@ -1,0 +1,39 @@
+package membership
+
+import (
+	"context"
+	"errors"
+
+	"choir.example/node/internal/transport"
+	"choir.example/privacy/audit"
+)
+
+var errNotPinned = errors.New("no coordinator shows the root and the roster that the token " +
+	"names; check that they run, or make a new token")
+
+// regainTrust gives a node that has lost its roster or its roots those that its token pins. The
+// token must still be valid: an old one may pin coordinators that were removed since.
+func (d *discovery) regainTrust(ctx context.Context) error {
+	now := d.id.Clock.Now()
+	if err := d.token.Check(now); err != nil {
+		return err
+	}
+	blank := *d.id
+	blank.Roster = nil // coordinators send no roster that the node has
+	asking := discovery{id: &blank, deps: d.deps, token: d.token}
+	ask := func(ctx context.Context, at string) reply { return asking.ask(ctx, at, unmeasured) }
+	for t := range transport.InquireAll(ctx, d.token.Addresses, ask) {
+		if t.catchUp == nil {
+			continue
+		}
+		end, err := chainEnd(audit.Roster{}, t, d.token)
+		_, rooted := t.roots.Find(d.token.Root)
+		if err == nil && rooted && end.PinnedIn(d.token) && end.Verify(t.roots.Present(), now) == nil {
+			if err := d.id.Roots.Regain(t.roots); err != nil {
+				return err
+			}
+			return d.id.Roster.Regain(end)
+		}
+	}
+	return errNotPinned
+}
