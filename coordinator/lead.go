@@ -20,7 +20,10 @@ func (c *Coordinator) lead(ctx context.Context, term uint64) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { c.reconcile(ctx) })
-	wg.Go(func() { c.agree(ctx) })
+	wg.Go(func() {
+		c.agree(ctx)
+		c.rounds.RecordOlderWeights(ctx)
+	})
 	driven, ended := map[string]bool{}, make(chan string)
 	for ctx.Err() == nil {
 		changed := c.replica.Changed()

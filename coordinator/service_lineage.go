@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// lineageService tells a node which releases have learnt from it.
+// lineageService tells a node which models have learnt from it.
 type lineageService struct {
 	choirv1.UnimplementedLineageServer
 	*Coordinator
@@ -37,19 +37,56 @@ func (c *lineageService) Learnt(
 			return nil, status.Errorf(codes.Internal, "record %d of the audit log: %v", i, err)
 		}
 	}
-	reply, tables := &choirv1.LearntReply{}, map[string]string{}
-	for _, l := range audit.LineageOf(records).LearntFrom(caller(ctx).Name) {
-		release := &choirv1.LearntRelease{Model: l.Model, Version: l.Version}
-		for _, job := range slices.Sorted(maps.Keys(l.Jobs)) {
+	taught := audit.LineageOf(records).Taught(caller(ctx).Name)
+	reply, lessons := &choirv1.LearntReply{}, c.lessons(s)
+	for _, l := range taught.Releases {
+		reply.Releases = append(reply.Releases,
+			&choirv1.LearntRelease{Model: l.Model, Version: l.Version, Lessons: lessons(l.Jobs)})
+	}
+	for _, l := range taught.Doubtful {
+		reply.Doubtful = append(reply.Doubtful,
+			&choirv1.LearntRelease{Model: l.Model, Version: l.Version, Lessons: lessons(l.Jobs)})
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
+		if jobs := keptLessons(taught, s, s.Jobs[name]); len(jobs) > 0 {
+			reply.Jobs = append(reply.Jobs, &choirv1.LearntJob{Job: name, Lessons: lessons(jobs)})
+		}
+	}
+	return reply, nil
+}
+
+// keptLessons returns a node's last contribution to any model that a job keeps, by job. The model of
+// a push is left out once it is a release.
+func keptLessons(taught audit.Taught, s *state.State, j *state.Job) map[string]audit.Contribution {
+	last := map[string]audit.Contribution{}
+	for _, id := range j.Models() {
+		if s.RecallOf(id) != nil || j.Trained == 0 && j.Release > 0 {
+			continue
+		}
+		for job, c := range taught.Model(j.Name, id) {
+			if c.Round >= last[job].Round {
+				last[job] = c
+			}
+		}
+	}
+	return last
+}
+
+// lessons returns a function that puts contributions into the form of the wire.
+func (c *lineageService) lessons(
+	s *state.State,
+) func(map[string]audit.Contribution) []*choirv1.Lesson {
+	tables := map[string]string{}
+	return func(jobs map[string]audit.Contribution) (all []*choirv1.Lesson) {
+		for _, job := range slices.Sorted(maps.Keys(jobs)) {
 			if _, ok := tables[job]; !ok {
 				tables[job] = c.tableOf(s.Jobs[job])
 			}
-			release.Lessons = append(release.Lessons, &choirv1.Lesson{Job: job, Table: tables[job],
-				Round: l.Jobs[job].Round, EndMs: (l.Jobs[job].Day + 1).Start().UnixMilli()})
+			all = append(all, &choirv1.Lesson{Job: job, Table: tables[job], Round: jobs[job].Round,
+				EndMs: (jobs[job].Day + 1).Start().UnixMilli()})
 		}
-		reply.Releases = append(reply.Releases, release)
+		return all
 	}
-	return reply, nil
 }
 
 // tableOf returns the name of a job's schema, or "" if it is not known, as of a deleted job.

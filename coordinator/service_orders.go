@@ -47,14 +47,28 @@ func (c ordersService) Give(
 			func(x audit.OrderState) bool { return bytes.Equal(x.Order.Signature, o.Signature) })
 	}
 	give := &choirv1.GiveOrder{Record: req.Record, TimeMs: c.deps.Now().UnixMilli()}
+	cmd := &choirv1.Command{Body: &choirv1.Command_GiveOrder{GiveOrder: give}}
 	if o.Action == audit.OrderRecall {
 		_, give.Oldest = c.olderNodes(ctx, c.replica.State())
+		cmd.Weights = c.lastWeights(ctx, o)
 	}
-	cmd := &choirv1.Command{Body: &choirv1.Command_GiveOrder{GiveOrder: give}}
 	if err := c.proposer.Commit(ctx, cmd, recorded); err != nil {
 		return nil, rpcError("order", err)
 	}
 	return &choirv1.GiveOrderReply{}, nil
+}
+
+// lastWeights returns those weights of a release that the log still lacks, as just after an upgrade.
+// Its recall deletes the files.
+func (c ordersService) lastWeights(ctx context.Context, recall *audit.Order) *choirv1.Weights {
+	r, _ := c.replica.State().Release(recall.Model, recall.Version)
+	var files [][]byte
+	for _, v := range r.Variants {
+		if v.Published && !r.Deleted {
+			files = append(files, v.Blob[:])
+		}
+	}
+	return c.rounds.Weights(ctx, files...)
 }
 
 func (c ordersService) keepSecret(ctx context.Context, o *audit.Order, secret []byte) error {

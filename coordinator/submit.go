@@ -85,7 +85,8 @@ func (c *Coordinator) submit(
 	if err := c.requireOfficer(ctx); err != nil {
 		return nil, rpcError("submit job", err)
 	}
-	err = c.proposer.Commit(ctx, &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}},
+	err = c.proposer.Commit(ctx, &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd},
+		Weights: c.rounds.Weights(ctx, req.Spec.StartModel)},
 		func(s *state.State) bool { return submitted(s, cmd.Spec) })
 	if errors.Is(err, state.ErrExists) && c.replica.State().Deleted[req.Spec.Name] {
 		return nil, rpc.WithReason(rpcError("submit job", err), rpc.NameDeleted)

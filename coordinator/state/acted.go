@@ -22,6 +22,9 @@ type attribution struct {
 
 // applyAs applies a command, as the act of its person if it has one.
 func (t *transition) applyAs(c *choirv1.Command) error {
+	if err := t.recordWeights(c.Weights, c.GetCloseRound() == nil); err != nil {
+		return err
+	}
 	if a := c.Act; a != nil {
 		key, noKey := digest("act.key", a.Key)
 		certificate, noCertificate := digest("act.certificate", a.Certificate)
@@ -42,7 +45,7 @@ func (t *transition) applyAs(c *choirv1.Command) error {
 func (t *transition) attribute(r audit.Record) {
 	by := &t.by
 	switch r.(type) {
-	case *audit.Acted, *audit.Dated, *audit.ProtocolAdopted, *audit.OfficerRequired:
+	case *audit.Acted, *audit.Dated, *audit.ProtocolAdopted, *audit.OfficerRequired, *audit.Weights:
 		return // they only prepare an act
 	}
 	switch {

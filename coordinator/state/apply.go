@@ -164,6 +164,8 @@ func (t *transition) apply(c *choirv1.Command) error {
 		return t.decide(b.Decide)
 	case *choirv1.Command_GiveOrder:
 		return t.giveOrder(b.GiveOrder)
+	case *choirv1.Command_RecordWeights:
+		return t.recordWeights(b.RecordWeights, true)
 	case *choirv1.Command_ConfirmOrders:
 		return t.confirmOrders(b.ConfirmOrders)
 	case *choirv1.Command_RequireOfficer:

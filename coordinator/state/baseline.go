@@ -46,7 +46,7 @@ func (s *State) whyHeld(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) (str
 	switch {
 	case !ok || r.Version == j.Replaces:
 		return "", nil
-	case r.Recalled > 0:
+	case r.Recalled > 0 || s.recallOfCopy(r.Blobs()...) != nil:
 		return held(r, "was recalled"+cure), nil
 	case r.Deleted:
 		return held(r, "has no files to compare with"+cure), nil

@@ -151,6 +151,12 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 	"choir.v1.ConfirmOrders.record":   protocol.V3,
 	"choir.v1.ConfirmOrders.time_ms":  protocol.V3,
 
+	"choir.v1.Command.record_weights": protocol.V4,
+	"choir.v1.Command.weights":        protocol.V4,
+	"choir.v1.Weights.files":          protocol.V4,
+	"choir.v1.FileWeights.blob":       protocol.V4,
+	"choir.v1.FileWeights.weights":    protocol.V4,
+
 	"choir.v1.Command.succeed_node": protocol.V3,
 	"choir.v1.SucceedNode.record":   protocol.V3,
 	"choir.v1.SucceedNode.time_ms":  protocol.V3,

@@ -11,8 +11,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A recall takes a model out of use for good. It reaches every release with that model, ends the
-// jobs that train from it, and releases an earlier model in its place.
+// A recall takes a model out of use for good. It reaches every release with that file, ends the
+// jobs that train from its weights, and releases an earlier model in its place. A copy under another
+// name is another file, and nodes know only files. So it leaves the nodes by an order of its own;
+// until then, nothing new may use it.
 
 // Blobs returns the blob of each variant.
 func (r Release) Blobs() (blobs [][32]byte) {
@@ -22,9 +24,9 @@ func (r Release) Blobs() (blobs [][32]byte) {
 	return blobs
 }
 
-// RecallOf returns the order that recalled a model file, nil if none did.
+// RecallOf returns the order that recalled a model file or its weights, nil if none did.
 func (s *State) RecallOf(blobs ...[32]byte) *audit.Order {
-	return s.Orders.Recalling("", 0, blobs...)
+	return cmp.Or(s.Orders.Recalling("", 0, blobs...), s.recallOfCopy(blobs...))
 }
 
 // WhyRecalled names a recall for people.
@@ -38,7 +40,12 @@ func (s *State) checkRecall(o *audit.Order) error {
 	if r, ok := s.Release(o.Model, o.Version); ok {
 		of = r.record()
 	}
-	return s.Orders.CheckRecall(o, of, s.Restored.number())
+	err := s.Orders.CheckRecall(o, of, s.Restored.number())
+	earlier := s.Orders.Recalling(o.Model, o.Version, o.Blobs...)
+	if err == nil && earlier != nil && len(s.Weights) == 0 { // the rule before protocol V4
+		return fmt.Errorf("order %d has recalled the release already", earlier.Number)
+	}
+	return err
 }
 
 // recall carries out a recall that was just recorded. oldest is the least protocol of the nodes.
@@ -101,9 +108,11 @@ func (t *transition) replacement(model string, before uint64, speaks uint32) (Re
 	})
 }
 
-// mayReturn reports whether a release went to all nodes, has its files, and officers allow it.
+// mayReturn reports whether a release went to all nodes, has its files, is no copy of a recalled
+// one, and officers allow it.
 func (t *transition) mayReturn(r Release) bool {
-	return !r.Deleted && !r.IsCanary() && t.permitRelease(r) == nil
+	return !r.Deleted && !r.IsCanary() && t.recallOfCopy(r.Blobs()...) == nil &&
+		t.permitRelease(r) == nil
 }
 
 // strands reports whether a recall leaves nodes of a protocol without a later release.
@@ -127,10 +136,12 @@ func (s *State) trainsFrom(j *Job, o *audit.Order) bool {
 	switch {
 	case j.Wakes > 0:
 		return false
-	case o.Recalls("", 0, j.Model, j.Served, j.Best.Model):
+	case o.Recalls("", 0, j.Model, j.Served, j.Best.Model), s.sharesWeights(o, j.Model):
 		return true
 	case j.Release == 0:
-		return s.recalledBy(spec.Start.GetModel(), spec.Start.GetVersion()) == o.Number
+		first, _ := optional("start_model", spec.StartModel) // checked at submission
+		return s.sharesWeights(o, first) ||
+			s.recalledBy(spec.Start.GetModel(), spec.Start.GetVersion()) == o.Number
 	}
 	return spec.EveryMs == 0 && s.recalledBy(spec.Model, j.Release) == o.Number
 }

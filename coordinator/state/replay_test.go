@@ -35,6 +35,7 @@ var recorded = map[string]string{
 	"testdata/v2-ledger.log":     "ledger",
 	"testdata/v2-protocol.log":   "protocol",
 	"testdata/v3-rosters.log":    "rosters",
+	"testdata/v4-weights.log":    "weights",
 }
 
 func TestAnOldLogReplays(t *testing.T) {

@@ -51,6 +51,15 @@ func (j *Job) Kept() (rounds []*Round) {
 	return rounds
 }
 
+// Models returns the model files that the job keeps: its present and best model, and those of Kept.
+func (j *Job) Models() []Digest {
+	ids := []Digest{j.Model, j.Best.Model}
+	for _, r := range j.Kept() {
+		ids = append(ids, r.Next)
+	}
+	return slices.DeleteFunc(ids, Digest.IsZero)
+}
+
 // deleteJob deletes a job that has ended. Its name stays taken, because nodes remember which of its
 // rounds they have done.
 func (t *transition) deleteJob(c *choirv1.DeleteJob) error {

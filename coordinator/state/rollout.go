@@ -160,6 +160,8 @@ func (t *transition) whyNotBack(old Release) string {
 	switch why := old.Withheld(); {
 	case old.Recalled > 0:
 		return "it was recalled"
+	case t.recallOfCopy(old.Blobs()...) != nil:
+		return "it has the weights of a recalled release"
 	case old.Deleted:
 		return "its files are deleted"
 	case why != "":
@@ -187,7 +189,7 @@ func (t *transition) promoteRelease(c *choirv1.PromoteRelease) error {
 	if !ok || r.Version != c.Version || !r.IsCanary() {
 		return fmt.Errorf("promote release %d of %s: %w: it is no canary", c.Version, c.Model, ErrState)
 	}
-	if r.Recalled > 0 {
+	if r.Recalled > 0 || t.recallOfCopy(r.Blobs()...) != nil {
 		return fmt.Errorf("promote release %d of %s: %w: it was recalled", c.Version, c.Model, ErrState)
 	}
 	if r.Deleted {

@@ -88,6 +88,9 @@ type State struct {
 
 	Orders audit.Orders `json:",omitempty"`
 	Named  bool         `json:",omitempty"` // an act has named its person, so all later ones must
+
+	// of the variants of releases and the first models of jobs, by blob in hex
+	Weights map[string]Digest `json:",omitempty"`
 }
 
 // Coordinator is a voter.

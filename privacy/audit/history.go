@@ -63,6 +63,7 @@ type history struct {
 
 	orders   Orders
 	recalled map[[32]byte]bool // blobs; nil before the first recall
+	weights  weightsIndex      // nil before the first are recorded
 }
 
 // replay checks that the records tell a history that the rules allow. Errors name the record. The

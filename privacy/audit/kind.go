@@ -106,6 +106,8 @@ var kinds = [...]recordKind{
 	KindRoundVoid:           kindOf("round void", (*history).void),
 	KindRoundSteps:          kindOf("round steps", (*history).setSteps),
 
+	KindWeights: kindOf("weights", (*history).noteWeights),
+
 	KindOrder:           kindOf("order given", (*history).order),
 	KindOrdersConfirmed: kindOf("orders confirmed", (*history).confirmOrders),
 

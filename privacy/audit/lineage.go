@@ -2,6 +2,7 @@ package audit
 
 import (
 	"crypto/sha256"
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -26,22 +27,44 @@ func Mark(model string, version uint64) [MarkSize]byte {
 
 // Lineage says from which rounds and starting models the releases of a verified log come. A round
 // counts if the released model follows from its sum. Evaluation rounds only choose among models,
-// and do not count.
+// and do not count. An operator's file comes from the first model of the log with its weights.
 type Lineage struct {
 	Releases []*Released // in the order of the log
 
 	released  map[releaseKey]*ancestor
 	rollbacks map[releaseKey]uint64 // the earlier version whose model a rollback has
+	weights   weightsIndex
+	all       []*ancestor // in the order of the log
+	files     []*ancestor // operators' files without a known origin
+	models    map[jobModel]*ancestor
 }
 
 // An ancestor is a model that a job made or was given.
 type ancestor struct {
-	parent *ancestor // nil for a random first model, or a file
+	parent *ancestor // nil for a random first model, or a file from elsewhere
+	first  *ancestor // where its line begins
+	place  int       // in Lineage.all
+	blob   [32]byte
 	job    string
 	round  uint64
 	day    dp.Day      // on which the round closed
 	nodes  []string    // whose updates made it
 	given  *StartModel // set if no round made it
+	origin *Origin     // set if it was given as a file whose weights the log had before
+
+	released bool
+	// people could fetch it, or a variant of it, and the log lacks the weights of that file
+	unknown bool
+}
+
+// Origin is the release or round that first had the weights of an operator's file.
+type Origin struct {
+	Release *Released // nil for the model of a round that was not released by then
+	Variant string    // of the release
+	Job     string
+	Round   uint64
+
+	model *ancestor
 }
 
 // jobModel is a model file as one job knows it. Jobs with equal seeds make equal files.
@@ -53,17 +76,18 @@ type jobModel struct {
 // lineageReader has what LineageOf needs only while it reads.
 type lineageReader struct {
 	*Lineage
-	day    dp.Day
-	models map[jobModel]*ancestor
-	latest map[string]*ancestor // the newest model of each job
-	open   map[string]*ancestor // the round that each job is in
+	day     dp.Day
+	origins map[[32]byte]*Origin // by weights
+	latest  map[string]*ancestor // the newest model of each job
+	open    map[string]*ancestor // the round that each job is in
 }
 
 // LineageOf reads the records of a verified log.
 func LineageOf(records []Record) *Lineage {
-	r := lineageReader{models: map[jobModel]*ancestor{}, latest: map[string]*ancestor{},
+	r := lineageReader{origins: map[[32]byte]*Origin{}, latest: map[string]*ancestor{},
 		open: map[string]*ancestor{}, Lineage: &Lineage{released: map[releaseKey]*ancestor{},
-			rollbacks: map[releaseKey]uint64{}}}
+			rollbacks: map[releaseKey]uint64{}, models: map[jobModel]*ancestor{},
+			weights: weightsOf(records)}}
 	for _, record := range records {
 		r.read(record)
 	}
@@ -83,6 +107,9 @@ func (l *lineageReader) read(record Record) {
 			l.give(&StartModel{Job: r.Job, Blob: r.Start, Model: r.Model, Version: r.Version})
 		}
 	case *RoundOpened:
+		if l.latest[r.Job] == nil && l.origins[l.weights.model(r.Model)] != nil {
+			l.give(&StartModel{Job: r.Job, Blob: r.Model}) // only this names a trainer's first model
+		}
 		l.open[r.Job] = &ancestor{parent: l.find(r.Job, r.Model), job: r.Job, round: r.Round}
 	case *BatchAccepted:
 		for _, a := range r.Accepted {
@@ -96,7 +123,7 @@ func (l *lineageReader) read(record Record) {
 		})
 	case *RoundClosed:
 		if r.Model != [32]byte{} {
-			l.keep(r.Model, l.open[r.Job])
+			l.close(r.Model, l.open[r.Job])
 		}
 	case *RolledOut:
 		if r.From != 0 {
@@ -108,12 +135,38 @@ func (l *lineageReader) read(record Record) {
 }
 
 func (l *lineageReader) give(s *StartModel) {
-	l.keep(s.Blob, &ancestor{parent: l.released[releaseKey{s.Model, s.Version}], job: s.Job, given: s})
+	a := &ancestor{parent: l.released[releaseKey{s.Model, s.Version}], job: s.Job, given: s}
+	if s.Model == "" {
+		if a.origin = l.origins[l.weights.model(s.Blob)]; a.origin != nil {
+			a.parent = a.origin.model
+		} else {
+			a.unknown, l.files = !l.weights.knows(s.Blob), append(l.files, a)
+		}
+	}
+	l.keep(s.Blob, a)
+}
+
+func (l *lineageReader) close(blob [32]byte, a *ancestor) {
+	if a.round == 0 && a.parent == nil && l.origins[l.weights.model(blob)] != nil {
+		l.give(&StartModel{Job: a.job, Blob: blob}) // a trainer's first model, in a job with a schema
+		a.parent = l.latest[a.job]
+	}
+	l.keep(blob, a)
+	if a.round == 0 { // it has learnt nothing in this job, and may be that of every job with its seed
+		return
+	}
+	a.unknown = !l.weights.knows(blob)
+	if model := l.weights.model(blob); l.origins[model] == nil {
+		l.origins[model] = &Origin{Job: a.job, Round: a.round, model: a}
+	}
 }
 
 func (l *lineageReader) keep(blob [32]byte, a *ancestor) {
-	a.day = l.day
-	l.models[jobModel{a.job, blob}], l.latest[a.job] = a, a
+	a.day, a.blob, a.place, a.first = l.day, blob, len(l.all), a
+	if a.parent != nil {
+		a.first = a.parent.first
+	}
+	l.models[jobModel{a.job, blob}], l.latest[a.job], l.all = a, a, append(l.all, a)
 }
 
 // find returns a job's model. For a file that it does not know it returns the job's newest, so that
@@ -133,6 +186,38 @@ func (l *lineageReader) release(r *Released) {
 		l.released[key] = l.released[releaseKey{r.Model, from}]
 	case len(r.Variants) > 0:
 		l.released[key] = l.find(r.Job, r.Variants[0].Blob)
+		l.noteVariants(r, l.released[key])
+	}
+}
+
+// noteVariants makes a release the origin of those of its weights that are new.
+func (l *lineageReader) noteVariants(r *Released, a *ancestor) {
+	if a == nil {
+		return
+	}
+	a.released = true
+	for _, v := range r.Variants {
+		a.unknown = a.unknown || v.Published && !l.weights.knows(v.Blob)
+		model := l.weights.model(v.Blob)
+		if o := l.origins[model]; o == nil || o.Release == nil && o.model == a {
+			l.origins[model] = &Origin{Release: r, Variant: v.Name, Job: r.Job, Round: r.Round, model: a}
+		}
+	}
+}
+
+// mayBeCopyOf yields the earlier models that an operator's file of no known origin could be a copy
+// of, because the log lacks the weights of one of the two. For any other model it yields nothing.
+func (l *Lineage) mayBeCopyOf(file *ancestor) iter.Seq[*ancestor] {
+	return func(yield func(*ancestor) bool) {
+		if file == nil || file.given == nil || file.parent != nil {
+			return
+		}
+		blind := !l.weights.knows(file.blob)
+		for _, a := range l.all[:file.place] {
+			if (a.unknown || blind && (a.released || a.round > 0)) && !yield(a) {
+				return
+			}
+		}
 	}
 }
 
@@ -148,6 +233,9 @@ type Training struct {
 	From, To dp.Day         // on which the first and the last of them closed
 	Nodes    map[string]int // in how many of these rounds each node counts
 	Start    *StartModel    // the release or file that it began with; nil: a random model
+	Origin   *Origin        // of that file; nil if the log knows none
+	// that file may be a copy of an earlier model: the log lacks the weights that would tell
+	Doubtful bool
 }
 
 // Trainings returns the trainings behind a release, its own first.
@@ -155,7 +243,11 @@ func (l *Lineage) Trainings(r *Released) (all []Training) {
 	for a := l.released[releaseKey{r.Model, r.Version}]; a != nil; {
 		t := Training{Job: a.job, To: a.day, Nodes: map[string]int{}}
 		for ; a != nil && t.Start == nil; a = a.parent {
-			t.From, t.Start = a.day, a.given
+			t.From, t.Start, t.Origin = a.day, a.given, a.origin
+			for range l.mayBeCopyOf(a) {
+				t.Doubtful = true
+				break
+			}
 			if a.given == nil {
 				t.Rounds = append(t.Rounds, a.round)
 			}
@@ -181,28 +273,54 @@ type Learnt struct {
 	Jobs map[string]Contribution // releases may share it
 }
 
-// LearntFrom returns the releases that have learnt from a node, also through other releases.
-func (l *Lineage) LearntFrom(node string) (all []Learnt) {
-	known := map[*ancestor]map[string]Contribution{nil: nil}
-	for _, r := range l.Releases {
-		var line []*ancestor // that are not known yet, newest first
-		a := l.released[releaseKey{r.Model, r.Version}]
-		for _, ok := known[a]; !ok; _, ok = known[a] {
-			line, a = append(line, a), a.parent
+// LearntFrom returns the releases that have learnt from a node, also through other releases and
+// through copies.
+func (l *Lineage) LearntFrom(node string) []Learnt { return l.Taught(node).Releases }
+
+// Taught is what has learnt from one node.
+type Taught struct {
+	Releases []Learnt
+	// releases that may have, since they come from a file that may be a copy. Jobs says what the
+	// possible originals have learnt.
+	Doubtful []Learnt
+
+	lineage *Lineage
+	jobs    map[*ancestor]map[string]Contribution
+}
+
+// Taught returns what has learnt from a node.
+func (l *Lineage) Taught(node string) Taught {
+	t := Taught{lineage: l, jobs: map[*ancestor]map[string]Contribution{}}
+	for _, a := range l.all { // parents come first
+		jobs := t.jobs[a.parent]
+		if slices.Contains(a.nodes, node) {
+			jobs = map[string]Contribution{}
+			maps.Copy(jobs, t.jobs[a.parent])
+			jobs[a.job] = Contribution{a.round, a.day}
 		}
-		jobs := known[a]
-		for _, a := range slices.Backward(line) {
-			if slices.Contains(a.nodes, node) {
-				before := jobs
-				jobs = make(map[string]Contribution, len(before)+1)
-				maps.Copy(jobs, before)
-				jobs[a.job] = Contribution{a.round, a.day}
-			}
-			known[a] = jobs
-		}
-		if len(jobs) > 0 {
-			all = append(all, Learnt{r, jobs})
+		t.jobs[a] = jobs
+	}
+	possible := map[*ancestor]map[string]Contribution{}
+	for _, file := range l.files {
+		possible[file] = map[string]Contribution{}
+		for a := range l.mayBeCopyOf(file) {
+			maps.Copy(possible[file], t.jobs[a])
 		}
 	}
-	return all
+	for _, r := range l.Releases {
+		a := l.released[releaseKey{r.Model, r.Version}]
+		if len(t.jobs[a]) > 0 {
+			t.Releases = append(t.Releases, Learnt{r, t.jobs[a]})
+		}
+		if a != nil && len(possible[a.first]) > 0 {
+			t.Doubtful = append(t.Doubtful, Learnt{r, possible[a.first]})
+		}
+	}
+	return t
+}
+
+// Model returns the node's contributions to a model file of a job, by job. It may be empty, and
+// must not be changed.
+func (t Taught) Model(job string, blob [32]byte) map[string]Contribution {
+	return t.jobs[t.lineage.models[jobModel{job, blob}]]
 }

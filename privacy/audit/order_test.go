@@ -52,6 +52,10 @@ func TestRulesOfOrders(t *testing.T) {
 	batch := func(all ...Confirmation) Record { return &OrdersConfirmed{all} }
 	done, again := answer(recall, "m", 0, OutcomeDone, 5), copyOf(first)
 	again.Version = 2
+	// file 7 is a copy of the release's
+	copied := &Weights{[]FileWeights{{made(1), dig(50)}, {dig(7), dig(50)}}}
+	submit, start := &JobSubmitted{"k", dig(9)}, &StartModel{"k", dig(7), "", 0, "ada"}
+	push := &Released{"web", 1, "k", 0, []Variant{{Name: "float32", Blob: dig(7), Published: true}}}
 	for i, c := range []struct {
 		records []Record
 		want    string
@@ -101,6 +105,15 @@ func TestRulesOfOrders(t *testing.T) {
 			"was recalled"},
 		{[]Record{recall, &JobSubmitted{"k", dig(9)}, &RoundOpened{Job: "k", Round: 1, Model: made(1)}},
 			"was recalled"},
+
+		{[]Record{copied, submit, start, push, recall}, ""},
+		{[]Record{recall, submit, start, push, copied}, ""}, // as under protocol 3, and an upgrade
+		{[]Record{copied, recall, submit, start}, "was recalled"},
+		{[]Record{recall, submit, start, copied, push}, "was recalled"},
+		{[]Record{copied, recall, order("ada", func(o *Order) { o.Number = 2 })}, "already"},
+		{[]Record{copied, &Weights{[]FileWeights{{dig(7), dig(51)}}}}, "other weights before"},
+		{[]Record{&Weights{[]FileWeights{{Blob: dig(7)}}}}, "zeros"},
+		{[]Record{&Weights{}}, "no file"},
 	} {
 		records := append(f.story(), c.records...)
 		_, err := replay(encoded(records))

@@ -44,6 +44,9 @@ func (r *Released) Blobs() (blobs [][32]byte) {
 
 // CheckRecall checks a recall against the release that it names. That is nil if the log lacks it,
 // which only a restore can excuse: nodes may still serve what the backup lacked.
+//
+// An earlier order may have reached the release through some of its files. It is then recalled once
+// more, for the others. Coordinators take such an order from protocol 4 on.
 func (all Orders) CheckRecall(r *Order, of *Released, restore uint64) error {
 	switch {
 	case of == nil && (r.Version >= NumbersAfter(restore) || r.Job != "" || len(r.Blobs) > 0):
@@ -51,16 +54,20 @@ func (all Orders) CheckRecall(r *Order, of *Released, restore uint64) error {
 	case of != nil && (r.Job != of.Job || !slices.Equal(r.Blobs, of.Blobs())):
 		return errors.New("it does not name the job and the variants of its release")
 	}
-	for _, o := range all {
-		if o.Order.Recalls(r.Model, r.Version, r.Blobs...) {
-			return fmt.Errorf("order %d has recalled the release already", o.Order.Number)
-		}
+	recalled := all.RecalledBlobs()
+	o := all.Recalling(r.Model, r.Version, r.Blobs...)
+	if o != nil && !slices.ContainsFunc(r.Blobs, func(b [32]byte) bool { return !recalled[b] }) {
+		return fmt.Errorf("order %d has recalled the release already", o.Number)
 	}
 	return nil
 }
 
 // recall applies the rules of a recall.
 func (h *history) recall(r *Order) error {
+	// a log that knows no weights is from before protocol 4
+	if o := h.orders.Recalling(r.Model, r.Version, r.Blobs...); o != nil && h.weights == nil {
+		return fmt.Errorf("order %d has recalled the release already", o.Number)
+	}
 	if err := h.orders.CheckRecall(r, h.releases[releaseKey{r.Model, r.Version}],
 		h.restored); err != nil {
 		return err
@@ -80,6 +87,7 @@ func (h *history) checkNotRecalled(record Record) error {
 		return nil
 	}
 	var used [][32]byte
+	recalled, recalledFile := h.recalledWeights, func(b [32]byte) bool { return h.recalled[b] }
 	of := func(model string, version uint64) {
 		if r := h.releases[releaseKey{model, version}]; r != nil {
 			used = append(used, r.Blobs()...)
@@ -95,11 +103,22 @@ func (h *history) checkNotRecalled(record Record) error {
 		used = append(used, r.Blob)
 	case *Baseline:
 		of(r.Model, r.Version)
-	case *RoundOpened:
-		used = append(used, r.Model)
+		recalled = recalledFile
+	case *RoundOpened: // coordinators do not keep the weights of rounds in their state
+		used, recalled = append(used, r.Model), recalledFile
 	}
-	if slices.ContainsFunc(used, func(b [32]byte) bool { return h.recalled[b] }) {
+	if slices.ContainsFunc(used, recalled) {
 		return fmt.Errorf("%v: it uses a model that was recalled", record.Kind())
 	}
 	return nil
+}
+
+// recalledWeights reports whether a file is recalled, or has the weights of one that is.
+func (h *history) recalledWeights(blob [32]byte) bool {
+	for recalled := range h.recalled {
+		if h.weights.model(recalled) == h.weights.model(blob) {
+			return true
+		}
+	}
+	return false
 }

@@ -113,6 +113,7 @@ var examples = []example{
 	{&ReleaseDeleted{"m", 3}, "01 21 016d 03"},
 	{&Acted{"n", "r", dig(0xaa), dig(0xbb), 1}, "01 2a 016e 0172 <aa> <bb> 02"},
 	{&Holder{"n", "r", []byte{7}}, "01 2b 016e 0172 0107"},
+	{&Weights{[]FileWeights{{dig(0xaa), dig(0xbb)}}}, "01 3c 01 <aa> <bb>"},
 	{&ProtocolAdopted{3}, "01 22 03"},
 	{&Baseline{"j", "m", 3, [32]byte{}}, "01 23 016a 016d 03" + strings.Repeat("00", 32)},
 	{&Receipt{Cluster: "shop", Job: "j", Round: 2, Attempt: 1, Node: "n", Update: dig(0xaa),

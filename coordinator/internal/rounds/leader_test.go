@@ -181,15 +181,21 @@ func (l *testLeader) commit(cmd *choirv1.Command) {
 	l.must(l.ProposeAsLeader(l.t.Context(), cmd))
 }
 
-func (l *testLeader) found() {
+func (l *testLeader) found() { l.foundUnder(protocol.Current) }
+
+func (l *testLeader) adopt(version uint32) {
+	l.commit(&choirv1.Command{Body: &choirv1.Command_AdoptProtocol{
+		AdoptProtocol: &choirv1.AdoptProtocol{Version: version,
+			Voters: l.Replica.State().RosterVersion()}}})
+}
+
+func (l *testLeader) foundUnder(version uint32) {
 	l.commit(&choirv1.Command{Body: &choirv1.Command_Genesis{Genesis: &choirv1.Genesis{
 		Cluster: "test", Root: []byte("root"), TimeMs: time.Now().UnixMilli(),
 		Coordinators: []*choirv1.CoordinatorEntry{
 			{Name: "c1", Address: "c1.example:1", Chain: [][]byte{[]byte("certificate")}}},
 	}}})
-	l.commit(&choirv1.Command{Body: &choirv1.Command_AdoptProtocol{
-		AdoptProtocol: &choirv1.AdoptProtocol{Version: protocol.Current,
-			Voters: l.Replica.State().RosterVersion()}}})
+	l.adopt(version)
 	k := l.epochs.Newest()
 	l.commit(&choirv1.Command{Body: &choirv1.Command_AnnounceEpoch{
 		AnnounceEpoch: &choirv1.AnnounceEpoch{

@@ -91,6 +91,10 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) e
 				&choirv1.Variant{Name: names[i], Blob: id[:], Bytes: uint64(file.Size())})
 		}
 	}
-	return rs.ProposeAsLeader(ctx,
-		&choirv1.Command{Body: &choirv1.Command_PublishRelease{PublishRelease: cmd}})
+	var files [][]byte
+	for _, v := range cmd.Variants {
+		files = append(files, v.Blob)
+	}
+	return rs.ProposeAsLeader(ctx, &choirv1.Command{Weights: rs.Weights(ctx, files...),
+		Body: &choirv1.Command_PublishRelease{PublishRelease: cmd}})
 }

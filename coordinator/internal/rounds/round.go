@@ -119,5 +119,6 @@ func (rs *Rounds) close(
 		cmd.CutPpm = sum.CutMillionths()
 	}
 	return rs.ProposeAsLeader(ctx,
-		&choirv1.Command{Body: &choirv1.Command_CloseRound{CloseRound: cmd}})
+		&choirv1.Command{Body: &choirv1.Command_CloseRound{CloseRound: cmd},
+			Weights: rs.Weights(ctx, cmd.Model)})
 }

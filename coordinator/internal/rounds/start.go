@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/canon/blob"
 	"choir.example/internal/capability"
 	"choir.example/internal/family"
 	"choir.example/internal/job/jobspec"
@@ -54,7 +53,7 @@ func (rs *Rounds) StartFromFile(ctx context.Context, spec *choirv1.JobSpec, file
 	}
 	m, err := model.DecodeAny(file)
 	if err == nil {
-		err = checkNotRecalled(rs.Replica.State(), *m)
+		err = rs.checkNotRecalled(ctx, m, file)
 	}
 	if err == nil && m.Schema == nil {
 		return rs.startExternal(ctx, spec, m)
@@ -81,26 +80,13 @@ func (rs *Rounds) StartFromFile(ctx context.Context, spec *choirv1.JobSpec, file
 	return rs.startFrom(ctx, spec, m, "the model file", "")
 }
 
-// checkNotRecalled refuses a recalled model, also under another name.
-func checkNotRecalled(s *state.State, m model.Model) error {
-	tried := map[string]bool{}
-	for _, o := range s.Orders {
-		if len(o.Order.Blobs) == 0 || tried[o.Order.Model] {
-			continue
-		}
-		tried[o.Order.Model] = true
-		if m.Name != "" {
-			m.Name = o.Order.Model
-		}
-		file, err := m.Encode()
-		if err != nil {
-			return err
-		}
-		if o := s.RecallOf(blob.ID(file)); o != nil {
-			return fmt.Errorf("%s, which has this model", state.WhyRecalled(o))
-		}
+// checkNotRecalled refuses a file with recalled weights, whatever its name.
+func (rs *Rounds) checkNotRecalled(ctx context.Context, m *model.Model, file []byte) error {
+	o, err := rs.recognise(ctx, m, file)
+	if o != nil {
+		return fmt.Errorf("%s, which has this model", state.WhyRecalled(o))
 	}
-	return nil
+	return err
 }
 
 // startExternal stores the tensors that an external model starts from. It has no statistics yet.

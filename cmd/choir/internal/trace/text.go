@@ -27,6 +27,12 @@ func (r Release) String() string {
 		switch {
 		case t.StartRelease != "":
 			fmt.Fprintf(&b, "  started from release %s\n", t.StartRelease)
+		case t.CopyOf != nil:
+			fmt.Fprintf(&b, "  started from an operator's file, %s, with the weights of %v\n",
+				t.StartFile, t.CopyOf)
+		case t.MayBeCopy:
+			fmt.Fprintf(&b, "  started from an operator's file, %s; it may be a copy of an earlier "+
+				"model, because the log lacks the weights of some older files\n", t.StartFile)
 		case t.StartFile != "":
 			fmt.Fprintf(&b, "  started from an operator's file, %s; the log does not know its data\n",
 				t.StartFile)
@@ -35,6 +41,14 @@ func (r Release) String() string {
 		}
 	}
 	return b.String()
+}
+
+// String names the model for people.
+func (c *Copy) String() string {
+	if c.Release == "" {
+		return fmt.Sprintf("round %d of job %s", c.Round, c.Job)
+	}
+	return fmt.Sprintf("release %s (%s)", c.Release, c.Variant)
 }
 
 // String returns the trace as lines for people.
@@ -46,10 +60,17 @@ func (n *Node) String() string {
 		j.write(&b)
 		fmt.Fprintf(&b, "  updates in rounds %s\n", ranges(j.Rounds))
 	}
-	if len(n.Releases) == 0 {
-		return b.String() + "\nno release has learnt from it\n"
+	b.WriteString("\n")
+	if len(n.Releases)+len(n.Doubtful) == 0 {
+		b.WriteString("no release has learnt from it\n")
 	}
-	fmt.Fprintf(&b, "\nreleases that have learnt from it: %s\n", strings.Join(n.Releases, ", "))
+	if len(n.Releases) > 0 {
+		fmt.Fprintf(&b, "releases that have learnt from it: %s\n", strings.Join(n.Releases, ", "))
+	}
+	if len(n.Doubtful) > 0 {
+		fmt.Fprintf(&b, "releases that may have, as copies of older models whose weights the log "+
+			"lacks: %s\n", strings.Join(n.Doubtful, ", "))
+	}
 	if len(n.Recalled) > 0 {
 		fmt.Fprintf(&b, "recalled: %s\n", strings.Join(n.Recalled, ", "))
 	}

@@ -114,6 +114,28 @@ type Training struct {
 	// what it began with: a release, the digest of an operator's file, or neither for a random model
 	StartRelease string `json:"start_release,omitempty"`
 	StartFile    string `json:"start_file,omitempty"`
+	CopyOf       *Copy  `json:"copy_of,omitempty"` // where the log had the weights of that file before
+	// the file may be a copy of an earlier model: the log lacks the weights that would tell
+	MayBeCopy bool `json:"may_be_copy,omitempty"`
+}
+
+// Copy names the model that an operator's file is a copy of.
+type Copy struct {
+	Release string `json:"release,omitempty"` // empty if only a round made it
+	Variant string `json:"variant,omitempty"`
+	Job     string `json:"job"`
+	Round   uint64 `json:"round"`
+}
+
+func copyOf(o *audit.Origin) *Copy {
+	if o == nil {
+		return nil
+	}
+	c := &Copy{Variant: o.Variant, Job: o.Job, Round: o.Round}
+	if o.Release != nil {
+		c.Release = name(o.Release.Model, o.Release.Version)
+	}
+	return c
 }
 
 func name(model string, version uint64) string { return fmt.Sprintf("%s@%d", model, version) }
@@ -172,6 +194,7 @@ func (l *Log) release(r *audit.Released) Release {
 			x.StartRelease = name(s.Model, s.Version)
 		} else if s != nil {
 			x.StartFile, x.SubmittedBy = hex.EncodeToString(s.Blob[:]), cmp.Or(x.SubmittedBy, s.By)
+			x.CopyOf, x.MayBeCopy = copyOf(t.Origin), t.Doubtful
 		}
 		out.Trainings = append(out.Trainings, x)
 	}
@@ -194,6 +217,8 @@ type Node struct {
 	Jobs     []NodeJob `json:"jobs"`
 	Releases []string  `json:"releases"` // that have learnt from it, oldest first
 	Recalled []string  `json:"recalled"` // those of them that were recalled
+	// further releases that may have: they may be copies of models whose weights the log lacks
+	Doubtful []string `json:"doubtful,omitempty"`
 }
 
 // NodeJob is a job that has accepted a node's updates.
@@ -210,10 +235,16 @@ func (l *Log) Node(node string) (*Node, error) {
 	delta := mechanism.TotalsDelta(l.capDelta)
 	n := &Node{Name: node, Epsilon: l.ledger.Of(node).Epsilon(delta), Delta: delta,
 		Jobs: l.jobsOf(node), Releases: []string{}, Recalled: []string{}}
-	for _, r := range l.lineage.LearntFrom(node) {
+	taught := l.lineage.Taught(node)
+	for _, r := range taught.Releases {
 		n.Releases = append(n.Releases, name(r.Model, r.Version))
 		if l.recalled(r.Released) {
 			n.Recalled = append(n.Recalled, name(r.Model, r.Version))
+		}
+	}
+	for _, r := range taught.Doubtful {
+		if !slices.Contains(n.Releases, name(r.Model, r.Version)) {
+			n.Doubtful = append(n.Doubtful, name(r.Model, r.Version))
 		}
 	}
 	return n, nil

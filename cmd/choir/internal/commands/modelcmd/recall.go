@@ -1,10 +1,9 @@
 package modelcmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"choir.example/cmd/choir/internal/auditlog"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/format"
 	"choir.example/internal/pause"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -36,48 +34,14 @@ type recallCommand struct {
 func (recallCommand) Help() string {
 	return `Orders all nodes to stop serving a release and to destroy it; a node that is off does so at its first
 contact. Nodes get the newest earlier release instead, if there is one. Jobs that train from the model
-end, and it can never be released again. An officer or an operator signs the order.
+end, and it can never be released again. Releases with the same weights are recalled with it, whatever
+their names. An officer or an operator signs the orders.
 
-The command lists the releases that descend from this one, which stay until you recall them too, and the
-nodes that have not confirmed. Run it again to see how far they are.
+The command lists the releases that descend from this one, which stay until you recall them too, the jobs
+whose rounds the coordinators still keep, and the nodes that have not confirmed. Run it again to see how
+far they are.
 
 Example: choir model recall purchase --version 3 --reason no-consent --yes`
-}
-
-// recallView is a recall for programs.
-type recallView struct {
-	Order       uint64            `json:"order"`
-	By          string            `json:"by"`
-	Time        time.Time         `json:"time"`
-	Reason      string            `json:"reason"`
-	Nodes       uint32            `json:"nodes"` // how many must confirm
-	Outstanding []unconfirmedView `json:"outstanding"`
-}
-
-type unconfirmedView struct {
-	Name    string `json:"name"`
-	Revoked bool   `json:"revoked,omitempty"`
-}
-
-// descendantView is a release that descends from a recalled one.
-type descendantView struct {
-	Model         string `json:"model"`
-	Version       uint64 `json:"version"`
-	Job           string `json:"job"`
-	ParentModel   string `json:"parent_model"`
-	ParentVersion uint64 `json:"parent_version"`
-	Same          bool   `json:"same_model"` // it has its parent's weights
-	Recalled      bool   `json:"recalled"`
-}
-
-// recallResult is what the command prints.
-type recallResult struct {
-	Model   string `json:"model"`
-	Version uint64 `json:"version"`
-	*recallView
-	Serves      uint64           `json:"serves"`                // release that nodes get now; 0: none
-	ServesFrom  uint64           `json:"serves_from,omitempty"` // earlier release whose model it has
-	Descendants []descendantView `json:"descendants"`
 }
 
 // Run recalls the release, unless that is done, and shows how far the recall is.
@@ -93,15 +57,22 @@ func (c *recallCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	view, err := findRecall(ctx, f, o.Model, o.Version, o.Blobs)
-	if err == nil && view == nil {
-		view, err = c.give(ctx, t, f, o)
-	}
+	view, err := findRecall(ctx, f, o)
 	if err != nil {
 		return err
 	}
-	result := recallResult{Model: c.Name, Version: c.Version, recallView: view}
-	if err := result.complete(ctx, t, f); err != nil {
+	if view == nil && strings.TrimSpace(c.Reason) == "" {
+		return cli.Usage("a recall needs a reason", "add --reason TEXT")
+	}
+	log, gave, err := c.giveAll(ctx, t, f, o, view == nil)
+	if err != nil {
+		return err
+	}
+	result := recallResult{Model: c.Name, Version: c.Version}
+	if result.recallView, err = c.await(ctx, f, gave, o, log.copies()); err != nil {
+		return err
+	}
+	if err := result.complete(ctx, f, log); err != nil {
 		return fmt.Errorf("release %d of %s is recalled, but: %w", c.Version, c.Name, err)
 	}
 	if c.JSON() {
@@ -133,124 +104,145 @@ func variantBlobs(r *choirv1.Release) (blobs [][32]byte) {
 	return blobs
 }
 
-// give signs and sends the order, and waits up to --wait for the nodes' confirmations.
-func (c *recallCommand) give(
-	ctx context.Context, t *cli.Terminal, f *client.Federation, o *audit.Order,
+// giveAll recalls the release if it is due, and with a reason also its copies. Nodes know only files,
+// so each copy gets an order of its own. It reads the log again until no copy is left, since one may
+// have been released meanwhile, and returns the last reading.
+func (c *recallCommand) giveAll(
+	ctx context.Context, t *cli.Terminal, f *client.Federation, o *audit.Order, due bool,
+) (log *recallLog, gave bool, _ error) {
+	for ; ; due, gave = false, true {
+		log = readRecallLog(ctx, t, f, o)
+		var orders []*audit.Order
+		if due {
+			orders = append(orders, o)
+		}
+		if strings.TrimSpace(c.Reason) != "" {
+			orders = log.addDue(orders, c.Reason)
+		}
+		if len(orders) == 0 {
+			return log, gave, nil
+		}
+		if err := cli.Confirm(t, c.Yes, recallQuestion(orders)); err != nil {
+			return nil, gave, err
+		}
+		for _, one := range orders {
+			if err := f.Give(ctx, one, nil); err != nil && one != o {
+				return nil, gave, cli.WithHint(fmt.Errorf("recall the copy %s, release %d: %w", one.Model,
+					one.Version, err), "run this command again; it recalls the copies that are left")
+			} else if err != nil {
+				return nil, gave, err
+			}
+		}
+	}
+}
+
+func recallQuestion(orders []*audit.Order) string {
+	var names []string
+	for _, o := range orders {
+		names = append(names, fmt.Sprintf("%s, release %d,", o.Model, o.Version))
+	}
+	return "recall " + strings.Join(names, " and its copy ") + " from all nodes, for good?"
+}
+
+// await returns how far the recall is. After new orders it waits up to --wait for the nodes.
+func (c *recallCommand) await(
+	ctx context.Context, f *client.Federation, wait bool, o *audit.Order, copies []*audit.Order,
 ) (*recallView, error) {
-	if strings.TrimSpace(c.Reason) == "" {
-		return nil, cli.Usage("a recall needs a reason", "add --reason TEXT")
-	}
-	question := fmt.Sprintf("recall %s, release %d, from all nodes, for good?", c.Name, c.Version)
-	if err := cli.Confirm(t, c.Yes, question); err != nil {
-		return nil, err
-	}
-	if err := f.Give(ctx, o, nil); err != nil {
-		return nil, err
-	}
 	member := func(n unconfirmedView) bool { return !n.Revoked }
 	for end := time.Now().Add(c.Wait); ; {
-		view, err := findRecall(ctx, f, o.Model, o.Version, o.Blobs)
+		view, err := findRecall(ctx, f, o, copies...)
 		if err == nil && view == nil {
 			err = fmt.Errorf("the coordinator took order %d, and does not list it", o.Number)
 		}
-		if err != nil || !slices.ContainsFunc(view.Outstanding, member) || !time.Now().Before(end) ||
-			pause.For(ctx, 250*time.Millisecond) != nil {
+		if err != nil || !wait || !slices.ContainsFunc(view.Outstanding, member) ||
+			!time.Now().Before(end) || pause.For(ctx, 250*time.Millisecond) != nil {
 			return view, err
 		}
 	}
 }
 
-// findRecall returns the recall of a release, nil if there is none.
+// findRecall returns the recall of the release that an order names, nil if there is none. A node is
+// outstanding until it has confirmed the orders for the copies, too.
 func findRecall(
-	ctx context.Context, f *client.Federation, model string, version uint64, blobs [][32]byte,
-) (*recallView, error) {
-	list, err := f.Orders().List(ctx, &choirv1.ListOrdersRequest{Model: model})
+	ctx context.Context, f *client.Federation, release *audit.Order, copies ...*audit.Order,
+) (view *recallView, _ error) {
+	list, err := f.Orders().List(ctx, &choirv1.ListOrdersRequest{Action: audit.OrderRecall})
+	asked, revoked := uint32(0), map[string]bool{}
 	for _, s := range list.GetOrders() {
 		record, _ := audit.Decode(s.Record) // a newer program may list other records
-		if o, ok := record.(*audit.Order); ok && o.Recalls(model, version, blobs...) {
-			view := &recallView{o.Number, o.By, time.UnixMilli(o.TimeMS).UTC(), o.Reason, s.Asked,
-				[]unconfirmedView{}}
-			for _, n := range s.Outstanding {
-				view.Outstanding = append(view.Outstanding, unconfirmedView{n.Name, n.Revoked})
-			}
-			return view, nil
+		o, ok := record.(*audit.Order)
+		recalls := func(r *audit.Order) bool { return ok && o.Recalls(r.Model, r.Version, r.Blobs...) }
+		if !recalls(release) && !slices.ContainsFunc(copies, recalls) {
+			continue
+		}
+		if view == nil && recalls(release) {
+			view = &recallView{Order: o.Number, By: o.By, Time: time.UnixMilli(o.TimeMS).UTC(),
+				Reason: o.Reason, Outstanding: []unconfirmedView{}}
+		}
+		asked = max(asked, s.Asked)
+		for _, n := range s.Outstanding {
+			revoked[n.Name] = n.Revoked
 		}
 	}
-	return nil, client.Explain(err)
+	if view == nil {
+		return nil, client.Explain(err)
+	}
+	view.Nodes = asked
+	for _, name := range slices.Sorted(maps.Keys(revoked)) {
+		view.Outstanding = append(view.Outstanding, unconfirmedView{name, revoked[name]})
+	}
+	return view, nil
 }
 
-// complete adds what the verified log says: the release that nodes get, and the descendants.
-func (r *recallResult) complete(ctx context.Context, t *cli.Terminal, f *client.Federation) error {
+// recallLog is what the verified audit log says about a release and its copies.
+type recallLog struct {
+	audit.Reach
+	records []audit.Record
+	orders  audit.Orders
+	lost    bool  // the log lacks the release
+	err     error // why the log was not read; that must not keep anybody from a recall
+}
+
+func readRecallLog(
+	ctx context.Context, t *cli.Terminal, f *client.Federation, o *audit.Order,
+) *recallLog {
 	log, err := auditlog.FetchFrom(ctx, t, f)
 	if err != nil {
-		return err
+		return &recallLog{err: err}
 	}
-	orders := audit.OrdersOf(log.Records)
-	r.Descendants = []descendantView{}
-	for _, d := range audit.Descendants(log.Records, r.Model, r.Version) {
-		r.Descendants = append(r.Descendants, descendantView{d.Model, d.Version, d.Job, d.Parent.Model,
-			d.Parent.Version, d.Same, orders.Recalling(d.Model, d.Version, d.Blobs()...) != nil})
-	}
-	releases, err := f.Releases(ctx)
-	slices.SortFunc(releases,
-		func(a, b *choirv1.Release) int { return cmp.Compare(a.Version, b.Version) })
-	published := func(v *choirv1.Variant) bool { return v.Published }
-	for _, x := range releases {
-		switch {
-		case x.Model != r.Model || !slices.ContainsFunc(x.Variants, published):
-		case x.Recalled > 0:
-			r.Serves, r.ServesFrom = 0, 0
-		case !x.Deleted:
-			r.Serves, r.ServesFrom = x.Version, x.From
-		}
-	}
-	return err
+	return &recallLog{Reach: audit.ReachOf(log.Records, o.Model, o.Version), records: log.Records,
+		orders: audit.OrdersOf(log.Records), lost: len(o.Blobs) == 0}
 }
 
-func (r *recallResult) print(w io.Writer) error {
-	fmt.Fprintf(w, "%s, release %d: ", r.Model, r.Version)
-	r.recallView.print(w)
-	switch {
-	case r.Serves == 0:
-		fmt.Fprintf(w, "no release replaces it: predictions of %s fail until there is a new one\n",
-			r.Model)
-	case r.ServesFrom > 0:
-		fmt.Fprintf(w, "nodes get release %d, the model of release %d\n", r.Serves, r.ServesFrom)
-	default:
-		fmt.Fprintf(w, "nodes get release %d\n", r.Serves)
+// copies returns a recall for each release with the same weights, without reason and signature.
+func (l *recallLog) copies() (all []*audit.Order) {
+	for _, r := range l.Copies {
+		all = append(all, &audit.Order{Action: audit.OrderRecall, Model: r.Model, Version: r.Version,
+			Job: r.Job, Blobs: r.Blobs()})
 	}
-	if len(r.Descendants) == 0 {
-		_, err := fmt.Fprintln(w, "no release descends from it")
-		return err
-	}
-	fmt.Fprintln(w, "\nthese releases descend from it:")
-	tab := cli.NewTable("MODEL", "VERSION", "JOB", "DESCENT", "TO RECALL IT")
-	for _, d := range r.Descendants {
-		how, cure := "trained from", "is recalled"
-		if d.Same {
-			how = "the model of"
-		}
-		if !d.Recalled {
-			cure = fmt.Sprintf("choir model recall %s --version %d --reason TEXT", d.Model, d.Version)
-		}
-		tab.Add(d.Model, d.Version, d.Job,
-			fmt.Sprintf("%s %s %d", how, d.ParentModel, d.ParentVersion), cure)
-	}
-	return tab.Print(w, "")
+	return all
 }
 
-// print says who recalled a release, and which nodes have not confirmed.
-func (v *recallView) print(w io.Writer) {
-	fmt.Fprintf(w, "recalled by %s on %s (order %d): %q\n", v.By,
-		v.Time.Format("2006-01-02 15:04 MST"),
-		v.Order, v.Reason)
-	var names []string
-	for _, n := range v.Outstanding {
-		names = append(names, n.Name)
-		if n.Revoked {
-			names[len(names)-1] += " (revoked)"
+// addDue adds the recalls of those copies that have a file which no order names yet.
+func (l *recallLog) addDue(orders []*audit.Order, reason string) []*audit.Order {
+	isWeights := func(r audit.Record) bool { return r.Kind() == audit.KindWeights }
+	if !slices.ContainsFunc(l.records, isWeights) {
+		return orders // before protocol 4, copies share a file, and one order is all that they can get
+	}
+	named := l.orders.RecalledBlobs()
+	name := func(o *audit.Order) {
+		for _, blob := range o.Blobs {
+			named[blob] = true
 		}
 	}
-	fmt.Fprintf(w, "%d of %s confirmed; outstanding: %s\n", int(v.Nodes)-len(names),
-		format.Count(v.Nodes, "node"), cmp.Or(strings.Join(names, ", "), "none"))
+	for _, o := range orders {
+		name(o)
+	}
+	for _, o := range l.copies() {
+		if slices.ContainsFunc(o.Blobs, func(blob [32]byte) bool { return !named[blob] }) {
+			o.Reason, orders = reason, append(orders, o)
+			name(o)
+		}
+	}
+	return orders
 }

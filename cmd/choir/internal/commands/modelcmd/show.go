@@ -9,6 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/privacy/audit"
 )
 
 // showCommand is `choir model show`.
@@ -28,7 +29,8 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	v := newReleaseView(r)
 	if v.Recalled {
-		if v.Recall, err = findRecall(ctx, f, r.Model, r.Version, variantBlobs(r)); err != nil {
+		named := &audit.Order{Model: r.Model, Version: r.Version, Blobs: variantBlobs(r)}
+		if v.Recall, err = findRecall(ctx, f, named); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,228 @@
+package modelcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/coordinator/state"
+	"choir.example/internal/format"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// recallView is a recall for programs.
+type recallView struct {
+	Order       uint64            `json:"order"`
+	By          string            `json:"by"`
+	Time        time.Time         `json:"time"`
+	Reason      string            `json:"reason"`
+	Nodes       uint32            `json:"nodes"` // how many must confirm
+	Outstanding []unconfirmedView `json:"outstanding"`
+}
+
+type unconfirmedView struct {
+	Name    string `json:"name"`
+	Revoked bool   `json:"revoked,omitempty"`
+}
+
+// descendantView is a release that descends from a recalled one.
+type descendantView struct {
+	Model         string `json:"model"`
+	Version       uint64 `json:"version"`
+	Job           string `json:"job"`
+	ParentModel   string `json:"parent_model"`
+	ParentVersion uint64 `json:"parent_version"`
+	Same          bool   `json:"same_model"` // it has its parent's weights
+	Recalled      bool   `json:"recalled"`
+	Copy          bool   `json:"copy"` // it has weights of the recalled release, or of a copy of that
+	// it comes from this round of its parent's job, which led to the parent
+	Round uint64 `json:"parent_round,omitempty"`
+}
+
+// keptJobView is a job that has other models which come from a recalled one, or led to it.
+type keptJobView struct {
+	Name  string `json:"name"`
+	Ended bool   `json:"ended"`
+}
+
+// doubtfulView is a release of which the log cannot tell whether it descends.
+type doubtfulView struct {
+	Model   string `json:"model"`
+	Version uint64 `json:"version"`
+}
+
+// recallResult is what the command prints.
+type recallResult struct {
+	Model   string `json:"model"`
+	Version uint64 `json:"version"`
+	*recallView
+	Serves      uint64           `json:"serves"`                // release that nodes get now; 0: none
+	ServesFrom  uint64           `json:"serves_from,omitempty"` // earlier release whose model it has
+	Descendants []descendantView `json:"descendants"`
+	Doubtful    []doubtfulView   `json:"doubtful"`
+	Lost        bool             `json:"lost,omitempty"` // the log lacks it, and so its descendants
+	Jobs        []keptJobView    `json:"jobs"`
+}
+
+// complete adds how far the model has got, and the release that nodes get.
+func (r *recallResult) complete(ctx context.Context, f *client.Federation, log *recallLog) error {
+	if log.err != nil {
+		return fmt.Errorf("its copies are not known: %w", log.err)
+	}
+	r.addReach(log)
+	return r.addServed(ctx, f)
+}
+
+// addReach adds the releases and jobs that have to do with the model.
+func (r *recallResult) addReach(log *recallLog) {
+	recalled := func(r *audit.Released) bool {
+		return log.orders.Recalling(r.Model, r.Version, r.Blobs()...) != nil
+	}
+	r.Descendants, r.Doubtful, r.Jobs = []descendantView{}, []doubtfulView{}, []keptJobView{}
+	r.Lost = log.lost
+	for _, d := range log.Descendants {
+		r.Descendants = append(r.Descendants, descendantView{d.Model, d.Version, d.Job, d.Parent.Model,
+			d.Parent.Version, d.Same, recalled(d.Released), slices.Contains(log.Copies, d.Released),
+			d.Round})
+	}
+	for _, d := range log.Doubtful {
+		if !recalled(d) {
+			r.Doubtful = append(r.Doubtful, doubtfulView{d.Model, d.Version})
+		}
+	}
+	ended, deleted := map[string]bool{}, map[string]bool{}
+	for _, record := range log.records {
+		switch x := record.(type) {
+		case *audit.JobEnded:
+			ended[x.Job] = true
+		case *audit.JobControlled:
+			ended[x.Job] = ended[x.Job] && x.Action != state.ActionContinue
+			deleted[x.Job] = x.Action == "delete"
+		}
+	}
+	for _, job := range log.Jobs {
+		if !deleted[job] {
+			r.Jobs = append(r.Jobs, keptJobView{job, ended[job]})
+		}
+	}
+}
+
+func (r *recallResult) addServed(ctx context.Context, f *client.Federation) error {
+	releases, err := f.Releases(ctx)
+	slices.SortFunc(releases,
+		func(a, b *choirv1.Release) int { return cmp.Compare(a.Version, b.Version) })
+	published := func(v *choirv1.Variant) bool { return v.Published }
+	for _, x := range releases {
+		switch {
+		case x.Model != r.Model || !slices.ContainsFunc(x.Variants, published):
+		case x.Recalled > 0:
+			r.Serves, r.ServesFrom = 0, 0
+		case !x.Deleted:
+			r.Serves, r.ServesFrom = x.Version, x.From
+		}
+	}
+	return err
+}
+
+func (r *recallResult) print(w io.Writer) error {
+	fmt.Fprintf(w, "%s, release %d: ", r.Model, r.Version)
+	r.recallView.print(w)
+	switch {
+	case r.Serves == 0:
+		fmt.Fprintf(w, "no release replaces it: predictions of %s fail until there is a new one\n",
+			r.Model)
+	case r.ServesFrom > 0:
+		fmt.Fprintf(w, "nodes get release %d, the model of release %d\n", r.Serves, r.ServesFrom)
+	default:
+		fmt.Fprintf(w, "nodes get release %d\n", r.Serves)
+	}
+	if len(r.Descendants)+len(r.Doubtful) == 0 && !r.Lost {
+		fmt.Fprintln(w, "no release descends from it")
+	}
+	if err := r.printDescendants(w); err != nil {
+		return err
+	}
+	r.printDoubts(w)
+	return r.printJobs(w)
+}
+
+func (r *recallResult) printDescendants(w io.Writer) error {
+	if len(r.Descendants) == 0 {
+		return nil
+	}
+	fmt.Fprintln(w, "\nthese releases descend from it:")
+	tab, left := cli.NewTable("MODEL", "VERSION", "JOB", "DESCENT", "TO RECALL IT"), false
+	for _, d := range r.Descendants {
+		how, cure := "trained from", "is recalled"
+		if d.Same {
+			how = "the model of"
+		} else if d.Round > 0 {
+			how = fmt.Sprintf("from round %d on the way to", d.Round)
+		}
+		if !d.Recalled {
+			cure = fmt.Sprintf("choir model recall %s --version %d --reason TEXT", d.Model, d.Version)
+			left = left || d.Copy
+		}
+		tab.Add(d.Model, d.Version, d.Job,
+			fmt.Sprintf("%s %s %d", how, d.ParentModel, d.ParentVersion), cure)
+	}
+	err := tab.Print(w, "")
+	if left {
+		fmt.Fprintln(w, "nodes may still serve copies of it; add --reason TEXT to recall them all")
+	}
+	return err
+}
+
+func (r *recallResult) printDoubts(w io.Writer) {
+	if r.Lost {
+		fmt.Fprintln(w, "\nchoir cannot tell which releases descend from it: the audit log lacks it")
+	}
+	var names []string
+	for _, d := range r.Doubtful {
+		names = append(names, fmt.Sprintf("%s %d", d.Model, d.Version))
+	}
+	if len(names) > 0 {
+		fmt.Fprintf(w, "\nchoir cannot tell whether these releases share its weights or descend from "+
+			"it: %s\nthe audit log lacks the weights of some older files; choir audit trace "+
+			"MODEL@VERSION says who pushed each\n", strings.Join(names, ", "))
+	}
+}
+
+func (r *recallResult) printJobs(w io.Writer) error {
+	if len(r.Jobs) == 0 {
+		return nil
+	}
+	fmt.Fprintln(w, "\ncoordinators keep the models of these jobs, which led to it or come from it:")
+	tab := cli.NewTable("JOB", "TO DELETE THEM")
+	for _, j := range r.Jobs {
+		cure := "choir job delete " + j.Name
+		if !j.Ended {
+			cure = "choir job stop " + j.Name + ", then " + cure
+		}
+		tab.Add(j.Name, cure)
+	}
+	return tab.Print(w, "")
+}
+
+// print says who recalled a release, and which nodes have not confirmed.
+func (v *recallView) print(w io.Writer) {
+	fmt.Fprintf(w, "recalled by %s on %s (order %d): %q\n", v.By,
+		v.Time.Format("2006-01-02 15:04 MST"),
+		v.Order, v.Reason)
+	var names []string
+	for _, n := range v.Outstanding {
+		names = append(names, n.Name)
+		if n.Revoked {
+			names[len(names)-1] += " (revoked)"
+		}
+	}
+	fmt.Fprintf(w, "%d of %s confirmed; outstanding: %s\n", int(v.Nodes)-len(names),
+		format.Count(v.Nodes, "node"), cmp.Or(strings.Join(names, ", "), "none"))
+}

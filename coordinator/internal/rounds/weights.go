@@ -1,0 +1,101 @@
+package rounds
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Weights returns the weights of stored model files, for a command that names them. It leaves out
+// files whose weights the state has, and those that it cannot read. The result is nil if none is
+// left, and before protocol V4.
+func (rs *Rounds) Weights(ctx context.Context, blobs ...[]byte) *choirv1.Weights {
+	s := rs.Replica.State()
+	if s.Speaks() < protocol.V4 {
+		return nil
+	}
+	var files []*choirv1.FileWeights
+	for _, id := range blobs {
+		if len(id) != len(state.Digest{}) || !s.WeightsOf([32]byte(id)).IsZero() {
+			continue
+		}
+		weights, err := rs.storedWeights(ctx, state.Digest(id))
+		if err == nil {
+			files = append(files, &choirv1.FileWeights{Blob: id, Weights: weights[:]})
+		} else if ctx.Err() == nil {
+			rs.Config.Log.Warn("the weights of a model are not recorded", "blob", state.Digest(id),
+				"error", err)
+		}
+	}
+	if len(files) == 0 {
+		return nil
+	}
+	return &choirv1.Weights{Files: files}
+}
+
+func (rs *Rounds) storedWeights(ctx context.Context, id state.Digest) (state.Digest, error) {
+	file, err := rs.blobs.Open(ctx, id)
+	if err != nil {
+		return state.Digest{}, err
+	}
+	defer file.Close()
+	return weightsDigest(file, file.Size())
+}
+
+// weightsDigest identifies the weights in a safetensors file: the SHA-256 of "choir/weights/v1" and
+// the sorted SHA-256 of each tensor's bytes. Neither the metadata count, nor the names and order of
+// the tensors. The file is never whole in memory.
+func weightsDigest(file io.ReaderAt, size int64) (state.Digest, error) {
+	tensors, err := tensorsIn(file, size)
+	if err != nil {
+		return state.Digest{}, err
+	}
+	sums, buffer := make([][]byte, len(tensors)), make([]byte, min(size, 64<<10))
+	for i, tensor := range tensors {
+		h := sha256.New()
+		if _, err := io.CopyBuffer(h, tensor, buffer); err != nil {
+			return state.Digest{}, err
+		}
+		sums[i] = h.Sum(nil)
+	}
+	slices.SortFunc(sums, bytes.Compare)
+	return sha256.Sum256(append([]byte("choir/weights/v1"), bytes.Join(sums, nil)...)), nil
+}
+
+// tensorsIn returns readers of the tensors of a safetensors file, in the file's order.
+func tensorsIn(file io.ReaderAt, size int64) (tensors []io.Reader, _ error) {
+	type tensor struct {
+		At [2]int64 `json:"data_offsets"`
+	}
+	var length int64
+	var header map[string]tensor
+	r := io.NewSectionReader(file, 0, size)
+	if binary.Read(r, binary.LittleEndian, &length) != nil || length < 0 || length > size-8 {
+		return nil, errors.New("no safetensors file")
+	}
+	if err := json.NewDecoder(io.LimitReader(r, length)).Decode(&header); err != nil {
+		return nil, fmt.Errorf("safetensors header: %w", err)
+	}
+	delete(header, "__metadata__")
+	start := 8 + length
+	for _, t := range slices.SortedFunc(maps.Values(header),
+		func(a, b tensor) int { return cmp.Compare(a.At[0], b.At[0]) }) {
+		if t.At[0] < 0 || t.At[1] < t.At[0] || t.At[1] > size-start {
+			return nil, errors.New("a tensor lies outside its file")
+		}
+		tensors = append(tensors, io.NewSectionReader(file, start+t.At[0], t.At[1]-t.At[0]))
+	}
+	return tensors, nil
+}
