@@ -54,6 +54,8 @@ type history struct {
 	certified map[[32]byte][]string // by a person's key: fingerprints of its known certificates
 	withdrawn map[string]bool       // revoked nodes that have left by themselves
 
+	enrolledAgain map[string]bool // nodes whose labels may have changed
+
 	ledger    Ledger
 	capDelta  string          // as the policy states it
 	uncharged map[string]bool // private jobs that are still to be written off after a restore
@@ -232,6 +234,9 @@ func (h *history) enrol(r *Enrolled) error {
 	}
 	if err := h.useToken(r.Token, seal.RoleNode, r.Key); err != nil {
 		return fmt.Errorf("node %s enrolled with %w", r.Node, err)
+	}
+	if h.nodes[r.Node] != nil {
+		set(&h.enrolledAgain, r.Node, true)
 	}
 	h.nodes[r.Node] = r
 	return nil

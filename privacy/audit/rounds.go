@@ -43,6 +43,8 @@ type jobHistory struct {
 	steps   []int32 // of the adaptive codec, in the last round that had some
 	stepped uint64  // number of that round
 
+	spared map[string]*Enrolled // nodes that a write-off has left out, as they were enrolled then
+
 	terms            *JobTerms // nil in older logs
 	approved, halted bool      // by an officer
 	limits           Limits    // of that approval

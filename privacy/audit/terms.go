@@ -237,7 +237,7 @@ func (h *history) setTerms(r *JobTerms) error {
 
 // permit checks a round against the job's terms, the officers' decisions and the ledger.
 func (h *history) permit(j *jobHistory, r *RoundOpened) error {
-	if err := cmp.Or(h.allowed(r.Job), j.checkScope(r)); err != nil {
+	if err := cmp.Or(h.allowed(r.Job), j.checkScope(r), h.checkSpared(j, r)); err != nil {
 		return err
 	}
 	p, _ := j.terms.Mechanism() // setTerms has read it
@@ -296,7 +296,7 @@ func (h *history) writeOff(r *WrittenOff) error {
 		return fmt.Errorf("job %s wrote off runs of another recurrence than its terms state", r.Job)
 	}
 	delete(h.uncharged, r.Job)
-	return nil
+	return h.checkNamed(j, r)
 }
 
 // forgetAfterRestore drops approvals, because a halt may be lost, and notes the jobs to write off.
