@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/job/protect"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -42,9 +43,29 @@ func (c successionsService) Succeed(
 		}
 	}
 	l := c.replica.State().Ledger
-	most, entered := l.MostOf(append(l.Holders(r.Succession), r.From))
+	holders := append(l.Holders(r.Succession), r.From)
+	most, entered := l.MostOf(holders)
 	spent, err := json.Marshal(most)
-	return &choirv1.SucceedReply{Spent: spent, Entered: entered}, err
+	if err != nil {
+		return nil, err
+	}
+	jobs, err := json.Marshal(paidByJob(l, holders))
+	return &choirv1.SucceedReply{Spent: spent, Entered: entered, Jobs: jobs}, err
+}
+
+// paidByJob returns for each job the most that any of some nodes has paid.
+func paidByJob(l audit.Ledger, nodes []string) map[string]protect.Paid {
+	jobs := map[string]protect.Paid{}
+	for job, a := range l.Accounts {
+		for _, node := range nodes {
+			if days := a.Days[node]; days != nil {
+				jobs[job] = jobs[job].Max(protect.Paid{Days: days.Rounds, Entry: days.Entry})
+			} else if paid, ok := a.Paid[node]; ok {
+				jobs[job] = jobs[job].Max(protect.Paid{Rounds: paid.Rounds})
+			}
+		}
+	}
+	return jobs
 }
 
 func (c successionsService) commitSuccession(ctx context.Context, r *audit.Succeeded) error {

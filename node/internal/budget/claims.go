@@ -91,6 +91,12 @@ func (k *Succession) hear(
 			return fmt.Errorf("the coordinators' account of node %s: %w", r.From, err)
 		}
 	}
+	jobs := Estate{Entered: reply.GetEntered()}
+	if paid := reply.GetJobs(); len(paid) > 0 {
+		if err := json.Unmarshal(paid, &jobs.Logged); err != nil {
+			return fmt.Errorf("the coordinators' account of the jobs of node %s: %w", r.From, err)
+		}
+	}
 	logged = logged.Begin(logged.Most()) // a later job must not choose the order of the policy's limit
 	refused, err := refusalReason(r, said)
 	stranger := h.Kept && status.Code(said) == codes.NotFound // the rows have changed federations
@@ -110,7 +116,7 @@ func (k *Succession) hear(
 			e.put(h)
 			return nil
 		case r.Basis != audit.BasisFinal:
-			b.raise(Portable{Alone: logged, Honest: logged, Estate: Estate{Entered: reply.GetEntered()}})
+			b.raise(Portable{Alone: logged, Honest: logged, Estate: jobs})
 		}
 		e.Holds = without(e.Holds, h.Key)
 		h.Claim = audit.Encode(r)

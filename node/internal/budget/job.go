@@ -26,10 +26,20 @@ func AccountKey(job *choirv1.JobSpec) string {
 	return fmt.Sprintf("%s %x %x", job.Name, sha256.Sum256(job.Algorithm), sha256.Sum256(job.Schema))
 }
 
+// account returns a job's account, and whether the ledger has one. It includes the rounds that the
+// log shows for a lost machine.
+func (b ledgerState) account(j Job) (a JobAccount, entered bool) {
+	a, entered = b.Jobs[AccountKey(j.Spec)]
+	if logged, ok := b.Estate.Logged[j.Spec.Name]; ok {
+		a.Rounds, a.Days = max(a.Rounds, logged.Rounds), a.Days.Max(logged.Days)
+	}
+	return a, entered
+}
+
 // charges returns what a job costs once, and for a training round on a day.
 func (l *Ledger) charges(j Job, day dp.Day) (entry, round charge) {
 	entry.price, round.price = costs(j.Policy, j.Privacy)
-	a, entered := l.current().Jobs[AccountKey(j.Spec)]
+	a, entered := l.current().account(j)
 	runs, rounds := j.Declared.Runs(j.Spec) // in which one row can be
 	round.rest = round.price.times(max(int64(runs)*int64(rounds)-a.Rounds, 0))
 	if !entered {
@@ -43,7 +53,7 @@ func (l *Ledger) charges(j Job, day dp.Day) (entry, round charge) {
 // Admit lets a node begin only a job that it can afford to the end. A job with a window takes part
 // by the calendar alone, however few rows its days have.
 func (l *Ledger) Admit(j Job, today dp.Day) error {
-	a, entered := l.current().Jobs[AccountKey(j.Spec)]
+	a, entered := l.current().account(j)
 	if err := l.current().mayJoin(j.Spec.Name, entered, j.Privacy); err != nil {
 		return err
 	}
@@ -68,12 +78,15 @@ func (l *Ledger) Enter(
 	j Job, day dp.Day, draw func() (protect.Entry, error),
 ) (_ protect.Entry, fresh bool, err error) {
 	key := AccountKey(j.Spec)
-	a, entered := l.current().Jobs[key]
+	a, entered := l.current().account(j)
 	if entered && (j.Privacy.Window == 0 || a.Units > 0) {
 		return a.Entry, false, nil
 	}
 	c, _ := l.charges(j, day)
 	if j.Privacy.Window > 0 { // Admit has not checked these days
+		if l.current().Estate.Logged[j.Spec.Name].Entry.Most(c.days) > 0 {
+			return a.Entry, false, errEnteredElsewhere
+		}
 		if err := l.affords(c, j.Policy); err != nil {
 			return a.Entry, false, err
 		}
@@ -90,7 +103,7 @@ func (l *Ledger) Enter(
 // job without a window that the node has not begun is left to Admit.
 func (l *Ledger) CheckRound(j Job, day dp.Day) error {
 	p := j.Privacy
-	a, entered := l.current().Jobs[AccountKey(j.Spec)]
+	a, entered := l.current().account(j)
 	if !entered && p.Window == 0 {
 		return nil
 	}
@@ -114,7 +127,7 @@ func (l *Ledger) CheckRound(j Job, day dp.Day) error {
 // PayRound pays for one training on a day. The payment is durable when it returns.
 func (l *Ledger) PayRound(j Job, day dp.Day) error {
 	key := AccountKey(j.Spec)
-	a := l.current().Jobs[key]
+	a, _ := l.current().account(j)
 	_, c := l.charges(j, day)
 	a.Rounds++
 	if j.Privacy.Window > 0 {

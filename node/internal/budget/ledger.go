@@ -134,14 +134,18 @@ func (b ledgerState) mayPay(days dp.Window) error {
 	return nil
 }
 
+const enteredElsewhere = "its rows entered this job on a lost machine; a new job needs a new name"
+
+// errEnteredElsewhere refuses to draw a job's noised statistics a second time.
+var errEnteredElsewhere = refusal.New(enteredElsewhere, enteredElsewhere)
+
 // mayJoin refuses a job whatever its days. A job with a window may still find days without a hold.
 func (b ledgerState) mayJoin(job string, entered bool, p fedavg.Privacy) error {
 	switch {
 	case p.Window > 0 && b.Estate.Successor == "":
 		return nil
 	case !entered && slices.Contains(b.Estate.Entered, job):
-		const text = "its rows entered this job on a lost machine; a new job needs a new name"
-		return refusal.New(text, text)
+		return errEnteredElsewhere
 	}
 	return b.mayPay(dp.Window{})
 }

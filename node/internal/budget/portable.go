@@ -39,6 +39,8 @@ type Estate struct {
 	Lifted []Hold `json:"lifted,omitempty"` // those whose node can spend no more
 	// jobs that the log says the rows have entered; only the old machine had their noised count
 	Entered []string `json:"entered,omitempty"`
+	// by the name of each job: what the log says the rows have paid in it
+	Logged map[string]protect.Paid `json:"logged,omitempty"`
 
 	Successor string `json:"successor,omitempty"` // set once the node has retired
 	RetiredMS int64  `json:"retired_ms,omitempty"`
@@ -131,6 +133,13 @@ func (b *Portable) raise(to Portable) {
 	}
 	b.Jobs, b.Unprotected = jobs, union(b.Unprotected, to.Unprotected)
 	b.Estate.Entered = union(b.Estate.Entered, to.Estate.Entered)
+	if len(to.Estate.Logged) > 0 {
+		logged := maps.Clone(to.Estate.Logged)
+		for job, own := range b.Estate.Logged {
+			logged[job] = own.Max(logged[job])
+		}
+		b.Estate.Logged = logged
+	}
 }
 
 // covers reports whether the ledger can be a later state of another.

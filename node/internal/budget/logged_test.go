@@ -1,0 +1,58 @@
+package budget
+
+import (
+	"context"
+	"encoding/json"
+	"testing"
+
+	"choir.example/internal/job/protect"
+	"choir.example/node/internal/fedtest"
+	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/policy"
+	"choir.example/privacy/dp"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// A lost machine has paid for two of a job's three rounds after its backup. Its successor has no
+// policy, and coordinators go on asking.
+func TestTrustedLogCountsTowardsAJobsOwnEpsilon(t *testing.T) {
+	t.Parallel()
+	const day = 20_000
+	window := dp.Window{From: day - 2, To: day + 1}
+	draw := func() (protect.Entry, error) { return protect.Entry{Units: 300}, nil }
+	for daily, paid := range map[bool]protect.Paid{
+		false: {Rounds: 2},
+		true:  {Days: dp.Counts{}.Add(window, 2), Entry: dp.Counts{}.Add(window, 1)},
+	} {
+		dir, job := t.TempDir(), privateJob("job", 3, daily)
+		job.Policy = policy.Rules{}
+		l, k := openTestLedger(t, dir), successionOf("new", nil)
+		k.Read, k.Change = l.Read, l.Change
+		ok := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatalf("daily %v: %v", daily, err)
+			}
+		}
+		if !daily { // the backup has the entry
+			_, _, err := l.Enter(job, day, draw)
+			ok(err)
+		}
+		ok(k.Inherit(nil))
+		ok(k.TrustLog("old"))
+		ok(k.Settle(t.Context(),
+			func(context.Context, *choirv1.SucceedRequest) (*choirv1.SucceedReply, error) {
+				return &choirv1.SucceedReply{Spent: []byte("{}"),
+					Jobs: fedtest.Must(json.Marshal(map[string]protect.Paid{"job": paid}))}, nil
+			}))
+		l = openTestLedger(t, dir)
+		ok(l.CheckRound(job, day))
+		ok(l.PayRound(job, day))
+		nodetest.WantError(t, l.CheckRound(job, day), "paid for 3 rounds")
+		if daily {
+			_, _, err := l.Enter(job, day, draw)
+			nodetest.WantError(t, err, "entered this job on a lost machine")
+			ok(l.CheckRound(job, day+3))
+		}
+	}
+}
