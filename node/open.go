@@ -158,7 +158,7 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 	}
 	n.server, err = inference.New(n.cfg.server(), inference.Deps{Log: n.deps.Log, Now: n.deps.Now,
 		Rand: n.deps.Rand, Tables: n.tables, Metrics: n.metrics.predictions,
-		Replies: n.deps.Replies, Listener: n.deps.Listener,
+		Replies: n.deps.Replies, Listener: n.deps.Listener, NeedKeys: n.cfg.rules().NeedsKeys(),
 		HistoryRows: limits.HistoryRows(), RememberedBytes: limits.RememberedBytes()})
 	if err != nil {
 		return err

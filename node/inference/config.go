@@ -35,6 +35,8 @@ type Deps struct {
 	// takes the place of the port Config.HTTP, and is closed with the server; may be nil
 	Listener net.Listener
 	Tables   *store.Tables // stores feedback and rows; may be nil
+	// whether rows and feedback without a key are refused
+	NeedKeys bool
 	// number of a table's newest rows from which it completes histories; 0: all
 	HistoryRows int
 	// memory for the predictions that feedback may name; 0: for 100,000 rows, or 128 MiB of images

@@ -34,6 +34,7 @@ var reasons = []struct {
 	{"UNKNOWN_COLUMN", data.ErrUnknownColumn},
 	{"NEW_ID", data.ErrNewID},
 	{"OVERLAP", store.ErrOverlap},
+	{"NO_KEY", errNoKey},
 	{"REPEATED_KEY", store.ErrRepeatedKey},
 	{"TOO_MANY_ROWS", store.ErrTooManyRows},
 	{"KEY_REUSED", store.ErrTokenReused},

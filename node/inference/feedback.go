@@ -76,6 +76,9 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := s.deps.checkKeys(own, outcomes); err != nil {
+		return nil, err
+	}
 	for i, o := range outcomes {
 		outcomes[i].Undated, outcomes[i].Zoneless = p.resent && p.undated[o.row], p.zoneless
 	}

@@ -116,6 +116,9 @@ func (s *Server) addRows(
 	defer s.recent.erasing.RUnlock()
 	defer s.feederOf(table.Schema()).write()()
 	own := table.Schema()
+	if err := s.deps.checkKeyed(own); err != nil {
+		return store.Appended{}, err
+	}
 	got, err := table.Append(ctx, bytes.NewReader(body), src, token)
 	if got.To > got.From && table.Schema() == own {
 		for _, m := range s.models() {
@@ -132,6 +135,7 @@ var rowRefusals = []struct {
 	hint string
 }{
 	{store.ErrNoTable, http.StatusNotFound, "choir data schema FILE makes a table"},
+	{errNoKey, 0, noKeyCure},
 	{store.ErrTooManyRows, http.StatusRequestEntityTooLarge, "send smaller batches"},
 	{store.ErrTokenReused, http.StatusUnprocessableEntity, ""},
 	{store.ErrDiskFull, http.StatusServiceUnavailable,

@@ -27,6 +27,9 @@ type Policy struct {
 	// shared counts jobs with shared noise at their own epsilon, which holds if the pinned peers are
 	// honest; it needs peers. With own they cost the higher epsilon without honest peers
 	Noise string `json:"noise,omitempty" yaml:"noise" usual:"own"`
+	// allow takes rows by HTTP and feedback without a key, although epsilon is counted for single
+	// rows; a row that comes twice then costs it twice
+	Keyless string `json:"keyless,omitempty" yaml:"keyless" usual:"refuse"`
 	// the node declines jobs whose minimum_cohort is smaller
 	MinimumCohort uint32 `json:"minimum_cohort,omitempty" yaml:"minimum_cohort"`
 	// masked admits only jobs with secure aggregation; hide_among, colluders or peers imply it
@@ -61,6 +64,12 @@ func (p Rules) Protects() bool {
 	return p.Protect == fedavg.ProtectExample || p.Epsilon > 0 || p.User != ""
 }
 
+// NeedsKeys reports whether rows that come by HTTP or as feedback must have a key. Copies of a
+// user's rows cost that user nothing more.
+func (p Rules) NeedsKeys() bool {
+	return p.Protects() && p.User == "" && store.Overlap(p.Keyless) != store.OverlapAllow
+}
+
 // DeltaOrDefault returns the delta at which the policy counts epsilon.
 func (p Rules) DeltaOrDefault() float64 { return cmp.Or(p.Delta, 1e-5) }
 
@@ -69,7 +78,9 @@ func (p Rules) TrustsPeers() bool { return p.Noise == mechanism.SharedNoise }
 
 // Check names the first invalid field.
 func (p Rules) Check() error {
-	switch {
+	switch keyless := store.Overlap(p.Keyless); {
+	case keyless != "" && keyless != store.OverlapAllow && keyless != store.OverlapRefuse:
+		return setting.Errorf("Policy.Keyless", " is %.40q, want refuse or allow", p.Keyless)
 	case p.Noise != "" && p.Noise != mechanism.OwnNoise && !p.TrustsPeers():
 		return setting.Errorf("Policy.Noise", " is %.40q, want own or shared", p.Noise)
 	case p.TrustsPeers() && !p.pinned():

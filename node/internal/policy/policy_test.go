@@ -21,6 +21,11 @@ func TestPolicyOfMasks(t *testing.T) {
 		{Updates: "plain", Peers: "peers"}: "Updates is",
 		{HideAmong: 1}:                     "HideAmong is",
 		{HideAmong: 60, Colluders: 5}:      "Colluders is",
+		{MaxShare: 60}:                     "MaxShare is",
+		{MaxShare: -.5}:                    "MaxShare is",
+		{Updates: "plain", MaxShare: .6}:   "Updates is",
+		{Keyless: "yes"}:                   "Keyless is",
+		{MaxShare: .6}:                     "",
 		{Updates: "plain"}:                 "",
 		{Colluders: mechanism.NoColluders}: "",
 		{Updates: "masked", HideAmong: 63}: "",
@@ -30,6 +35,18 @@ func TestPolicyOfMasks(t *testing.T) {
 			nodetest.WantError(t, err, want)
 		} else if err != nil || policy.Masks().On != (policy.Updates != "plain") {
 			t.Errorf("%+v: %v, %+v", policy, err, policy.Masks())
+		}
+	}
+}
+
+func TestOnlyABudgetOfRowsNeedsKeys(t *testing.T) {
+	t.Parallel()
+	for policy, want := range map[Rules]bool{
+		{}: false, {Updates: "masked"}: false, {Epsilon: 8}: true, {Protect: "example"}: true,
+		{Epsilon: 8, Keyless: "allow"}: false, {Epsilon: 8, User: "customer"}: false,
+	} {
+		if policy.NeedsKeys() != want {
+			t.Errorf("%+v needs keys: %v", policy, !want)
 		}
 	}
 }
