@@ -44,6 +44,10 @@ type Group struct {
 	// sets in which bit i stands for Members[i]: who shared its seeds, and whose update is accepted
 	Sharers, Survivors uint64
 
+	// the member that can be the largest part of the sum, and that part; only for people
+	Heaviest string `json:",omitempty"`
+	SharePPM uint32 `json:",omitempty"`
+
 	Viable    bool `json:",omitempty"` // its survivors reach the threshold, and are Whole
 	Confirmed bool `json:",omitempty"` // it was charged, and may be unmasked
 	Counted   bool `json:",omitempty"` // it is in the sum of the closed round

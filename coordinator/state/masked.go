@@ -151,8 +151,13 @@ func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 		if !m.j.Whole(members) {
 			return fmt.Errorf("%w: group %d changes a fixed group of the job", ErrFormat, i+1)
 		}
+		share := c.Groups[i].GetShare()
+		if share != nil && (share.Ppm > 1e6 || !slices.Contains(members, share.Node)) {
+			return fmt.Errorf("%w: group %d has no member with such a share", ErrFormat, i+1)
+		}
 		g := record.Groups[i]
 		own.Groups = append(own.Groups, Group{Members: members, Size: uint32(len(members)),
+			Heaviest: share.GetNode(), SharePPM: share.GetPpm(),
 			Threshold: g.Threshold, HideAmong: g.HideAmong, Colluders: g.Colluders})
 	}
 	own.Unit, r.Goal = c.Unit, own.Totals().Members

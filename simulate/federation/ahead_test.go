@@ -98,9 +98,9 @@ func TestMaskedRoundsAheadSaveTwoRoundTrips(t *testing.T) {
 }
 
 // addRow changes a node's weight.
-func (s *shops) addRow(name string, round uint64) {
+func (s *shops) addRows(name string, round uint64) {
 	var file bytes.Buffer
-	rows := noisyRows(s.rng, int(round), false)
+	rows := noisyRows(s.rng, 16*int(round), false) // enough to change its weight
 	s.must(data.WriteCSV(&file, s.cfg.Schema, rows))
 	_, err := s.Node(name).Store().Import(s.t.Context(), &file,
 		node.Source{Name: fmt.Sprint(round), Part: node.Train})
@@ -125,7 +125,7 @@ func TestMaskedNodeWhoseRowsChangeDropsOutOnce(t *testing.T) {
 				s.onStep(func(m moment) {
 					if m.node == far && m.step == "shares" && m.round >= 1 && m.round <= changes {
 						if _, again := seen.LoadOrStore(m.round, true); !again {
-							s.addRow(far, m.round)
+							s.addRows(far, m.round)
 						}
 					}
 				})

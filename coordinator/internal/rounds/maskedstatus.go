@@ -114,6 +114,9 @@ func MaskingStatus(r *state.Round) *choirv1.MaskingStatus {
 			Sharers:   uint32(secagg.Set(g.Sharers).Len()),
 			Survivors: uint32(secagg.Set(g.Survivors).Len()), Counted: g.Counted,
 		})
+		if g.Heaviest != "" {
+			out.Groups[len(out.Groups)-1].Share = &choirv1.Share{Node: g.Heaviest, Ppm: g.SharePPM}
+		}
 	}
 	return out
 }

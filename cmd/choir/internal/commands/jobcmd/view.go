@@ -42,6 +42,8 @@ type jobView struct {
 	Plan  *planView `json:"plan,omitempty"`  // older coordinators do not send it
 	Notes []string  `json:"notes,omitempty"` // how the training ended, and what to do about it
 
+	Share *shareView `json:"largest_share,omitempty"` // of a masked job
+
 	// variants of its last release, published or not
 	Variants []view.Variant `json:"variants,omitempty"`
 }
@@ -90,6 +92,7 @@ func newJobView(s *choirv1.JobStatus) jobView {
 		v.LeftOut = append(v.LeftOut, leftOut{n.Node, n.Reason})
 	}
 	v.Slow, v.SlowNodes = newSlowNodes(s), s.SlowNodes
+	v.Share = newShareView(s)
 	v.Variants = view.Variants(s.Variants)
 	return v
 }
