@@ -54,13 +54,15 @@ type attester struct {
 	peers    *cluster.Peers
 	stopping <-chan struct{} // ends the waiting for a proof
 
-	latest atomic.Pointer[attested] // covers releases and orders
+	latest atomic.Pointer[attested] // covers releases, orders and regroupings
 }
 
-// run gathers the voters' signatures for a new log head when a release or an order is not covered
-// yet, or the voters have changed. A node takes them only with the proof that they were committed.
+// run gathers the voters' signatures for a new log head when a release, an order or a regrouping is
+// not covered yet, or the voters have changed. A node takes them only with the proof that they were
+// committed.
 func (a *attester) run(ctx context.Context) {
 	releases, read, said := map[releaseName]uint64{}, uint64(0), ""
+	regrouped := uint64(0) // size of the log after the last regrouping
 	for ctx.Err() == nil {
 		changed := a.replica.Changed()
 		s := a.replica.State()
@@ -70,12 +72,15 @@ func (a *attester) run(ctx context.Context) {
 				if r, ok := r.(*audit.Released); ok {
 					releases[releaseName{r.Model, r.Version}] = read
 				}
+				if r, ok := r.(*audit.JobControlled); ok && r.Action == audit.ActionRegroup {
+					regrouped = read + 1
+				}
 			}
 		}
 		held := a.latest.Load()
 		covered := len(held.leaves) == len(releases) && held.roster == s.RosterVersion() &&
-			(len(s.Orders) == 0 || s.Orders[len(s.Orders)-1].Leaf < held.Size)
-		if len(releases)+len(s.Orders) == 0 || covered {
+			(len(s.Orders) == 0 || s.Orders[len(s.Orders)-1].Leaf < held.Size) && regrouped <= held.Size
+		if len(releases)+len(s.Orders) == 0 && regrouped == 0 || covered {
 			select {
 			case <-ctx.Done():
 			case <-changed:

@@ -48,6 +48,10 @@ func (c nodesService) Poll(
 		if err != nil {
 			return nil, status.Errorf(codes.Internal, "poll: %v", err)
 		}
+		if t := reply.GetTask(); t.GetGrouping() > 1 { // the poll's own time may be over
+			t.Regrouping = c.attester.prove(context.WithoutCancel(ctx),
+				func(held *attested) (uint64, bool) { return t.Grouping, t.Grouping < held.Size })
+		}
 		if reply != nil {
 			return reply, nil
 		}

@@ -45,6 +45,8 @@ type comparison struct {
 	Models struct {
 		Best, Last []float32
 	} `json:"models"`
+	// of a masked experiment: each set lacked a node for the last point of Curve
+	Blind bool `json:"blind,omitempty"`
 }
 
 // validator evaluates models on the nodes' validation examples.
@@ -52,6 +54,7 @@ type validator struct {
 	comparison
 	sets    []validationSet // by node
 	sampler *sampler        // a round ahead of the trial's
+	fixed   [][]string      // the nodes' fixed sets, if updates are masked
 }
 
 // comparingKey returns the key by which the experiment compares its rounds, or "".
@@ -80,18 +83,25 @@ func (t *trial) setUpValidator() (err error) {
 		return err
 	}
 	t.validator = &validator{}
-	t.validator.sets, err = t.dealValidation()
+	if t.validator.sets, err = t.dealValidation(); err != nil {
+		return err
+	}
+	validates := map[string]bool{}
+	for name, i := range t.nodeIndex {
+		validates[name] = len(t.validator.sets[i].y)+len(t.validator.sets[i].rows) > 0
+	}
+	t.validator.fixed, err = t.carrier.fixSets(validates)
 	return err
 }
 
 // validate evaluates the model of a round on the nodes that take part in a later round.
 func (t *trial) validate(
 	ctx context.Context, made uint64, params []float32, round int,
-) (_ stopping.Point, err error) {
+) (_ stopping.Point, blind bool, err error) {
 	v, judge := t.validator, t.task()
 	if v.sampler == nil {
 		if v.sampler, err = newSampler(t); err != nil {
-			return stopping.Point{}, err
+			return stopping.Point{}, false, err
 		}
 	}
 	nodes, p := v.sampler.round(round).counted(), t.predictor(ctx, params, nobody)
@@ -109,9 +119,8 @@ func (t *trial) validate(
 			return p.Err()
 		})
 	}
-	if err = g.Wait(); err == nil {
-		err = t.carrier.withhold(nodes, each)
-	}
+	err = g.Wait()
+	losses, blind := withhold(v.fixed, nodes, each)
 	sum, evaluated := model.Evaluation{}, int64(0)
 	for _, e := range each {
 		if e.Examples > 0 {
@@ -119,7 +128,9 @@ func (t *trial) validate(
 			evaluated++
 		}
 	}
-	return stopping.PointOf(made, evaluated, &sum, task.Values(judge, &sum)), err
+	point := stopping.PointOf(made, evaluated, &sum, task.Values(judge, &sum))
+	point.Sets = losses
+	return point, blind, err
 }
 
 // compareRound does what coordinators do when a round closes, and reports whether training ends.
@@ -128,18 +139,23 @@ func (t *trial) compareRound(ctx context.Context, round int, params []float32) (
 	if v == nil {
 		return false, nil
 	}
-	if n := len(v.Curve); n > 0 && v.Curve[n-1].Examples > 0 {
-		v.Worse++
-		if t.stop.Better(t.task(), v.Curve[n-1], v.Best) {
+	if n := len(v.Curve); v.Blind { // an absence is no lack of gain
+		v.Curve = v.Curve[:n-1]
+	} else if n > 0 && v.Curve[n-1].Examples > 0 {
+		switch better, comparable := t.stop.Compare(t.task(), v.Curve[n-1], v.Best); {
+		case better:
 			v.Best, v.Models.Best, v.Worse = v.Curve[n-1], v.Models.Last, 0
+		case comparable:
+			v.Worse++
 		}
+		v.Curve[n-1].Sets = nil
 	}
 	ends := t.stop.Ends(t.task(), v.Curve, v.Worse)
-	p, err := t.validate(ctx, uint64(round), params, round+1)
+	p, blind, err := t.validate(ctx, uint64(round), params, round+1)
 	if err != nil {
 		return false, &roundError{round, err}
 	}
-	v.Curve, v.Models.Last = append(v.Curve, p), slices.Clone(params)
+	v.Curve, v.Models.Last, v.Blind = append(v.Curve, p), slices.Clone(params), blind
 	if p.Examples > 0 {
 		t.result.Validation = append(t.result.Validation, validationOf(p))
 	}
@@ -162,7 +178,7 @@ func (t *trial) release(ctx context.Context) error {
 	}
 	chosen := v.Curve[len(v.Curve)-1]
 	if t.x.Release == job.ReleaseBest && v.Best.Round > 0 {
-		best, err := t.validate(ctx, v.Best.Round, v.Models.Best, r.Rounds+1)
+		best, _, err := t.validate(ctx, v.Best.Round, v.Models.Best, r.Rounds+1)
 		if err != nil {
 			return err
 		}

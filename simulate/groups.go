@@ -43,7 +43,7 @@ func (*maskedCarrier) leaves(seed uint64, name string) string {
 // updates of those that leave after the step input.
 func (c *maskedCarrier) settle(m *participation) error {
 	nodes := m.trainers()
-	roster, err := c.arrange(membersOf(nodes))
+	roster, err := c.arrange(m.number, membersOf(nodes))
 	if err != nil {
 		return err
 	}

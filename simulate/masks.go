@@ -11,7 +11,6 @@ import (
 	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/mechanism"
-	"choir.example/model"
 	"choir.example/privacy/secagg"
 )
 
@@ -29,8 +28,8 @@ type carrier interface {
 	settle(m *participation) error
 	// demands returns the minimum cohort and the attempts of a round at fidelity system.
 	demands() (least, attempts int)
-	// withhold clears the evaluations of these nodes that would not reach the coordinators.
-	withhold(nodes []participant, each []model.Evaluation) error
+	// fixSets returns the sets of nodes over which evaluations are summed, or nil if any nodes do.
+	fixSets(validates map[string]bool) ([][]string, error)
 	// updateBytes estimates the size of an update before there is one.
 	updateBytes() int64
 }
@@ -57,8 +56,7 @@ func (t *trial) leastGroup() int {
 // plainCarrier shows coordinators each update.
 type plainCarrier struct{ *trial }
 
-func (plainCarrier) collects() bool                                   { return false }
-func (plainCarrier) withhold([]participant, []model.Evaluation) error { return nil }
+func (plainCarrier) collects() bool { return false }
 
 func (c plainCarrier) updateBytes() int64 { return c.algorithm.UpdateBytes() }
 
@@ -109,7 +107,7 @@ func (c *maskedCarrier) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure er
 		held[u.Node], m.each[i].Update = h, nil // h has a copy
 		members = append(members, secagg.Member{Name: u.Node, Weight: h.Weight()})
 	}
-	roster, err := c.arrange(members)
+	roster, err := c.arrange(m.number, members)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -138,23 +136,6 @@ func (c *maskedCarrier) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure er
 	return all, sent, failure
 }
 
-func (c *maskedCarrier) withhold(nodes []participant, each []model.Evaluation) error {
-	members := membersOf(nodes)
-	for i := range members {
-		members[i].Evaluated = each[i].Examples > 0
-	}
-	roster, err := c.arrange(members)
-	if err != nil {
-		return err
-	}
-	for i, p := range nodes {
-		if g, _, placed := roster.Find(p.name); !placed || !roster.Groups[g].Evaluates(everybody) {
-			each[i] = model.Evaluation{}
-		}
-	}
-	return nil
-}
-
 func membersOf(nodes []participant) (members []secagg.Member) {
 	for _, p := range nodes {
 		members = append(members, secagg.Member{Name: p.name, Weight: 1})
@@ -163,17 +144,18 @@ func membersOf(nodes []participant) (members []secagg.Member) {
 }
 
 // arrange forms groups as a federation's leader does.
-func (c *maskedCarrier) arrange(members []secagg.Member) (*secagg.Roster, error) {
+func (c *maskedCarrier) arrange(round int, members []secagg.Member) (*secagg.Roster, error) {
 	var nodes []*secagg.Announcement
 	for _, m := range members {
 		a, err := c.announcement(m.Name)
 		if err != nil {
 			return nil, err
 		}
-		a.Weight, a.Evaluated = m.Weight, m.Evaluated
+		a.Weight = m.Weight
 		nodes = append(nodes, &a)
 	}
-	roster, _ := secagg.Arrange(jobName, [32]byte{}, encoding.Terms(c.masks()), nodes, nil)
+	sets := secagg.Sets{Whole: c.groupsAreSets(round)}
+	roster, _, _ := sets.Arrange(jobName, [32]byte{}, encoding.Terms(c.masks()), nodes)
 	return roster, nil
 }
 

@@ -52,21 +52,28 @@ func TestMaskedModelsAreAsGoodAsPlainOnes(t *testing.T) {
 	}
 }
 
-// Three nodes have a threshold of three, so one without validation examples silences the others.
+// A node that is absent, or has no validation examples, silences its set and no other.
 func TestMaskedExperimentsWithholdEvaluations(t *testing.T) {
 	some := model.Evaluation{Examples: 5}
-	for _, c := range []struct{ nodes, silent, want int }{{3, 0, 3}, {3, 1, 0}, {5, 1, 4}, {5, 2, 0}} {
+	for _, c := range []struct{ nodes, silent, absent, want int }{
+		{3, 0, 0, 3}, {3, 1, 0, 0}, {5, 1, 0, 0}, {7, 1, 0, 3}, {12, 3, 0, 9}, {12, 0, 1, 9}, {4, 0, 1, 0},
+	} {
 		trial := &trial{x: new(maskedShoppers(c.nodes, 1))}
 		nodes, each := make([]participant, c.nodes), make([]model.Evaluation, c.nodes)
+		validates := map[string]bool{}
 		for i := range nodes {
 			nodes[i].name = string(rune('a' + i))
+			validates[nodes[i].name] = i >= c.silent
 			if i >= c.silent {
 				each[i] = some
 			}
 		}
-		err := errors.Join(trial.setUpCarrier(), trial.carrier.withhold(nodes, each))
+		err := trial.setUpCarrier()
+		sets, unfixed := trial.carrier.fixSets(validates)
+		nodes, each, err = nodes[c.absent:], each[c.absent:], errors.Join(err, unfixed)
+		_, blind := withhold(sets, nodes, each)
 		left := slices.DeleteFunc(each, func(e model.Evaluation) bool { return e.Examples == 0 })
-		if err != nil || len(left) != c.want {
+		if err != nil || len(left) != c.want || blind != (c.absent > 0 && c.want == 0) {
 			t.Errorf("%+v: %d evaluations count: %v", c, len(left), err)
 		}
 	}

@@ -193,8 +193,11 @@ func (c *sampler) drawNext() {
 	names := c.available(m.begin)
 	goal := min(t.cohortSize, len(names))
 	seed := t.seed(m.number)
-	drawn := c.selection.cohort(m.number, seed, names,
-		selected(goal, t.x.Fleet.OverSelection, len(names)))
+	want := selected(goal, t.x.Fleet.OverSelection, len(names))
+	drawn := c.selection.cohort(m.number, seed, names, want)
+	if _, usual := c.selection.(seedSelection); usual && t.fixedSets() != nil && want < len(names) {
+		drawn = drawSets(t.fixedSets(), seed, names, want)
+	}
 	for _, name := range slices.Sorted(slices.Values(drawn)) {
 		m.drawn = append(m.drawn,
 			drawnNode{participant: participant{name: name, node: t.nodeIndex[name]}, sends: true})
@@ -230,7 +233,8 @@ func (c *sampler) available(clock float64) []string {
 // candidates returns the nodes from which a federation draws the cohort. If the experiment draws in
 // a way of its own, these are the nodes that it drew.
 func (c *sampler) candidates(m *participation) (names []string) {
-	if _, same := c.selection.(seedSelection); same {
+	sets := c.trial.fixedSets() != nil || c.trial.groupsAreSets(1) // a federation's would differ
+	if _, same := c.selection.(seedSelection); same && !sets {
 		return c.available(m.begin)
 	}
 	for i := range m.drawn {

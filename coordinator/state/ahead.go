@@ -32,7 +32,8 @@ func (j *Job) Preparer(key *choirv1.RoundKey, kind choirv1.RoundKind) *Round {
 		return nil
 	}
 	last := j.Closed(key.Round - 1)
-	if last == nil || last.Masks == nil || last.Masks.Ahead.IsZero() || last.Attempt <= j.Past {
+	if last == nil || last.Masks == nil || last.Masks.Ahead.IsZero() || last.Attempt <= j.Past ||
+		last.Masks.Grouping != j.Grouping {
 		return nil
 	}
 	return last

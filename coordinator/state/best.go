@@ -24,6 +24,22 @@ type Best struct {
 	// the job was continued or trained again
 	Rarest int64  `json:",omitempty"`
 	Since  uint64 `json:",omitempty"`
+
+	// in jobs with fixed sets: the loss on each set of Evaluation, by its first node
+	Sets map[string]stopping.SetLoss `json:",omitempty"`
+}
+
+// lossesOf returns the losses of a round's sets by their first nodes, nil if it has none.
+func lossesOf(r *Round, sets []*choirv1.SetEvaluation) map[string]stopping.SetLoss {
+	if len(sets) == 0 {
+		return nil
+	}
+	losses := map[string]stopping.SetLoss{}
+	for _, s := range sets {
+		first := r.Masks.Groups[s.Group-1].Names(s.Members)[0]
+		losses[first] = stopping.SetLoss{Examples: s.Examples, Loss: s.Loss}
+	}
+	return losses
 }
 
 // point returns the evaluation of a round's model as the rule of early stopping reads it.
@@ -39,7 +55,7 @@ func (j *Job) curve(judge task.Task) (points []stopping.Point) {
 			r.Number <= j.Best.Since {
 			continue
 		}
-		if made > 0 {
+		if made > 0 && (r.Masks == nil || !r.Masks.Blind) { // an absence is no lack of gain
 			points = append(points, r.Evaluation[0].point(judge, made))
 		}
 		made = r.Number
@@ -61,7 +77,7 @@ func comparesRounds(spec *choirv1.JobSpec) bool {
 
 // compareRound compares the model that a closing training round evaluated with the best earlier
 // one. It compares committed integers, so all replicas agree.
-func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round) {
+func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round, sets []*choirv1.SetEvaluation) {
 	// The first round and one that starts from the served model evaluate a model of no training
 	// round.
 	if !comparesRounds(spec) || j.Trained == 0 || r.Model == j.Served || r.Model == j.From {
@@ -73,12 +89,17 @@ func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round) {
 	e, judge := r.Evaluation[0], j.task()
 	latest, best := e.point(judge, j.Trained), j.Best.Evaluation.point(judge, j.Best.Round)
 	best.Rarest = j.Best.Rarest
-	if !jobspec.Stop(spec).Better(judge, latest, best) {
+	latest.Sets, best.Sets = lossesOf(r, sets), j.Best.Sets
+	better, comparable := jobspec.Stop(spec).Compare(judge, latest, best)
+	if !comparable {
+		return
+	}
+	if !better {
 		j.Best.Worse++
 		return
 	}
 	e.forgetCounts()
-	j.Best = Best{Round: j.Trained, Model: r.Model, Evaluation: e, Since: j.Best.Since}
+	j.Best = Best{Round: j.Trained, Model: r.Model, Evaluation: e, Since: j.Best.Since, Sets: latest.Sets}
 	if spec.MinGainPpm > 0 {
 		j.Best.Rarest = latest.Rarest
 	}

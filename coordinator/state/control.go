@@ -15,6 +15,7 @@ const (
 	ActionResume   = "resume"
 	ActionStop     = "stop"
 	ActionContinue = "continue"
+	ActionRegroup  = audit.ActionRegroup
 )
 
 // controlJob pauses, resumes, stops or continues a job for an operator. An open round may always
@@ -29,6 +30,9 @@ func (t *transition) controlJob(c *choirv1.ControlJob) error {
 	}
 	if c.Action == ActionKeep && t.Speaks() >= protocol.V2 {
 		return t.setKeep(j, c)
+	}
+	if c.Action == ActionRegroup && t.Speaks() >= protocol.V4 {
+		return t.regroup(j)
 	}
 	if c.Action == actionAgain {
 		return t.trainAgain(j, c)

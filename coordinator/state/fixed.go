@@ -1,6 +1,7 @@
 package state
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,9 +11,40 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Some sums of trees are the same in every round. If a node were missing once, the difference would
-// be its own histogram. So in such a job each set of survivors that was charged is a fixed group:
-// its members are summed with each other and nobody else, or not at all.
+// Statistics, counts, the histograms of trees and parts of evaluations are the same in every round.
+// If a node were missing once, the difference would be its own. So a masked job has fixed sets: the
+// figures of their members are summed with each other and nobody else, or not at all. In a round of
+// figures alone each group is such a set, which the charge fixes. For the others see sets.go.
+
+// WholeIn returns the fixed sets that take part in a round only whole.
+func (j *Job) WholeIn(kind choirv1.RoundKind, round uint64) [][]string {
+	if j == nil || !j.Declared().WholeGroups(kind, round) {
+		return nil
+	}
+	return j.Fixed
+}
+
+// whole reports whether each group of the round is a fixed set.
+func (m masked) whole() bool { return m.r.Masks.Whole || m.j.Declared().FixedGroups }
+
+// setsByNode has the fixed set of each node that is in one.
+type setsByNode map[string][]string
+
+func (j *Job) setsByNode() setsByNode {
+	sets := setsByNode{}
+	for _, set := range j.Fixed {
+		for _, node := range set {
+			sets[node] = set
+		}
+	}
+	return sets
+}
+
+// allow is Job.Whole for commands that ask about many sets.
+func (s setsByNode) allow(nodes []string) bool {
+	i := slices.IndexFunc(nodes, func(node string) bool { return s[node] != nil })
+	return i < 0 || slices.Equal(s[nodes[i]], nodes)
+}
 
 // fixedWith returns the fixed group that has one of the sorted nodes, nil if none has.
 func (j *Job) fixedWith(nodes []string) []string {
@@ -32,9 +64,10 @@ func (j *Job) Whole(nodes []string) bool {
 	return fixed == nil || slices.Equal(fixed, nodes)
 }
 
-// fix adds a fixed group, if it is new. The job must be a copy that editJob returned.
-func (j *Job) fix(nodes []string) {
-	if j.fixedWith(nodes) == nil {
+// fix adds a set, unless it was there before the command. The job must be a copy that editJob
+// returned.
+func (j *Job) fix(before setsByNode, nodes []string) {
+	if before[nodes[0]] == nil {
 		j.Fixed = append(slices.Clip(j.Fixed), nodes)
 	}
 }
@@ -70,8 +103,7 @@ func (j *Job) drawWhole(spec *choirv1.JobSpec, seed uint64, free []string) ([]st
 		firsts = slices.DeleteFunc(firsts, func(n string) bool { return slices.Contains(drawn, n) })
 	}
 	newcomers := slices.DeleteFunc(slices.Clone(free), func(node string) bool { return fixed[node] })
-	masks := j.Stated().Masks
-	smallest := max(secagg.MinGroup, int(masks.HideAmong+masks.Colluders))
+	smallest := j.SmallestSet()
 	if room := max(want-len(cohort), smallest); len(cohort) < want && len(newcomers) >= smallest &&
 		len(cohort)+room <= MaxMasked {
 		cohort = append(cohort, fedavg.Cohort(seed, newcomers, room)...)
@@ -88,6 +120,11 @@ func (j *Job) drawWhole(spec *choirv1.JobSpec, seed uint64, free []string) ([]st
 
 // checkFixed refuses a snapshot's fixed groups that Apply could not have made.
 func (j *Job) checkFixed() error {
+	for _, s := range j.Best.Sets {
+		if s.Examples < 1 {
+			return errors.New("its best model has a set without examples")
+		}
+	}
 	for i, g := range j.Fixed {
 		if len(g) < secagg.MinGroup || len(g) > secagg.MaxGroup || !slices.IsSorted(g) {
 			return fmt.Errorf("its fixed group %d is not a sorted list of a group's size", i+1)

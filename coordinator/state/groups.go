@@ -19,6 +19,13 @@ type Masks struct {
 	Keys, Shares, Confirmations Digest  `json:",omitzero"`
 	Groups                      []Group `json:",omitempty"`
 
+	// the job's when the round opened. Unless it is 0, each group is a fixed set if Whole, and
+	// otherwise holds Sets.
+	Grouping uint64 `json:",omitempty"`
+	Whole    bool   `json:",omitempty"`
+	// it closed without an evaluation because each of the job's sets lacked a node
+	Blind bool `json:",omitempty"`
+
 	// another round would sum the same numbers, so this one cannot be void
 	Repeats bool `json:",omitempty"`
 	// it was abandoned and its number is used up; Skipped: by an unmasking that a restore lost
@@ -43,6 +50,8 @@ type Group struct {
 	Threshold, HideAmong, Colluders uint32 // see audit.GroupTerms
 	// sets in which bit i stands for Members[i]: who shared its seeds, and whose update is accepted
 	Sharers, Survivors uint64
+	// fixed sets within the group; from the step input on, those whose members are all sharers
+	Sets []uint64 `json:",omitempty"`
 
 	// the member that can be the largest part of the sum, and that part; only for people
 	Heaviest string `json:",omitempty"`
@@ -164,7 +173,7 @@ func (m *Masks) compact() *Masks {
 		m.Keys, m.Shares, m.Confirmations, m.Time = Digest{}, Digest{}, Digest{}, 0
 		m.Ahead, m.AheadAt = Digest{}, 0
 		for i := range m.Groups {
-			m.Groups[i].Members = nil
+			m.Groups[i].Members, m.Groups[i].Sets = nil, nil
 		}
 	}
 	return m
@@ -180,6 +189,9 @@ func (r *Round) checkGroups() error {
 		if n := len(g.Members); n != int(g.Size) || n > secagg.MaxGroup ||
 			!slices.IsSorted(g.Members) || bits.Len64(g.Sharers) > n || g.Survivors&^g.Sharers != 0 {
 			return errors.New("a group is not a sorted list that holds its sharers and survivors")
+		}
+		if slices.ContainsFunc(g.Sets, func(set uint64) bool { return bits.Len64(set) > int(g.Size) }) {
+			return errors.New("a set has nodes outside its group")
 		}
 		for i, name := range g.Members {
 			_, accepted := r.Accepted[name]

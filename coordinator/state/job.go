@@ -72,9 +72,17 @@ type Job struct {
 	Shadow Shadow `json:",omitzero"` // of Model
 
 	// The following fields are for jobs with masks.
-	Fixed  [][]string `json:",omitempty"` // sorted members of its fixed groups; see Whole
-	Voided uint64     `json:",omitempty"` // number of the last void round
-	Voids  uint32     `json:",omitempty"` // void rounds in a row that count toward max_attempts
+	Fixed [][]string `json:",omitempty"` // sorted members of its fixed sets; see Whole
+	// names the present sets: 0 before the job's first round in sets, then 1, and after a regrouping
+	// the index of its audit record
+	Grouping uint64 `json:",omitempty"`
+	// the Grouping that holds once the open round ends; 0 if it stays
+	Regroups uint64 `json:",omitempty"`
+	// its sets before the last regrouping, which form again if they can
+	Former [][]string `json:",omitempty"`
+
+	Voided uint64 `json:",omitempty"` // number of the last void round
+	Voids  uint32 `json:",omitempty"` // void rounds in a row that count toward max_attempts
 	// a training round has closed since the last evaluation or release
 	Unjudged bool   `json:",omitempty"`
 	Final    string `json:",omitempty"` // why it cannot be continued, and the cure

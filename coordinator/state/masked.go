@@ -24,12 +24,14 @@ func mostInvited(d jobspec.Declared) uint64 {
 }
 
 // newMasks returns the Masks of a round that opens, nil if the job has none.
-func newMasks(d jobspec.Declared, c *choirv1.OpenRound) *Masks {
+func (j *Job) newMasks(c *choirv1.OpenRound) *Masks {
+	d := j.Declared()
 	if !d.Masks.On {
 		return nil
 	}
 	return &Masks{Step: choirv1.Step_STEP_KEYS, Repeats: d.Repeats(c.Kind, c.Key.Round),
-		Time: c.TimeMs}
+		Time: c.TimeMs, Grouping: j.Grouping,
+		Whole: j.Grouping > 0 && d.WholeGroups(c.Kind, c.Key.Round)}
 }
 
 // counting has the rules in which masked rounds differ from plain ones: which of the accepted
@@ -72,7 +74,7 @@ func (p plain) charge(c *choirv1.Charge) ([]string, error) {
 }
 
 func (p plain) close(c *choirv1.CloseRound) error {
-	if len(c.Counted) > 0 {
+	if len(c.Counted)+len(c.Sets) > 0 {
 		return fmt.Errorf("%w: groups in a round without masks", ErrFormat)
 	}
 	if len(p.r.Batches) == 1 && p.r.Sum != p.r.Batches[0].Sum {
@@ -136,11 +138,15 @@ func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 		return err
 	}
 	record := &audit.GroupsFixed{Job: m.j.Name, Round: r.Number, Attempt: r.Attempt, Keys: own.Keys,
-		Unit: c.Unit, GroupOf: c.GroupOf}
+		Unit: c.Unit, GroupOf: c.GroupOf, InSets: own.Grouping > 0, Whole: own.Whole}
 	for _, g := range c.Groups {
 		record.Groups = append(record.Groups,
 			audit.GroupTerms{Threshold: g.Threshold, HideAmong: g.HideAmong, Colluders: g.Colluders})
+		if own.Apart() || len(g.Sets) > 0 {
+			record.Sets = append(record.Sets, g.Sets)
+		}
 	}
+	sets := m.j.setsByNode()
 	if err := record.Check(r.Cohort, m.j.Stated().Masks); err != nil {
 		return fmt.Errorf("%w: %w", ErrFormat, err)
 	}
@@ -148,7 +154,7 @@ func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 		if k := slices.IndexFunc(members, func(n string) bool { return t.Nodes[n].Revoked }); k >= 0 {
 			return fmt.Errorf("node %s of group %d was revoked: %w", members[k], i+1, ErrStale)
 		}
-		if !m.j.Whole(members) {
+		if m.whole() && !sets.allow(members) {
 			return fmt.Errorf("%w: group %d changes a fixed group of the job", ErrFormat, i+1)
 		}
 		share := c.Groups[i].GetShare()
@@ -158,7 +164,13 @@ func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 		g := record.Groups[i]
 		own.Groups = append(own.Groups, Group{Members: members, Size: uint32(len(members)),
 			Heaviest: share.GetNode(), SharePPM: share.GetPpm(),
-			Threshold: g.Threshold, HideAmong: g.HideAmong, Colluders: g.Colluders})
+			Threshold: g.Threshold, HideAmong: g.HideAmong, Colluders: g.Colluders,
+			Sets: c.Groups[i].Sets})
+		for _, set := range c.Groups[i].Sets {
+			if !sets.allow(own.Groups[i].Names(set)) {
+				return fmt.Errorf("%w: group %d changes a fixed set of the job", ErrFormat, i+1)
+			}
+		}
 	}
 	own.Unit, r.Goal = c.Unit, own.Totals().Members
 	t.record(record)
@@ -179,6 +191,7 @@ func (t *transition) fixSharers(c *choirv1.FixSharers) error {
 		return fmt.Errorf("%w: sharers of %d groups, want %d",
 			ErrFormat, len(c.Sharers), len(own.Groups))
 	}
+	sets := m.j.setsByNode()
 	for i, set := range c.Sharers {
 		g := &own.Groups[i]
 		switch {
@@ -187,10 +200,13 @@ func (t *transition) fixSharers(c *choirv1.FixSharers) error {
 		case set != 0 && size(set) < g.Threshold:
 			return fmt.Errorf("%w: group %d has %d sharers, its threshold is %d",
 				ErrCohort, i+1, size(set), g.Threshold)
-		case !m.j.Whole(g.Names(set)):
+		case m.whole() && !sets.allow(g.Names(set)):
 			return fmt.Errorf("%w: group %d is a fixed group, and not whole", ErrCohort, i+1)
 		}
-		g.Sharers = set
+		g.Sharers, g.Sets = set, setsWithin(g.Sets, set)
+		for _, within := range g.Sets { // their sums open without a further step
+			m.j.fix(sets, g.Names(within))
+		}
 	}
 	r.Goal = own.Totals().Sharers
 	t.record(&audit.SharersFixed{Job: m.j.Name, Round: r.Number, Attempt: r.Attempt,
@@ -213,7 +229,7 @@ func (m masked) accept(b Batch) error {
 		}
 		g.Survivors |= 1 << i
 	}
-	g.Viable = size(g.Survivors) >= g.Threshold && m.j.Whole(g.Names(g.Survivors))
+	g.Viable = size(g.Survivors) >= g.Threshold && (!m.whole() || m.j.Whole(g.Names(g.Survivors)))
 	return nil
 }
 
@@ -235,7 +251,7 @@ func (m masked) charge(c *choirv1.Charge) (nodes []string, err error) {
 	}
 	record := &audit.GroupsConfirmed{Job: m.j.Name, Round: m.r.Number, Attempt: m.r.Attempt,
 		Confirmations: own.Confirmations, Survivors: make([]uint64, len(own.Groups))}
-	fixes := m.j.Declared().FixedGroups
+	sets := m.j.setsByNode()
 	for i := range own.Groups {
 		g := &own.Groups[i]
 		if g.Confirmed = bit(c.Confirmed, i); !g.Confirmed {
@@ -247,8 +263,8 @@ func (m masked) charge(c *choirv1.Charge) (nodes []string, err error) {
 		}
 		survivors := g.Names(g.Survivors)
 		nodes, record.Survivors[i] = append(nodes, survivors...), g.Survivors
-		if fixes {
-			m.j.fix(survivors)
+		if m.whole() {
+			m.j.fix(sets, survivors)
 		}
 	}
 	m.t.record(record)
@@ -273,6 +289,9 @@ func (m masked) close(c *choirv1.CloseRound) error {
 		default:
 			record.Groups = append(record.Groups, uint32(i+1))
 		}
+	}
+	if err := m.countSets(c, record); err != nil {
+		return err
 	}
 	slices.Sort(record.LeftOut)
 	for _, node := range record.LeftOut {

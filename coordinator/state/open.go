@@ -82,11 +82,14 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	case len(c.NoiseSeed) > 0:
 		return fmt.Errorf("%w: a noise seed without a mechanism", ErrFormat)
 	}
+	if err := j.beginSets(c); err != nil {
+		return err
+	}
 	r := &Round{
 		Number: key.Round, Attempt: key.Attempt, Kind: kind, Phase: PhaseOpen,
 		Term: c.Term, Seed: c.Seed,
 		Opened: t.index, Accepted: map[string]Acceptance{}, Incidents: map[string]string{},
-		Protocol: t.Protocol, Masks: newMasks(j.Declared(), c),
+		Protocol: t.Protocol, Masks: j.newMasks(c),
 	}
 	if r.Day, err = j.windowEnd(c); err != nil {
 		return err
@@ -229,10 +232,15 @@ func (t *transition) cohort(
 		return nil, fmt.Errorf("%w: %d available with budget, the minimum cohort is %d",
 			ErrCohort, len(free), least)
 	}
-	if len(j.Fixed) > 0 {
+	want := invite(spec, j.Declared())
+	switch {
+	case len(j.WholeIn(kind, c.Key.Round)) > 0:
 		return j.drawWhole(spec, c.Seed, free)
+	case len(j.Fixed)+len(j.Former) > 0 && want < len(free):
+		sets := jobspec.Sets{Fixed: j.Fixed, Former: j.Former, Smallest: j.SmallestSet()}
+		return sets.Draw(c.Seed, free, want, MaxMasked), nil
 	}
-	return fedavg.Cohort(c.Seed, free, invite(spec, j.Declared())), nil
+	return fedavg.Cohort(c.Seed, free, want), nil
 }
 
 // Invite is the maximum number of nodes that a round invites: the goal and the job's

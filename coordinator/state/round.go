@@ -144,7 +144,7 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 		j.Statistics = statistics
 	}
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
-		j.compareRound(spec, r)
+		j.compareRound(spec, r, c.Sets)
 		j.Trained, j.Strategy = r.Number, strategy
 	}
 	t.record(closedRecord(j, r, statistics, strategy))
@@ -163,6 +163,7 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 func (t *transition) roundEnded(j *Job, r *Round) {
 	r.Epochs = nil
 	t.forgetEpochs()
+	j.regroupIfAsked()
 	t.stopIfAsked(j)
 }
 

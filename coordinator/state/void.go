@@ -16,7 +16,7 @@ func (j *Job) Passed() uint64 { return max(j.Trained, j.Voided) }
 // checkAbandon refuses flags of an abandonment that the round does not allow.
 func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
 	switch charged := r.Phase == PhaseCharged; {
-	case c.Waits && (len(j.Fixed) == 0 || charged || c.Skip):
+	case c.Waits && (len(j.WholeIn(r.Kind, r.Number)) == 0 || charged || c.Skip):
 		return fmt.Errorf("%w: only a job with fixed groups waits for them, before the charge",
 			ErrFormat)
 	case c.Skip && (r.Masks == nil || j.Past == 0 || charged):

@@ -23,6 +23,11 @@ type GroupsFixed struct {
 	Unit    int64    // weight that one step of the masked integers stands for
 	GroupOf []uint32 // for each node of the cohort: the number of its group, from 1; 0: it has none
 	Groups  []GroupTerms
+
+	// InSets says that the round's figures are summed over the job's fixed sets. With Whole each
+	// group is such a set. Otherwise Sets has those within each group, for the evaluations.
+	InSets, Whole bool
+	Sets          [][]uint64
 }
 
 // GroupTerms are the thresholds of one group.
@@ -58,6 +63,8 @@ type GroupsCounted struct {
 	Attempt uint32
 	Groups  []uint32 // their numbers, ascending
 	LeftOut []string // nodes of other groups whose updates were accepted, sorted
+	// for each of Groups the sets whose evaluations are in the round's close; empty if none is
+	Sets [][]uint64
 }
 
 // RoundVoid follows the abandonment of a masked training round that nodes may have unmasked. The
@@ -102,7 +109,7 @@ func (r *GroupsFixed) Check(cohort []string, job Masks) error {
 			return fmt.Errorf("group %d: %w", i+1, err)
 		}
 	}
-	return nil
+	return r.checkSets(cohort, job)
 }
 
 func (g GroupTerms) check(size int, job Masks) error {
@@ -134,6 +141,15 @@ func (r *GroupsFixed) visit(v visitor) {
 		v.uint32(&g.HideAmong)
 		v.uint32(&g.Colluders)
 	})
+	if !v.more(r.InSets || r.Whole || len(r.Sets) > 0) {
+		return
+	}
+	v.bool(&r.InSets)
+	v.bool(&r.Whole)
+	list(v, &r.Sets, func(sets *[]uint64) { list(v, sets, v.uint) })
+	if !r.InSets {
+		v.fail("sets in a round without any")
+	}
 }
 
 func (r *SharersFixed) visit(v visitor) {
@@ -152,6 +168,7 @@ func (r *GroupsCounted) visit(v visitor) {
 	visitAttempt(v, &r.Job, &r.Round, &r.Attempt)
 	list(v, &r.Groups, v.uint32)
 	list(v, &r.LeftOut, v.str)
+	trailing(v, &r.Sets, func(sets *[]uint64) { list(v, sets, v.uint) })
 }
 
 func (r *RoundVoid) visit(v visitor) {

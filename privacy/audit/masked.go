@@ -23,6 +23,9 @@ type masking struct {
 	step   step
 	groups []groupHistory
 	places map[string]place // of the members
+
+	inSets, whole bool // see GroupsFixed; groups of trees have always been whole
+	evaluated     bool // some set's evaluations are counted
 }
 
 // place is the index of a node's group, and its index in that group.
@@ -34,6 +37,7 @@ type groupHistory struct {
 	sharers, survivors uint64
 	weight             int64 // of the survivors
 	confirmed, failed  bool
+	sets               []uint64
 }
 
 // names returns the members in a set.
@@ -58,7 +62,8 @@ func (j *jobHistory) whole(nodes []string) bool {
 
 // viable reports whether a group's survivors may be unmasked.
 func (j *jobHistory) viable(g *groupHistory) bool {
-	return bits.OnesCount64(g.survivors) >= g.threshold && j.whole(g.names(g.survivors))
+	return bits.OnesCount64(g.survivors) >= g.threshold &&
+		(!j.last.masks.whole || j.whole(g.names(g.survivors)))
 }
 
 // atStep is at for the records of masked rounds.
@@ -109,9 +114,6 @@ func (h *history) fixGroups(r *GroupsFixed) error {
 	m := a.masks
 	m.step, m.places = stepGroups, map[string]place{}
 	for g, members := range r.Members(a.Cohort) {
-		if !j.whole(members) {
-			return a.errorf(r, "group %d changes a fixed group of the job", g+1)
-		}
 		for i, node := range members {
 			if h.revoked[node] {
 				return a.errorf(r, "node %s was revoked", node)
@@ -120,6 +122,9 @@ func (h *history) fixGroups(r *GroupsFixed) error {
 		}
 		m.groups = append(m.groups, groupHistory{members: members,
 			threshold: int(r.Groups[g].Threshold)})
+	}
+	if err := j.enterSets(r); err != nil {
+		return a.errorf(r, "%w", err)
 	}
 	return a.enough(r, len(m.places))
 }
@@ -140,10 +145,15 @@ func (h *history) fixSharers(r *SharersFixed) error {
 			return a.errorf(r, "group %d has sharers that are no members", i+1)
 		case n > 0 && n < g.threshold:
 			return a.errorf(r, "group %d has %d sharers, its threshold is %d", i+1, n, g.threshold)
-		case !j.whole(g.names(set)):
+		case a.masks.whole && !j.whole(g.names(set)):
 			return a.errorf(r, "group %d is a fixed group, and not whole", i+1)
 		}
 		g.sharers, total = set, total+n
+		for _, within := range g.sets {
+			if within&^set == 0 {
+				j.fix(g.names(within))
+			}
+		}
 	}
 	a.masks.step, a.goal = stepSharers, total
 	return a.enough(r, total)
@@ -204,10 +214,8 @@ func (h *history) confirmGroups(r *GroupsConfirmed) error {
 		}
 		survivors := g.names(set)
 		g.confirmed, a.count = true, a.count+len(survivors)
-		if j.terms.FixedGroups {
-			for _, node := range survivors {
-				j.fixed[node] = survivors
-			}
+		if a.masks.whole {
+			j.fix(survivors)
 		}
 	}
 	j.used = true
@@ -236,6 +244,9 @@ func (h *history) countGroups(r *GroupsCounted) error {
 	slices.Sort(leftOut)
 	if len(numbers) > 0 || !slices.Equal(leftOut, r.LeftOut) {
 		return a.errorf(r, "it does not list its groups and the nodes left out, in order")
+	}
+	if err := a.masks.countSets(r); err != nil {
+		return a.errorf(r, "%w", err)
 	}
 	return a.enough(r, a.count)
 }

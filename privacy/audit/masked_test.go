@@ -18,15 +18,15 @@ func (f *federation) maskedStory() *tale {
 	s.add(&JobSubmitted{"j", dig(1)}, &JobTerms{Job: "j", Spec: dig(1), MinimumCohort: 3,
 		Privacy: Unprotected, Masks: Masks{2, 1}, FixedGroups: true})
 	s.add(f.maskedRound(0, 1)...)
-	s.add(&GroupsCounted{"j", 0, 1, []uint32{1, 2}, nil}, &RoundClosed{Job: "j", Attempt: 1, Count: 6,
-		Weight: 6, Sum: dig(3), Model: made(0), Statistics: dig(5)})
+	s.add(&GroupsCounted{"j", 0, 1, []uint32{1, 2}, nil, nil}, &RoundClosed{Job: "j", Attempt: 1,
+		Count: 6, Weight: 6, Sum: dig(3), Model: made(0), Statistics: dig(5)})
 	s.add(f.maskedRound(1, 1)...)
 	s.add(&RoundAbandoned{"j", 1, 1, "too few answers"}, &RoundVoid{"j", 1, 1, false})
 	s.add(f.maskedRound(2, 1)...)
 	s.add(&Incident{"j", 2, 1, "a", ReasonBoxSender, nil, nil},
 		&Incident{"j", 2, 1, "a", ReasonWrongShare, nil, nil},
 		&Incident{"j", 2, 1, "group 2", ReasonGroupSum, nil, nil},
-		&GroupsCounted{"j", 2, 1, []uint32{1}, []string{"e", "f", "g"}},
+		&GroupsCounted{"j", 2, 1, []uint32{1}, []string{"e", "f", "g"}, nil},
 		&RoundClosed{Job: "j", Round: 2, Attempt: 1, Count: 3, Weight: 3, Sum: dig(3), Model: made(2)})
 	return s
 }
@@ -36,7 +36,7 @@ func (f *federation) maskedRound(round uint64, attempt uint32) []Record {
 	open := &RoundOpened{Job: "j", Round: round, Attempt: attempt, RoundKind: roundTraining,
 		Model: made(0), Cohort: strings.Split("abcdefgh", ""), MinimumCohort: 3, Goal: 3}
 	groups := &GroupsFixed{"j", round, attempt, dig(6), 1, []uint32{1, 1, 1, 0, 2, 2, 2, 0},
-		[]GroupTerms{{3, 2, 1}, {3, 2, 1}}}
+		[]GroupTerms{{3, 2, 1}, {3, 2, 1}}, false, false, nil}
 	sharers := &SharersFixed{"j", round, attempt, dig(7), []uint64{7, 7}}
 	if round == 0 {
 		open.RoundKind, open.Model = roundStatistics, dig(0)
@@ -240,10 +240,10 @@ func TestMasksAddLittleToTheLog(t *testing.T) {
 	size := 0
 	for _, r := range []Record{
 		&GroupsFixed{job, round, 1, dig(1), 1 << 20, slices.Repeat([]uint32{1, 2}, 50),
-			[]GroupTerms{{26, 2, 1}, {26, 2, 1}}},
+			[]GroupTerms{{26, 2, 1}, {26, 2, 1}}, false, false, nil},
 		&SharersFixed{job, round, 1, dig(1), []uint64{half, half}},
 		&GroupsConfirmed{job, round, 1, dig(1), []uint64{half, half}},
-		&GroupsCounted{job, round, 1, []uint32{1, 2}, nil},
+		&GroupsCounted{job, round, 1, []uint32{1, 2}, nil, nil},
 	} {
 		size += len(Encode(r))
 	}

@@ -52,7 +52,9 @@ type jobHistory struct {
 	added, recurred, trainings uint64
 
 	used  bool                // whether nodes may have unmasked round next
-	fixed map[string][]string // by node: its fixed group
+	fixed map[string][]string // by node: its fixed set
+	// whether its rounds are InSets, and whether the next begins with new sets
+	inSets, regroups bool
 }
 
 // phase is the progress of an attempt.
@@ -162,6 +164,9 @@ func (h *history) open(r *RoundOpened) error {
 	}
 	if err := cmp.Or(h.cohort(j, r), h.permit(j, r)); err != nil {
 		return fmt.Errorf("round %d of job %s: %w", r.Round, r.Job, err)
+	}
+	if j.regroups {
+		j.fixed, j.regroups = map[string][]string{}, false
 	}
 	j.tries = r.Attempt
 	j.last = &attemptHistory{RoundOpened: r, batches: map[[32]byte]bool{}, accepted: map[string]bool{},
@@ -330,6 +335,9 @@ func (h *history) close(r *RoundClosed) error {
 	if len(a.batches) == 1 && a.masks == nil && r.Sum != a.sum {
 		return fmt.Errorf("round %d of job %s closed with another sum than that of its only batch",
 			r.Round, r.Job)
+	}
+	if m := a.masks; m != nil && m.inSets && !m.evaluated && r.EvalExamples != 0 {
+		return a.errorf(r, "it has an evaluation of no whole set")
 	}
 	none := [32]byte{}
 	if (r.Model != none) != (a.RoundKind != roundEvaluation) ||
@@ -517,6 +525,9 @@ func (h *history) control(r *JobControlled) error {
 		}
 		j.woke = len(h.before)
 	case "keep": // only the number of models that coordinators keep changes
+	case ActionRegroup:
+		lawful = lawful && j.last != nil && j.last.masks != nil
+		j.regroups = true
 	case "delete":
 		lawful = lawful && j.ended != ""
 	default:

@@ -26,8 +26,12 @@ func Arrange(
 	job string, work [32]byte, t Terms, nodes []*Announcement, fixed [][]string,
 ) (*Roster, []LeftOut) {
 	a := arrangement{terms: t}
-	free := a.admit(job, nodes)
-	free = a.keepFixed(free, fixed)
+	a.place(a.keepFixed(a.admit(job, nodes), fixed))
+	return a.roster(work), a.left
+}
+
+// place forms further groups of the free nodes, or leaves them out.
+func (a *arrangement) place(free []*candidate) {
 	open := len(a.groups)
 	circles, free := circlesOf(free)
 	var rest []*candidate
@@ -38,14 +42,17 @@ func Arrange(
 	slices.SortFunc(rest, byOrder)
 	rest = slices.DeleteFunc(rest, func(c *candidate) bool { return join(a.groups[open:], c) })
 	for _, c := range a.cut(rest) {
-		a.leave(c, c.unmet(t))
+		a.leave(c, c.unmet(a.terms))
 	}
+	slices.SortFunc(a.left, func(x, y LeftOut) int { return strings.Compare(x.Name, y.Name) })
+}
+
+func (a *arrangement) roster(work [32]byte) *Roster {
 	groups := make([]*Group, len(a.groups))
 	for i, d := range a.groups {
 		groups[i] = d.group()
 	}
-	slices.SortFunc(a.left, func(x, y LeftOut) int { return strings.Compare(x.Name, y.Name) })
-	return newRoster(work, groups), a.left
+	return newRoster(work, groups)
 }
 
 type arrangement struct {
@@ -59,6 +66,8 @@ type candidate struct {
 	*Announcement
 	order [32]byte
 	id    uint64 // the hint by which others pin it
+	// its fixed set, if that must stay within one group, and its set before a regrouping
+	mates, former []*candidate
 }
 
 func byOrder(x, y *candidate) int { return bytes.Compare(x.order[:], y.order[:]) }
@@ -104,7 +113,8 @@ func (a *arrangement) admit(job string, nodes []*Announcement) []*candidate {
 	var all []*candidate
 	invalid := a.terms.Validate()
 	for _, n := range nodes {
-		c := &candidate{n, digest("order", []byte(job), []byte{0}, []byte(n.Name)), n.hint()}
+		c := &candidate{Announcement: n, id: n.hint(),
+			order: digest("order", []byte(job), []byte{0}, []byte(n.Name))}
 		switch k := n.keys(); {
 		case invalid != nil:
 			a.leave(c, "the job's "+invalid.Error())
@@ -120,10 +130,7 @@ func (a *arrangement) admit(job string, nodes []*Announcement) []*candidate {
 
 // keepFixed forms the fixed groups that are whole, and returns the nodes that belong to none.
 func (a *arrangement) keepFixed(all []*candidate, fixed [][]string) []*candidate {
-	free := make(map[string]*candidate, len(all))
-	for _, c := range all {
-		free[c.Name] = c
-	}
+	free := byName(all)
 	for _, names := range fixed {
 		d := &draft{job: a.terms}
 		var missing []string
@@ -159,9 +166,14 @@ func (a *arrangement) cut(nodes []*candidate) (rest []*candidate) {
 		groups--
 		n = groups * MaxGroup
 	}
+	if len(nodes) > MaxGroup {
+		nodes = together(nodes)
+	}
+	end := 0
 	for i := range groups {
-		d := &draft{job: a.terms}
-		for _, c := range nodes[i*n/groups : (i+1)*n/groups] {
+		d, from := &draft{job: a.terms}, end
+		end = between(nodes, from, (i+1)*n/groups)
+		for _, c := range nodes[from:end] {
 			d.add(c)
 		}
 		for len(d.members) > 0 && d.spare() < 0 {
@@ -171,7 +183,7 @@ func (a *arrangement) cut(nodes []*candidate) (rest []*candidate) {
 			a.groups = append(a.groups, d)
 		}
 	}
-	return append(rest, nodes[n:]...)
+	return append(rest, nodes[end:]...)
 }
 
 // join adds a node to the group that can then lose the most members, if any can take it.

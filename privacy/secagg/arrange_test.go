@@ -49,7 +49,8 @@ func (f fleet) announce() (nodes []*Announcement) {
 	for i, d := range f {
 		key := fakeKey(i, 1)
 		m := Member{Name: name(i), Key: key[:], channel: fakeKey(i, 2), mask: fakeKey(i, 3)}
-		nodes = append(nodes, &Announcement{m, d.Terms, d.Peers != nil, hintsOf(d.Peers, m.hint())})
+		nodes = append(nodes, &Announcement{Member: m, demand: d.Terms, pinned: d.Peers != nil,
+			hints: hintsOf(d.Peers, m.hint())})
 	}
 	return nodes
 }

@@ -29,6 +29,10 @@
 // The first two steps may come before the work is known (Config.Ahead). Node.Adopt and Roster.Adopt
 // then bind them to it.
 //
+// Numbers that repeat belong in sums over fixed sets. Sets.Arrange forms those, as whole groups or
+// within groups. Within a group they are a second input (Node.MaskInSet, View.OpenSet), which no
+// share can unmask: only the sum of the whole set opens.
+//
 // # What a node insists on
 //
 //  1. All members signed their keys for the node's own work, or ahead for its attempt. No key
@@ -41,7 +45,8 @@
 // # What holds
 //
 // A coordinator that lies as it likes, helped by up to Terms.Colluders members, learns at most one
-// sum a group, of at least t − Colluders honest nodes. It also learns who took part, their weights,
+// sum a group, of at least t − Colluders honest nodes, and one of the second inputs of each whole
+// set. It also learns who took part, their weights,
 // whether they have validation rows, and the layout. But a coordinator that can enrol nodes can
 // surround a victim with its own, unless the victim's owner pins peers (Demand).
 //

@@ -56,6 +56,9 @@ func (m *Member) keys() [3][32]byte { return [3][32]byte{[32]byte(m.Key), m.chan
 // that the node will accept. It is not sent to peers, and the node checks its group itself.
 type Announcement struct {
 	Member
+	// Validates says that the node has evaluations for a set. The caller of ReadKeys sets it.
+	Validates bool
+
 	demand Terms
 	pinned bool
 	hints  []uint64 // prefixes of the pinned fingerprints, ascending

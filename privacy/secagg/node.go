@@ -245,7 +245,6 @@ func (n *Node) Open(boxes []byte) (sharers Set, err error) {
 		return 0, err
 	}
 	n.step, n.boxes, n.sharers, n.mask = opened, hash, sharers, nil
-	eraseAll(&n.channels)
 	return sharers, nil
 }
 
@@ -316,13 +315,13 @@ func revealed(survivors Set, sharer int) int {
 func (n *Node) Erase() {
 	n.step, n.channel, n.mask, n.prepared = erased, nil, nil, nil
 	n.eraseMasks()
-	eraseAll(&n.channels)
 	clear(n.held[:])
 }
 
 func (n *Node) eraseMasks() {
 	clear(n.seeds)
 	eraseAll(&n.pairs)
+	eraseAll(&n.channels)
 }
 
 func eraseAll(secrets *[MaxGroup][]byte) {

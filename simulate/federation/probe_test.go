@@ -13,6 +13,7 @@ import (
 	"choir.example/model"
 	"choir.example/node"
 	"choir.example/privacy/audit"
+	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -40,11 +41,27 @@ func (f *fault) install(s *shops, cfg *FederationConfig) {
 		}
 		deps.Observe.Masked = func(masked []byte) {
 			if f.on.Load() && !f.repaired.Load() {
-				masked[len(masked)-8] ^= 1
+				masked[updateEnd(masked)-8] ^= 1
 				f.repaired.Store(f.once)
 			}
 		}
 	}
+}
+
+// updateEnd returns where the first masked input of a payload ends. An evaluation may follow it.
+func updateEnd(payload []byte) int {
+	lastInput := func(b []byte) int {
+		for i := range b {
+			if _, err := secagg.DecodeSum(b[i:]); err == nil {
+				return i
+			}
+		}
+		return 0
+	}
+	if second := lastInput(payload); lastInput(payload[:second]) > 0 {
+		return second
+	}
+	return len(payload)
 }
 
 // wantIncidents compares the incidents of the verified log.

@@ -46,7 +46,12 @@ func TestTenMaskedNodesSendAThirdOfFloat32(t *testing.T) {
 			sent[m] = s.cfg.Network.Sent(m.node)
 		})
 		s.submitRotated(3, width, "fedavg")
-		s.finishIn("job", "10/10 t6")
+		job := s.ended("job", "finished")
+		for _, r := range job.Rounds[1:] { // the statistics are summed in sets
+			if r.State != "closed" || groupsOf(r) != "10/10 t6" {
+				s.t.Fatalf("want one group:\n%s", describe(job))
+			}
+		}
 		mu.Lock()
 		defer mu.Unlock()
 		for _, name := range s.Nodes() {

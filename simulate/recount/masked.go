@@ -83,6 +83,9 @@ func (k *Collector) unmasked(
 		}
 		sum, err := round.Among(weights, int(r.fixed.Groups[g].Threshold)).Unmasked(
 			uint64(r.fixed.Unit), r.evaluates(g, members[g], updates), summed...)
+		if err == nil && round.Apart {
+			err = r.addSets(round, sum, g, survivors, members[g], updates)
+		}
 		if err == nil {
 			err = total.Merge(sum)
 		}
@@ -96,6 +99,28 @@ func (k *Collector) unmasked(
 			"that were not counted", len(r.summed.LeftOut), leftOut)
 	}
 	return total, leftOut, nil
+}
+
+// addSets adds to a group's sum the evaluations of its whole sets.
+func (r *groups) addSets(
+	round encoding.Round, sum *fedavg.Sum, group int, survivors secagg.Set, members []string,
+	updates map[string]*encoding.Held,
+) error {
+	for _, set := range r.fixed.Sets[group] {
+		var whole []*encoding.Held
+		for i := range (secagg.Set(set) & survivors).All() {
+			if u := updates[members[i]]; u.Validates() {
+				whole = append(whole, u)
+			}
+		}
+		if len(whole) < secagg.Set(set).Len() {
+			continue
+		}
+		if err := round.AddSet(sum, whole...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // check refuses records that do not describe a closed masked round.
@@ -129,6 +154,7 @@ func (k *Collector) updates(
 	}
 	job = job.At(r.steps)
 	round = job.Round(choirv1.RoundKind(r.opened.RoundKind), a.round, len(r.opened.Candidates))
+	round.Apart = r.fixed.InSets && !r.fixed.Whole
 	seed, heaviest := seeds.Derive("choir/round/v1", spec.Seed, a.job, a.round), uint64(1)
 	updates = map[string]*encoding.Held{}
 	for _, name := range members {

@@ -116,6 +116,8 @@ type roundUpdates struct {
 	counted []bool
 	steps   []int32 // of the adaptive codec, that follow from a masked round's sums
 	erased  uint32  // see erasedMillionths
+	// fixed sets whose evaluations are in the sum
+	sets []*choirv1.SetEvaluation
 }
 
 // merge adds up the committed batches of a round after its cut. It modifies the sums in own.

@@ -7,7 +7,6 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
-	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
@@ -77,12 +76,11 @@ func (m masked) prepare(ctx context.Context, c *choirv1.CutRound) error {
 	if nodes == nil {
 		return ctx.Err()
 	}
-	terms := encoding.Terms(m.declared.Masks)
-	roster, leftOut := secagg.Arrange(m.job, m.setup.next().work, terms, nodes, m.fixed())
-	if len(leftOut) > 0 {
+	k := m.arrange(m.setup.next().work, nodes)
+	if len(k.leftOut) > 0 {
 		return nil
 	}
-	id, err := m.storeUncached(ctx, encodeKeys(roster, nil))
+	id, err := m.storeUncached(ctx, k.encode())
 	c.Ahead, c.AheadMs = id[:], m.Config.Now().UnixMilli()
 	return err
 }
@@ -123,7 +121,7 @@ func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
 		return
 	}
 	if cmp.Or(j.Shadow.Blob, j.Model) == last.Start() {
-		return // nodes withhold a second evaluation of a model, but they have announced one
+		return // nodes without sets withhold a second evaluation of a model, but have announced one
 	}
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 	defer cancel()
@@ -131,7 +129,7 @@ func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
 	if err != nil || !k.roster.SignedFor(jobspec.AheadDigest(TaskOf(s, j, last), open.Key)) {
 		return // the blob is deleted, or the job was changed
 	}
-	open.Adopt = groupsOf(last, k.roster)
+	open.Adopt = groupsOf(last, k)
 	addShares(open.Adopt, s, j.Name, k.roster)
 	open.Adopt.Key, open.Adopt.Term, open.Adopt.Blob = open.Key, open.Term, last.Masks.Ahead[:]
 	if rs.wouldOpen(s, open) != nil {

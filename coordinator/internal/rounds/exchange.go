@@ -96,7 +96,11 @@ func (rs *Rounds) Reply(
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "exchange: %v", err)
 	}
-	return &choirv1.ExchangeReply{Step: next, Question: q}, nil
+	reply := &choirv1.ExchangeReply{Step: next, Question: q}
+	if next == stepInput {
+		reply.Set = setWithin(r, node)
+	}
+	return reply, nil
 }
 
 // uncounted says why a masked round does not count a node. It is empty if the round does, or still
@@ -240,7 +244,7 @@ func (rs *Rounds) read(
 			work = u.next().work
 		}
 		if l.keys, wrong = secagg.ReadKeys(work, node, s.Nodes[node].Key, req.Message); wrong == nil {
-			wrong = e.CheckWeight(l.keys.Weight)
+			l.keys.Validates, wrong = req.Validates, e.CheckWeight(l.keys.Weight)
 		}
 	case stepProbe:
 		return u.readProbe(ctx, r, node, req.Message)

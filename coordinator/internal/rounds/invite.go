@@ -103,14 +103,15 @@ func inWholeGroups(j *state.Job, nodes []string, able func(node string) bool) (n
 		return listed && able(node)
 	}
 	newcomers := len(slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return !able(n) }))
-	for _, group := range j.Fixed {
+	fixed := nextWhole(j)
+	for _, group := range fixed {
 		_, present := split(slices.Clone(group), there)
 		newcomers -= len(present)
 		if len(present) == len(group) {
 			n += len(group)
 		}
 	}
-	if len(j.Fixed) > 0 && newcomers < secagg.MinGroup {
+	if len(fixed) > 0 && newcomers < secagg.MinGroup {
 		return n
 	}
 	return n + newcomers
@@ -121,7 +122,7 @@ func inWholeGroups(j *state.Job, nodes []string, able func(node string) bool) (n
 // minutes.
 func pauseBefore(j *state.Job, attempt uint32) time.Duration {
 	n := time.Duration(min(attempt, 20))
-	if len(j.Fixed) > 0 {
+	if len(nextWhole(j)) > 0 {
 		n = time.Duration(min(attempt, 60))
 	}
 	return n * n * 250 * time.Millisecond
@@ -161,9 +162,10 @@ func triedBefore(j *state.Job, number uint64) map[string]bool {
 		if r.Adopted() { // its nodes get a chance with fresh keys
 			break
 		}
+		whole := len(j.WholeIn(r.Kind, r.Number)) > 0
 		for _, name := range r.Cohort {
 			// Fixed groups are tried without limit, so one that fails after the cut must pause, too.
-			if _, counted := r.Accepted[name]; !counted || len(j.Fixed) > 0 && r.CutAt > 0 {
+			if _, counted := r.Accepted[name]; !counted || whole && r.CutAt > 0 {
 				tried[name] = true
 			}
 		}

@@ -10,7 +10,6 @@ import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
-	"choir.example/internal/job/encoding"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -90,9 +89,9 @@ func (m masked) fixGroups(ctx context.Context, r *state.Round) error {
 			if len(nodes) < least || enough && len(nodes) < int(r.Goal) {
 				return pending, enough // arranging costs more than counting
 			}
-			roster, _ := m.arrange(nodes)
-			enough = members(roster) >= least
-			if members(roster) >= int(r.Goal) {
+			k := m.arrange(m.setup.work, nodes)
+			enough = members(k.roster) >= least
+			if members(k.roster) >= int(r.Goal) && m.evaluates(r, k, nodes) {
 				pending = nil
 			}
 			return pending, enough
@@ -103,18 +102,18 @@ func (m masked) fixGroups(ctx context.Context, r *state.Round) error {
 	if err != nil {
 		return err
 	}
-	roster, leftOut := m.arrange(m.announced(r, end.lost))
-	m.reports.leaveOut(m.job, leftOut)
-	if n := members(roster); n < least {
+	k := m.arrange(m.setup.work, m.announced(r, end.lost))
+	m.reports.leaveOut(m.job, k.leftOut)
+	if n := members(k.roster); n < least {
 		return m.short(ctx, fmt.Sprintf("%d of %d nodes in groups%s%s", n, r.Goal, end.within,
-			firstLeftOut(leftOut)))
+			firstLeftOut(k.leftOut)))
 	}
-	id, err := m.storeUncached(ctx, encodeKeys(roster, leftOut))
+	id, err := m.storeUncached(ctx, k.encode())
 	if err != nil {
 		return err
 	}
-	c := groupsOf(r, roster)
-	addShares(c, m.Replica.State(), m.job, roster)
+	c := groupsOf(r, k)
+	addShares(c, m.Replica.State(), m.job, k.roster)
 	c.Key, c.Term, c.Blob = m.key(), r.Term, id[:]
 	return m.commit(ctx, &choirv1.Command{Body: &choirv1.Command_FixGroups{FixGroups: c}})
 }
@@ -129,17 +128,9 @@ func (m masked) announced(r *state.Round, lost func(string) bool) (nodes []*seca
 	return nodes
 }
 
-func (m masked) arrange(nodes []*secagg.Announcement) (*secagg.Roster, []secagg.LeftOut) {
-	terms := encoding.Terms(m.declared.Masks)
-	return secagg.Arrange(m.job, m.setup.work, terms, nodes, m.fixed())
-}
-
-// fixed returns the job's fixed groups.
+// fixed returns the job's fixed sets, if the round takes them only whole.
 func (m masked) fixed() [][]string {
-	if j := m.Replica.State().Jobs[m.job]; j != nil {
-		return j.Fixed
-	}
-	return nil
+	return m.Replica.State().Jobs[m.job].WholeIn(m.found.Kind, m.found.Number)
 }
 
 func members(roster *secagg.Roster) (n int) {
@@ -157,14 +148,19 @@ func firstLeftOut(nodes []secagg.LeftOut) string {
 }
 
 // groupsOf describes a roster's groups to the log.
-func groupsOf(r *state.Round, roster *secagg.Roster) *choirv1.FixGroups {
-	c := &choirv1.FixGroups{Unit: int64(roster.Unit), GroupOf: make([]uint32, len(r.Cohort))}
-	for number, g := range roster.Groups {
+func groupsOf(r *state.Round, k fixedKeys) *choirv1.FixGroups {
+	c := &choirv1.FixGroups{Unit: int64(k.roster.Unit), GroupOf: make([]uint32, len(r.Cohort))}
+	for number, g := range k.roster.Groups {
 		c.Groups = append(c.Groups, &choirv1.GroupTerms{Threshold: uint32(g.Threshold()),
 			HideAmong: uint32(g.HideAmong), Colluders: uint32(g.Colluders)})
 		for _, member := range g.Members {
 			i, _ := slices.BinarySearch(r.Cohort, member.Name)
 			c.GroupOf[i] = uint32(number + 1)
+		}
+	}
+	for i, sets := range k.sets {
+		for _, set := range sets {
+			c.Groups[i].Sets = append(c.Groups[i].Sets, uint64(set))
 		}
 	}
 	return c

@@ -81,7 +81,7 @@ func (rs *Rounds) OwnReport(job string) *choirv1.MaskingReport {
 // explainZeros records why groups send zeros in place of their evaluations, if any do.
 func (m masked) explainZeros(ctx context.Context, r *state.Round) {
 	k, err := m.setup.fixedKeys(ctx, r)
-	if err != nil || r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
+	if err != nil || r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS || r.Masks.Apart() {
 		return
 	}
 	blind, text := 0, ""

@@ -49,9 +49,10 @@ func (rs *Rounds) plan(
 		nodes := rs.selection(s, j, job, key, all, waited)
 		rs.tellLeftOut(name, nodes.leftOut)
 		if nodes.enough(job, waited) && sealable(s) {
+			sets, free := planSets(s, j, all, nodes)
 			open := &choirv1.OpenRound{
 				Key: key, Kind: kind, Seed: seeds.Derive("choir/round/v1", job.Seed, key.Job, key.Round),
-				Roster: s.Roster, Available: bitmap(s.NodeNames(), nodes.free), Term: term,
+				Roster: s.Roster, Available: bitmap(s.NodeNames(), free), Term: term, Sets: sets,
 			}
 			if s.Speaks() >= protocol.V2 {
 				open.TimeMs = rs.Config.Now().UnixMilli()

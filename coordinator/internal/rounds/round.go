@@ -114,6 +114,9 @@ func (rs *Rounds) close(
 		}
 		cmd.Evaluations = append(cmd.Evaluations, e)
 	}
+	if len(cmd.Evaluations) > 0 && cmd.Evaluations[0].Nodes > 0 {
+		cmd.Sets = all.sets
+	}
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && sum.Cut.Updates >= int64(spec.MinimumCohort) {
 		// fewer updates would not hide each other
 		cmd.CutPpm = sum.CutMillionths()

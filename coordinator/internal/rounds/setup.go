@@ -33,6 +33,7 @@ type setup struct {
 type fixedKeys struct {
 	roster  *secagg.Roster
 	leftOut []secagg.LeftOut
+	sets    [][]secagg.Set // within each group, if the round's evaluations are apart
 }
 
 // setups holds the setup of each job's open masked attempt. The zero value is empty.
@@ -67,22 +68,29 @@ func (u *setup) encodingOf(r *state.Round) (encoding.Round, error) {
 	if err != nil {
 		return encoding.Round{}, err
 	}
-	return p.At(r.Steps).Round(r.Kind, r.Number, len(r.Candidates)), nil
+	e := p.At(r.Steps).Round(r.Kind, r.Number, len(r.Candidates))
+	e.Apart = r.Masks.Apart()
+	return e, nil
 }
 
-// encodeKeys writes the blob of FixGroups.
-func encodeKeys(roster *secagg.Roster, leftOut []secagg.LeftOut) []byte {
+func (k fixedKeys) encode() []byte {
 	var w canon.Writer
-	w.Bytes(roster.Encode())
-	w.Uint(uint64(len(leftOut)))
-	for _, l := range leftOut {
+	w.Bytes(k.roster.Encode())
+	w.Uint(uint64(len(k.leftOut)))
+	for _, l := range k.leftOut {
 		w.String(l.Name)
 		w.String(l.Reason)
+	}
+	for _, sets := range k.sets {
+		w.Uint(uint64(len(sets)))
+		for _, set := range sets {
+			w.Uint(uint64(set))
+		}
 	}
 	return w.Buf
 }
 
-// readKeys reads what encodeKeys wrote.
+// readKeys reads what encode wrote.
 func (rs *Rounds) readKeys(ctx context.Context, id state.Digest) (k fixedKeys, err error) {
 	body, err := rs.blobs.Get(ctx, id)
 	if err != nil {
@@ -92,6 +100,13 @@ func (rs *Rounds) readKeys(ctx context.Context, id state.Digest) (k fixedKeys, e
 	k.roster, err = secagg.DecodeRoster(rd.Bytes())
 	for n := rd.Len(2); n > 0 && rd.Err() == nil; n-- {
 		k.leftOut = append(k.leftOut, secagg.LeftOut{Name: rd.String(), Reason: rd.String()})
+	}
+	for err == nil && rd.More() && len(k.sets) < len(k.roster.Groups) {
+		sets := make([]secagg.Set, rd.Len(1))
+		for i := range sets {
+			sets[i] = secagg.Set(rd.Uint())
+		}
+		k.sets = append(k.sets, sets)
 	}
 	if err = errors.Join(err, rd.Close()); err != nil {
 		return k, fmt.Errorf("read the groups' keys: %w", err)
@@ -183,6 +198,10 @@ func (u *setup) masked(ctx context.Context, r *state.Round) (*encoding.Masked, e
 		for _, g := range r.Masks.Groups {
 			sharers = append(sharers, secagg.Set(g.Sharers))
 		}
-		return e.Masked(k.roster, sharers)
+		adder, err := e.Masked(k.roster, sharers)
+		if err != nil {
+			return nil, err
+		}
+		return adder, adder.WithSets(setsOf(r))
 	})
 }

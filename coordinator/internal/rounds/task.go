@@ -12,6 +12,9 @@ func TaskOf(s *state.State, j *state.Job, r *state.Round) *choirv1.Task {
 	if start := r.Start(); !start.IsZero() {
 		t.Model, t.Shadowed = start[:], !r.Shadow.IsZero()
 	}
+	if r.Masks != nil {
+		t.Grouping = r.Masks.Grouping
+	}
 	if !j.Statistics.IsZero() {
 		t.Statistics = j.Statistics[:]
 	}

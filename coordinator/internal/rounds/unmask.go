@@ -1,6 +1,7 @@
 package rounds
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
@@ -71,6 +73,11 @@ func (m masked) unmask(ctx context.Context, r *state.Round) (*roundUpdates, erro
 		}
 		return nil, m.tooFew(ctx, have+brokenClause(m.Replica.State().Jobs[m.job])+m.missingClause())
 	}
+	if r.Masks.Apart() {
+		u.explainSets()
+	}
+	slices.SortStableFunc(u.all.sets, // groups were unmasked in any order
+		func(a, b *choirv1.SetEvaluation) int { return cmp.Compare(a.Group, b.Group) })
 	return &u.all, nil
 }
 
@@ -159,7 +166,7 @@ func (u *unmasking) try(ctx context.Context) error {
 
 // tryGroup adds a group to the sum, or notes why it cannot.
 func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Messages) error {
-	sum, faults, failure := u.open(ctx, group, answers)
+	sum, sets, faults, failure := u.open(ctx, group, answers)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -171,6 +178,9 @@ func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Mess
 	defer u.mu.Unlock()
 	if failure == nil {
 		failure = u.follow(group, sum)
+	}
+	if failure == nil {
+		u.noteSets(group, sum, sets)
 	}
 	switch {
 	case errors.Is(failure, secagg.ErrWrapped):
@@ -192,17 +202,18 @@ func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Mess
 	return nil
 }
 
-// open merges a group's batches and removes the masks.
+// open merges a group's batches and removes the masks. If the round's evaluations are apart, the
+// sum has those of the group's whole sets, which are returned too.
 func (u *unmasking) open(
 	ctx context.Context, group int, answers secagg.Messages,
-) (*fedavg.Sum, []secagg.Fault, error) {
+) (*fedavg.Sum, []encoding.SetSum, []secagg.Fault, error) {
 	adder, err := u.setup.masked(ctx, u.round)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	shares, err := u.setup.sharesOf(ctx, u.round, group)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	batches := slices.DeleteFunc(slices.Clone(u.round.Batches),
 		func(b state.Batch) bool { return adder.Group(b.Nodes[0]) != group })
@@ -217,9 +228,15 @@ func (u *unmasking) open(
 	u.mu.Unlock()
 	sum, err := u.addBatches(ctx, u.Replica.State(), u.round, adder, batches, own, nil)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
-	return adder.Unmask(ctx, group, sum, shares, answers)
+	total, faults, err := adder.Unmask(ctx, group, sum, shares, answers)
+	if err != nil || !u.round.Masks.Apart() {
+		return total, nil, faults, err
+	}
+	sets := adder.Evaluations(ctx, group, sum)
+	encoding.ReplaceEvaluations(total, sets)
+	return total, sets, faults, nil
 }
 
 // blame records the members that sent wrong shares, and that a group's sum is bad.

@@ -187,9 +187,9 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) string {
 			exclusionReason(spec, all[node])+overBudget(s, spec, node) == ""
 	}
 	switch {
-	case len(j.Fixed) > 0 && inWholeGroups(j, s.Eligible(spec), able) < least:
-		return fmt.Sprintf("waits for nodes: %s; the job's groups are fixed, and take part only whole",
-			some(j.Missing(able)))
+	case len(nextWhole(j)) > 0 && inWholeGroups(j, s.Eligible(spec), able) < least:
+		return fmt.Sprintf("waits for nodes: %s; the job's groups are fixed, and take part only whole; %s",
+			some(j.Missing(able)), regroupCure(j))
 	case a.present < least:
 		return fmt.Sprintf("waits for nodes: %s%s, the minimum cohort is %d", there, a.working(), least)
 	case a.free < least && a.reserved > 0:

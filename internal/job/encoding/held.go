@@ -15,6 +15,7 @@ type Held struct {
 	update  *fedavg.Update
 	rotated [][]float32 // in place of the update's vectors; may be nil
 	seed    uint64
+	apart   *Held // the evaluations, if they have examples and the round is Apart
 }
 
 // Hold checks and copies an update. seed is the node's in this round. It is the same in every
@@ -36,6 +37,13 @@ func (r Round) Hold(u *fedavg.Update, seed uint64) (*Held, error) {
 		e.Positives, e.Negatives = slices.Clone(e.Positives), slices.Clone(e.Negatives)
 		e.Sums = slices.Clone(e.Sums)
 	}
+	if r.Apart {
+		evaluations := h.update.Evaluations
+		if h.Evaluated() {
+			h.apart = &Held{update: &fedavg.Update{Weight: 1, Evaluations: evaluations}}
+		}
+		h.update.Evaluations = make([]model.Evaluation, len(evaluations))
+	}
 	return h, nil
 }
 
@@ -51,12 +59,27 @@ func (h *Held) Evaluated() bool {
 // Encode masks the update, and returns the payload that the node signs. n must have opened the
 // boxes of the sharers. It masks only once.
 func (h *Held) Encode(head fedavg.Header, n *secagg.Node, sharers secagg.Set) ([]byte, error) {
+	return h.EncodeIn(head, n, sharers, 0)
+}
+
+// EncodeIn is Encode for a node whose fixed set lies within its group; 0 stands for none.
+func (h *Held) EncodeIn(
+	head fedavg.Header, n *secagg.Node, sharers, set secagg.Set,
+) ([]byte, error) {
+	second, err := h.maskInSet(n, set)
+	if err != nil {
+		return nil, fmt.Errorf("mask evaluation: %w", err)
+	}
 	g := n.Group()
 	f, err := h.round.In(g).frame(g.Unit, g.Weights(sharers), g.Evaluates(sharers))
 	if err != nil {
 		return nil, fmt.Errorf("mask update: %w", err)
 	}
-	return n.Mask(appendHead(nil, head, h.update.Weight), f.layout, h.input(f))
+	payload := slices.Grow(appendHead(nil, head, h.update.Weight), f.layout.Size()+len(second))
+	if payload, err = n.Mask(payload, f.layout, h.input(f)); err != nil {
+		return nil, err
+	}
+	return append(payload, second...), nil
 }
 
 // input returns one pass over the update's numbers. It refuses a number that could wrap the sum.

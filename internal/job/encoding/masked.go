@@ -17,6 +17,8 @@ type Masked struct {
 	roster *secagg.Roster
 	groups []maskedGroup
 	limit  int64
+	// most bytes of a second input, and of the sums of a group's sets
+	setInput, setSums int64
 }
 
 // maskedGroup is zero for a group that has too few sharers.
@@ -24,6 +26,7 @@ type maskedGroup struct {
 	sharers secagg.Set
 	view    *secagg.View
 	frame   *frame
+	sets    []maskedSet
 }
 
 // headBytes is room for a payload's header.
@@ -56,7 +59,7 @@ func (r Round) Masked(roster *secagg.Roster, sharers []secagg.Set) (*Masked, err
 func (m *Masked) View(group int) *secagg.View { return m.groups[group].view }
 
 // Limit implements Adder.
-func (m *Masked) Limit() int64 { return headBytes + m.limit }
+func (m *Masked) Limit() int64 { return headBytes + m.limit + m.setInput }
 
 // Group implements Adder.
 func (m *Masked) Group(node string) int {
@@ -72,7 +75,7 @@ func (m *Masked) Scan(r io.Reader, size int64) (*fedavg.Payload, error) {
 }
 
 // scan reads a payload, and adds its input to a sum unless that is nil.
-func (m *Masked) scan(from io.Reader, size int64, into *secagg.Sum) (*fedavg.Payload, error) {
+func (m *Masked) scan(from io.Reader, size int64, into *maskedSum) (*fedavg.Payload, error) {
 	r := canon.NewStream(from, size, headBytes)
 	p, err := readHead(r)
 	if err != nil {
@@ -85,7 +88,15 @@ func (m *Masked) scan(from io.Reader, size int64, into *secagg.Sum) (*fedavg.Pay
 	if want := m.round.weight(m.roster.Groups[group].Members[member].Weight); p.Weight != want {
 		return p, fmt.Errorf("weight %d, but the node announced %d", p.Weight, want)
 	}
-	if err := m.View(group).ScanInput(member, r, into); err != nil {
+	var sum *secagg.Sum
+	if into != nil {
+		sum = &into.sum
+	}
+	err = m.View(group).ScanInput(member, r, sum)
+	if err == nil && r.More() {
+		err = m.groups[group].scanSecond(member, r, into)
+	}
+	if err != nil {
 		return p, err
 	}
 	return p, r.Close()
@@ -95,7 +106,7 @@ func (m *Masked) scan(from io.Reader, size int64, into *secagg.Sum) (*fedavg.Pay
 func (m *Masked) NewSum() Sum { return &maskedSum{of: m} }
 
 // SumBytes implements Adder.
-func (m *Masked) SumBytes() int { return int(m.limit) }
+func (m *Masked) SumBytes() int { return int(m.limit + m.setSums) }
 
 // Unmask returns the sum of a group's survivors, which are the nodes in s. For shares, answers, the
 // faults and the errors see secagg.View.Unmask. A sum that no checked updates have is an ErrBadSum,
@@ -112,14 +123,18 @@ func (m *Masked) Unmask(
 		return nil, faults, err
 	}
 	sum, err := m.groups[group].frame.sum(m.roster.Groups[group].Weights(masked.sum.Members()),
-		func(section, offset int, dst []int64) error {
-			total.Read(section, offset, dst)
-			return nil
-		})
+		inputOf(total))
 	if err != nil {
 		return nil, faults, fmt.Errorf("%w: %w", secagg.ErrBadSum, err)
 	}
 	return sum, faults, nil
+}
+
+func inputOf(total *secagg.Total) secagg.Input {
+	return func(section, offset int, dst []int64) error {
+		total.Read(section, offset, dst)
+		return nil
+	}
 }
 
 // maskedSum is a sum of masked updates of one group.
@@ -127,10 +142,11 @@ type maskedSum struct {
 	of    *Masked
 	group int // if the sum is not empty
 	sum   secagg.Sum
+	sets  []*secagg.Sum // of the second inputs, by set; see ofSet
 }
 
 func (s *maskedSum) AddFrom(r io.Reader, size int64) (*fedavg.Payload, error) {
-	p, err := s.of.scan(r, size, &s.sum) // it refuses another group's view
+	p, err := s.of.scan(r, size, s) // it refuses another group's view
 	if err == nil {
 		s.group = s.of.Group(p.Node)
 	}
@@ -143,6 +159,9 @@ func (s *maskedSum) Merge(o Sum) error {
 		return errMixed
 	}
 	err := s.sum.Add(&other.sum)
+	for i := 0; err == nil && i < len(other.sets); i++ {
+		err = s.ofSet(i).Add(other.sets[i])
+	}
 	if err == nil && other.Count() > 0 {
 		s.group = other.group
 	}
@@ -160,6 +179,9 @@ func (s *maskedSum) MergeFrom(from io.Reader, size int64) error {
 		return fmt.Errorf("decode sum: %w", err)
 	}
 	s.group = int(group)
+	if err := s.mergeSets(r); err != nil {
+		return fmt.Errorf("decode sum: %w", err)
+	}
 	return r.Close()
 }
 
@@ -172,10 +194,18 @@ func (s *maskedSum) WriteTo(w io.Writer) (int64, error) {
 		return int64(n), err
 	}
 	rest, err := s.sum.WriteTo(w)
-	return int64(n) + rest, err
+	if err != nil {
+		return int64(n) + rest, err
+	}
+	sets, err := s.writeSets(w)
+	return int64(n) + rest + sets, err
 }
 
-func (s *maskedSum) Clear()       { s.sum.Reset() }
+func (s *maskedSum) Clear() {
+	s.sum.Reset()
+	s.sets = nil
+}
+
 func (s *maskedSum) Count() int64 { return int64(s.sum.Members().Len()) }
 
 func (s *maskedSum) Weight() (sum int64) {

@@ -27,6 +27,8 @@ type Round struct {
 	Counts int
 	// of the evaluated model
 	Outputs int
+	// whether the evaluations are a second input, which is summed over the node's fixed set
+	Apart bool
 
 	// whether the job has the adaptive codec, and this round may be void; see Rotates
 	Adaptive bool

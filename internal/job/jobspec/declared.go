@@ -93,8 +93,23 @@ func familyOf(spec *choirv1.JobSpec, f model.Family) capability.Part {
 // Repeats reports whether nodes would send the same numbers if a round were done again under
 // another number. Two masked sums of such a round reveal a node that is missing from one.
 func (d Declared) Repeats(kind choirv1.RoundKind, round uint64) bool {
-	return kind != choirv1.RoundKind_ROUND_KIND_TRAIN || d.exact ||
+	return d.exact || d.onlyFigures(kind, round)
+}
+
+// onlyFigures reports whether nodes send statistics, counts or evaluations, and no gradients.
+func (d Declared) onlyFigures(kind choirv1.RoundKind, round uint64) bool {
+	return kind != choirv1.RoundKind_ROUND_KIND_TRAIN ||
 		!d.Family.Has(capability.Gradients) || d.Family.Recounts && family.Recounts(round, d.period)
+}
+
+// NeedsSets reports whether the job's figures may only be summed over fixed sets of nodes. A
+// private job has no evaluations, and pays for each of its statistics.
+func (d Declared) NeedsSets() bool { return d.Masks.On && !d.Privacy.Protects() }
+
+// WholeGroups reports whether each group of a round is one of the job's fixed sets, if it has any.
+// Otherwise the sets lie within the groups, and only the evaluations are summed over them.
+func (d Declared) WholeGroups(kind choirv1.RoundKind, round uint64) bool {
+	return d.FixedGroups || d.onlyFigures(kind, round)
 }
 
 // Check refuses the first setting that needs what the family or the protection does not offer.

@@ -7,8 +7,8 @@
 //	}
 //	done := rule.Ends(judge, curve, worse)
 //
-// Coordinators replay Better and Ends from their logs. So both compute in integers, and their
-// results for given points must never change.
+// Coordinators replay Better, Compare and Ends from their logs. So all compute in integers, and
+// their results for given points must never change.
 package stopping
 
 import (
@@ -33,6 +33,9 @@ type Point struct {
 	Values          []int64 // the task's figures in millionths
 	Loss            int64   // mean, in millionths
 	Rarest          int64   // examples of the rarer answer of a yes-or-no label; 0 if unknown
+
+	// in a masked job: the fixed sets whose evaluations it sums, by their first nodes
+	Sets map[string]SetLoss `json:",omitempty"`
 }
 
 // PointOf returns the point of a sum of evaluations, with the figures that follow from it.
@@ -42,7 +45,7 @@ func PointOf(round uint64, nodes int64, e *model.Evaluation, values []int64) Poi
 		yes, no = yes+e.Positives[i], no+e.Negatives[i]
 	}
 	return Point{round, nodes, e.Examples, values, e.Loss / max(e.Examples, 1) * 1e6 >> 20,
-		min(yes, no)}
+		min(yes, no), nil}
 }
 
 // Better reports whether a's model is better than b's. With MinGain the loss decides if the first

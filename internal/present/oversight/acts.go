@@ -124,6 +124,8 @@ func describeControl(r *audit.JobControlled) string {
 		return fmt.Sprintf("continued job %s; extra rounds: %d", r.Job, r.Rounds)
 	case "keep":
 		return fmt.Sprintf("changed how many models job %s keeps", r.Job)
+	case audit.ActionRegroup:
+		return "regrouped job " + r.Job
 	case "stop":
 		return "stopped job " + r.Job
 	}

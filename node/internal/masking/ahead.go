@@ -26,12 +26,15 @@ type ahead struct {
 	ready chan joined   // unbuffered
 	done  chan struct{} // closed when the goroutine has no secrets left
 	err   error         // why it handed nothing on; valid after done
+
+	validates bool // see Work
 }
 
 // joined is a node that has opened the boxes of its group's sharers.
 type joined struct {
 	node    *secagg.Node
 	sharers secagg.Set
+	set     secagg.Set // that coordinators name for its evaluation; 0: none
 }
 
 // announcement is what a node's peers know of its update.
@@ -49,7 +52,8 @@ func (all *Sessions) prepareNext(w *Work) {
 	}
 	c := all.config(w)
 	c.Work, c.Ahead = jobspec.AheadDigest(t, t.Next), true
-	a := &ahead{key: t.Next, work: c.Work, ready: make(chan joined), done: make(chan struct{})}
+	a := &ahead{key: t.Next, work: c.Work, validates: w.Validates, ready: make(chan joined),
+		done: make(chan struct{})}
 	all.spawnAhead(a, func(ctx context.Context) error { return all.runAhead(ctx, a, t.Key, c) })
 }
 
@@ -113,9 +117,10 @@ func (all *Sessions) runAhead(
 	expiry := time.AfterFunc(math.MaxInt64, func() { all.drop(a) }) // the cut may take hours
 	defer expiry.Stop()
 	step := choirv1.Step_STEP_KEYS
-	j, err := all.join(c, func(message []byte) ([]byte, error) {
+	j, err := all.join(c, func(message []byte) (*choirv1.ExchangeReply, error) {
 		reply, err := all.deps.Exchange(ctx,
-			&choirv1.ExchangeRequest{Key: during, Step: step, Message: message, Ahead: true})
+			&choirv1.ExchangeRequest{Key: during, Step: step, Message: message, Ahead: true,
+				Validates: a.validates && step == choirv1.Step_STEP_KEYS})
 		expiry.Reset(keepAhead)
 		switch step++; {
 		case err != nil:
@@ -125,7 +130,7 @@ func (all *Sessions) runAhead(
 		case reply.Step != step:
 			return nil, &Refusal{fmt.Errorf("it was asked ahead for step %s", StepName(reply.Step))}
 		}
-		return reply.Question, nil
+		return reply, nil
 	})
 	if _, blames := errors.AsType[*secagg.Fault](err); blames { // boxes come only from an open round
 		all.report(a.key, err)

@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"choir.example/internal/canon"
-	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/shred"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
@@ -27,31 +25,26 @@ type answer struct {
 	prepared *secagg.Prepared
 }
 
-// sumOf says what a task's sum is of. With fixed groups all sums of a job count as the same.
-// Otherwise each run of a recurring job counts anew, as a new job would: if its model had not
+// sumOf says what a group's sum is of. With fixed sets all sums of a job's figures count as the
+// same. Otherwise each run of a recurring job counts anew, as a new job would: if its model had not
 // changed, one absent node would end the job.
-func sumOf(t *choirv1.Task, d jobspec.Declared, survivors []ed25519.PublicKey) (s sum) {
-	var w canon.Writer
+func sumOf(work *Work, survivors []ed25519.PublicKey) sum {
+	t, d := work.Task, work.Declared
 	switch {
-	case d.FixedGroups:
-		w.String("all rounds")
-	case d.Repeats(t.Kind, t.Key.Round):
-		w.Int(int64(t.Kind))
-		if t.Job.EveryMs > 0 {
-			w.Uint(t.Key.Round)
-		}
-		for _, id := range append([][]byte{t.Model, t.Statistics}, t.Candidates...) {
-			w.Bytes(id)
-		}
-	default:
+	case d.FixedGroups || work.Grouping > 0 && d.WholeGroups(t.Kind, t.Key.Round):
+		return sum{figures(work.Grouping), digestOf(survivors)}
+	case !d.Repeats(t.Kind, t.Key.Round):
 		return sum{}
 	}
-	keys := make([]string, len(survivors))
-	for i, key := range survivors {
-		keys[i] = string(key)
+	var w canon.Writer
+	w.Int(int64(t.Kind))
+	if t.Job.EveryMs > 0 {
+		w.Uint(t.Key.Round)
 	}
-	slices.Sort(keys)
-	return sum{of: sha256.Sum256(w.Buf), survivors: sha256.Sum256([]byte(strings.Join(keys, "")))}
+	for _, id := range append([][]byte{t.Model, t.Statistics}, t.Candidates...) {
+		w.Bytes(id)
+	}
+	return sum{sha256.Sum256(w.Buf), digestOf(survivors)}
 }
 
 // encode returns secret bytes.

@@ -188,10 +188,20 @@ func (u used) allows(round uint64, s sum) error {
 		return &UsedError{fmt.Sprintf("it has helped to unmask round %d, and takes part only in later "+
 			"ones", u.round)}
 	}
-	if slices.ContainsFunc(u.sums, func(o sum) bool { return o.of == s.of && o != s }) {
-		return &UsedError{"it has helped to unmask these numbers for another set of nodes"}
+	return u.allowsSum(s)
+}
+
+// with adds a sum that would repeat, and forgets the oldest of too many. It forgets no fixed set.
+func (u used) with(s sum) used {
+	if s.of == [32]byte{} || slices.Contains(u.sums, s) {
+		return u
 	}
-	return nil
+	if i := slices.IndexFunc(u.sums, func(o sum) bool { return !o.isSet() }); i >= 0 &&
+		len(u.sums) >= maxSums {
+		u.sums = slices.Delete(u.sums, i, i+1)
+	}
+	u.sums = append(u.sums, s)
+	return u
 }
 
 // errNotRecorded says that use may succeed later.
@@ -207,18 +217,20 @@ func (r *Records) use(a *answer) error {
 	if err := u.allows(a.key.Round, a.sum); err != nil {
 		return err
 	}
-	if a.sum.of != [32]byte{} && !slices.Contains(u.sums, a.sum) {
-		u.sums = append(u.sums[max(0, len(u.sums)-maxSums+1):], a.sum)
-	}
+	u.round, u.answer, u.model = a.key.Round, digest, a.model
+	return r.saveUsed(a.key.Job, u.with(a.sum))
+}
+
+func (r *Records) saveUsed(job string, u used) error {
 	var w canon.Writer
-	w.Uint(a.key.Round)
-	w.Fixed(digest[:])
-	w.Bytes(a.model)
+	w.Uint(u.round)
+	w.Fixed(u.answer[:])
+	w.Bytes(u.model)
 	w.Uint(uint64(len(u.sums)))
 	for _, s := range u.sums {
 		s.write(&w)
 	}
-	if err := r.save(r.path(a.key.Job, usedFile), w.Buf); err != nil {
+	if err := r.save(r.path(job, usedFile), w.Buf); err != nil {
 		return fmt.Errorf("%w: %w", errNotRecorded, err)
 	}
 	return nil

@@ -27,11 +27,14 @@ type Work struct {
 	MaxShare   float64          // the owner's bound on its share of the sum; 0: none
 	Weight     uint64
 	Evaluated  bool
-	Withheld   bool  // whether its evaluations were cleared for this round only
-	Bytes      int64 // of the update and its payload
-	Rows       Rows  // nil if the update may outlive them
-	// Mask masks the update and saves the payload. It is called once at most.
-	Mask func(n *secagg.Node, sharers secagg.Set) error
+	Withheld   bool   // whether its evaluations were cleared for this round only
+	Validates  bool   // whether it has evaluations for a fixed set
+	Grouping   uint64 // see Sessions.Grouping
+	Bytes      int64  // of the update and its payload
+	Rows       Rows   // nil if the update may outlive them
+	// Mask masks the update and saves the payload. It is called once at most. set is the one for
+	// its evaluation; 0 stands for none.
+	Mask func(n *secagg.Node, sharers, set secagg.Set) error
 }
 
 // Rows are what an update was computed from.
@@ -135,7 +138,7 @@ func (s *session) mask(ctx context.Context, w *Work) (*secagg.Node, error) {
 		return j.node, w.Rows.Err()
 	}
 	s.all.prepareNext(w)
-	err = w.Mask(j.node, j.sharers)
+	err = w.Mask(j.node, j.sharers, s.ownSet(j, w))
 	s.masked = err == nil
 	return j.node, cmp.Or(err, ctx.Err())
 }
@@ -144,12 +147,15 @@ func (s *session) join(ctx context.Context, w *Work) (joined, error) {
 	if s.ahead != nil {
 		return s.adopt(ctx, w)
 	}
-	return s.all.join(s.all.config(w), func(m []byte) ([]byte, error) { return s.ask(ctx, m) })
+	return s.all.join(s.all.config(w), func(m []byte) (*choirv1.ExchangeReply, error) {
+		return s.exchange(ctx, m, w.Validates && s.step == choirv1.Step_STEP_KEYS)
+	})
 }
 
-// join takes the steps keys and shares with fresh secrets. ask returns the question that follows a
-// message.
-func (all *Sessions) join(c secagg.Config, ask func([]byte) ([]byte, error)) (_ joined, err error) {
+// join takes the steps keys and shares with fresh secrets. ask returns the reply to a message.
+func (all *Sessions) join(
+	c secagg.Config, ask func([]byte) (*choirv1.ExchangeReply, error),
+) (_ joined, err error) {
 	node, err := secagg.NewNode(c, all.deps.Rand)
 	if err != nil {
 		return joined{}, err
@@ -163,7 +169,7 @@ func (all *Sessions) join(c secagg.Config, ask func([]byte) ([]byte, error)) (_ 
 	if err != nil {
 		return joined{}, err
 	}
-	shares, err := node.Share(group)
+	shares, err := node.Share(group.Question)
 	if err != nil {
 		return joined{}, &Refusal{fmt.Errorf("it refuses its group: %w", err)}
 	}
@@ -171,11 +177,11 @@ func (all *Sessions) join(c secagg.Config, ask func([]byte) ([]byte, error)) (_ 
 	if err != nil {
 		return joined{}, err
 	}
-	sharers, err := node.Open(boxes)
+	sharers, err := node.Open(boxes.Question)
 	if err != nil {
 		return joined{}, &Refusal{fmt.Errorf("it refuses its peers' shares: %w", err)}
 	}
-	return joined{node, sharers}, nil
+	return joined{node, sharers, secagg.Set(boxes.Set)}, nil
 }
 
 // prepare saves the answer for one set of survivors. The node's other secrets are gone afterwards.
@@ -187,7 +193,7 @@ func (s *session) prepare(node *secagg.Node, w *Work, survivors []byte) error {
 	if err != nil {
 		return &Refusal{fmt.Errorf("it refuses the survivors: %w", err)}
 	}
-	s.answer = &answer{key: s.key, sum: sumOf(w.Task, w.Declared, p.Survivors()), model: w.Task.Model,
+	s.answer = &answer{key: s.key, sum: sumOf(w, p.Survivors()), model: w.Task.Model,
 		to: w.Recipients, prepared: p}
 	return s.all.deps.Records.saveAnswer(s.answer)
 }
@@ -248,8 +254,16 @@ var errCounted = errors.New("the round has counted the update")
 
 // ask sends the present step's message, enters the next step, and returns its question.
 func (s *session) ask(ctx context.Context, message []byte) ([]byte, error) {
+	reply, err := s.exchange(ctx, message, false)
+	return reply.GetQuestion(), err
+}
+
+// exchange is ask with the whole reply.
+func (s *session) exchange(
+	ctx context.Context, message []byte, validates bool,
+) (*choirv1.ExchangeReply, error) {
 	reply, err := s.all.deps.Exchange(ctx,
-		&choirv1.ExchangeRequest{Key: s.key, Step: s.step, Message: message})
+		&choirv1.ExchangeRequest{Key: s.key, Step: s.step, Message: message, Validates: validates})
 	switch {
 	case err != nil:
 		return nil, err
@@ -261,7 +275,7 @@ func (s *session) ask(ctx context.Context, message []byte) ([]byte, error) {
 		return nil, &Refusal{fmt.Errorf("it was asked for step %s after step %s", StepName(reply.Step),
 			StepName(s.step))}
 	}
-	return reply.Question, s.enter(ctx, reply.Step)
+	return reply, s.enter(ctx, reply.Step)
 }
 
 func (s *session) enter(ctx context.Context, step choirv1.Step) error {

@@ -22,6 +22,7 @@ import (
 	"slices"
 	"sync"
 
+	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -38,6 +39,8 @@ type Deps struct {
 	Records *Records
 	// Exchange sends a step's message until the round is over or asks for another step.
 	Exchange func(context.Context, *choirv1.ExchangeRequest) (*choirv1.ExchangeReply, error)
+	// Committed returns the record of a proof, if a majority of the coordinators signed a log with it.
+	Committed func(ctx context.Context, proof []byte) (audit.Record, error)
 	// Step is called when a step begins, before the session does anything for it. An error ends the
 	// session.
 	Step func(*choirv1.RoundKey, choirv1.Step) error

@@ -27,3 +27,11 @@ func checkShare(sum weight.Sum, bound float64) error {
 	return &Refusal{fmt.Errorf("it could be %d %% of the sum, and its owner's policy has "+
 		"max_share: %v; the job needs %s", weight.Percent(sum.Share()), bound, cure)}
 }
+
+// sumInSet returns the sum of the node's set, which has all its members or does not open.
+func (w *Work) sumInSet(j joined) weight.Sum {
+	g := j.node.Group()
+	sum := encoding.SumOf(g, j.set, w.Weight, w.Task.Job.WeightCap)
+	sum.Honest = j.set.Len() - 1 - max(w.Declared.Masks.Colluders, w.Owner.Colluders)
+	return sum
+}

@@ -65,11 +65,14 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	if err := w.Sessions.Admit(t.Key); err != nil {
 		return err
 	}
+	if work.Grouping, err = w.Sessions.Grouping(ctx, t.Task); err != nil {
+		return err
+	}
 	if err := secagg.SelfTest(encoding.Cipher(s.Masks())); err != nil {
 		return &masking.Refusal{Err: err}
 	}
 	return w.Trainer.Work(ctx, t, func(u *fedavg.Update, _ encoding.Encoding) error {
-		if t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN &&
+		if work.Grouping == 0 && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN &&
 			w.Trainer.Records.Measured(t.Job.Name, t.Model) {
 			clear(u.Evaluations) // after a void round the same numbers would enter a second sum
 			work.Withheld = true
@@ -79,13 +82,16 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 		if err != nil {
 			return err
 		}
+		if work.Grouping > 0 {
+			w.forSets(t, u, &round, &work)
+		}
 		held, err := round.Hold(u, training.NodeSeed(t.Task, w.Trainer.Name))
 		if err != nil {
 			return err
 		}
 		work.Weight, work.Evaluated = held.Weight(), held.Evaluated()
-		work.Mask = func(node *secagg.Node, sharers secagg.Set) error {
-			payload, err := held.Encode(h, node, sharers)
+		work.Mask = func(node *secagg.Node, sharers, set secagg.Set) error {
+			payload, err := held.EncodeIn(h, node, sharers, set)
 			if err != nil {
 				return err
 			}
@@ -104,6 +110,16 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 		w.Sessions.Begin(work)
 		return nil
 	})
+}
+
+// forSets prepares an update of a job that sums its figures over fixed sets.
+func (w *Worker) forSets(t training.Task, u *fedavg.Update, r *encoding.Round, work *masking.Work) {
+	r.Apart = !t.Spec.Declared.WholeGroups(t.Kind, t.Key.Round)
+	if len(u.Evaluations) > 0 {
+		work.Validates = u.Evaluations[0].Examples > 0
+	} else if rows := w.Trainer.Source(); rows != nil {
+		work.Validates = rows.Count(store.Validation) > 0
+	}
 }
 
 // SessionEnded records how a session ended, and returns the decline that coordinators must hear.

@@ -291,6 +291,8 @@ func (r *reader) readJob(record audit.Record) {
 		switch x.Action {
 		case "delete":
 			r.addInside(&r.Deleted, "job %s and the models of its rounds", x.Job)
+		case audit.ActionRegroup:
+			r.add(&r.job(x.Job).Events, "regrouped: its sums before and after can be subtracted")
 		case "continue":
 			r.add(&r.job(x.Job).Events, "continued; extra rounds: %d", x.Rounds)
 		}

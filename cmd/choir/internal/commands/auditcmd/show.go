@@ -119,12 +119,32 @@ func readableRecord(r audit.Record, m *auditreport.Masking) map[string]any {
 	case *audit.GroupsFixed:
 		delete(out, "groupOf")
 		out["members"] = m.Members
+		nameSets(out, r.Sets, func(i int) []string { return m.Members[i] })
+		if !r.InSets {
+			delete(out, "inSets")
+			delete(out, "whole")
+		}
+	case *audit.GroupsCounted:
+		nameSets(out, r.Sets, func(i int) []string { return m.Members[r.Groups[i]-1] })
 	case *audit.SharersFixed:
 		out["sharers"] = named(r.Sharers)
 	case *audit.GroupsConfirmed:
 		out["survivors"] = named(r.Survivors)
 	}
 	return out
+}
+
+// nameSets replaces the sets within a record's groups by one list of their members' names.
+func nameSets(out map[string]any, sets [][]uint64, members func(group int) []string) {
+	var names [][]string
+	for i, within := range sets {
+		for _, set := range within {
+			names = append(names, groups.Names(members(i), set))
+		}
+	}
+	if out["sets"] = names; names == nil {
+		delete(out, "sets")
+	}
 }
 
 // readableFields prepares a record for output: digests in hex, names in lower case, kinds by name,

@@ -1,0 +1,72 @@
+package audit
+
+import (
+	"strings"
+	"testing"
+)
+
+// inSets turns maskedStory into that of a network. The statistics fix the sets abc and efg, and
+// round 2 has the evaluation of abc.
+func inSets(s *tale) {
+	nth[*JobTerms](s, 0).FixedGroups = false
+	for i := range 3 {
+		g := nth[*GroupsFixed](s, i)
+		if g.InSets, g.Whole = true, i == 0; i > 0 {
+			g.Sets = [][]uint64{{7}, {7}}
+		}
+	}
+	nth[*GroupsCounted](s, 1).Sets, nth[*RoundClosed](s, 1).EvalExamples = [][]uint64{{7}}, 9
+}
+
+func TestForgedSets(t *testing.T) {
+	last := func(s *tale) *GroupsFixed { return nth[*GroupsFixed](s, 2) }
+	withD := func(set uint64) func(*tale) {
+		return func(s *tale) {
+			last(s).GroupOf[3], last(s).Sets[0][0] = 1, set
+			nth[*SharersFixed](s, 2).Sharers[0] = 15
+		}
+	}
+	regroup := func(s *tale) {
+		s.insertBefore(nth[*RoundOpened](s, 2), &JobControlled{Job: "j", Action: "regroup", Spec: dig(1)})
+	}
+	f := found(t, 1, "a")
+	for _, c := range []forgery{
+		{"nothing", func(*tale) {}, ""},
+		{"a group that is more than its set", withD(7), ""},
+		{"a set that grows", withD(15), "changes a fixed set"},
+		{"a set with another member", withD(11), "changes a fixed set"},
+		{"a regrouping", func(s *tale) {
+			withD(15)(s)
+			regroup(s)
+			nth[*GroupsCounted](s, 1).Sets, nth[*RoundClosed](s, 1).EvalExamples = nil, 0
+		}, ""},
+		{"a regrouping before any round", func(s *tale) {
+			s.insertBefore(nth[*RoundOpened](s, 0), &JobControlled{Job: "j", Action: "regroup", Spec: dig(1)})
+		}, "not possible at that time"},
+		{"an incomplete set", func(s *tale) {
+			withD(15)(s)
+			regroup(s)
+			nth[*GroupsCounted](s, 1).Sets[0][0] = 15
+		}, "of no whole set"},
+		{"a part of a set", func(s *tale) { nth[*GroupsCounted](s, 1).Sets[0][0] = 3 }, "of no whole set"},
+		{"an evaluation of nobody", func(s *tale) { nth[*GroupsCounted](s, 1).Sets = nil },
+			"an evaluation of no whole set"},
+		{"a set of two", func(s *tale) { last(s).Sets[0][0] = 3 }, "fewer than 3"},
+		{"one set twice", func(s *tale) { last(s).Sets[0] = []uint64{7, 7} }, "overlaps"},
+		{"sets of one group only", func(s *tale) { last(s).Sets = last(s).Sets[:1] }, "want 2"},
+		{"a round without sets", func(s *tale) { last(s).InSets, last(s).Sets = false, nil },
+			"the round has none"},
+		{"statistics of a large group", func(s *tale) {
+			g := nth[*GroupsFixed](s, 0)
+			g.Whole, g.Sets = false, [][]uint64{nil, nil}
+		}, "must be fixed sets"},
+	} {
+		s := f.maskedStory()
+		inSets(s)
+		c.change(s)
+		_, err := replay(encoded(s.records))
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: %v, want %q", c.name, err, c.want)
+		}
+	}
+}

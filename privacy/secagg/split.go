@@ -1,0 +1,223 @@
+package secagg
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// Sets says how a round treats the fixed sets of its job. New sets are as small as the terms of job
+// and owners allow, so that an absence breaks few.
+type Sets struct {
+	Fixed [][]string // names of the members of the sets so far
+	// Former has the sets before a regrouping. Those that are complete form again, because each
+	// set that changes gives a difference of sums.
+	Former [][]string
+	// Whole makes each group a set. Otherwise groups are as large as ever, and hold sets for their
+	// second inputs.
+	Whole bool
+}
+
+// Arrange is the function Arrange for a job with fixed sets. Unless they are Whole, it also returns
+// the sets within each group: fixed ones that are complete, and new ones of nodes that validate.
+func (s Sets) Arrange(
+	job string, work [32]byte, t Terms, nodes []*Announcement,
+) (_ *Roster, within [][]Set, _ []LeftOut) {
+	a := arrangement{terms: t}
+	free := a.admit(job, nodes)
+	for _, mates := range complete(byName(free), s.Former) {
+		for _, c := range mates {
+			c.former = mates
+		}
+	}
+	if s.Whole {
+		free = a.keepFixed(free, s.Fixed)
+		fixed := len(a.groups)
+		a.place(free)
+		formed := slices.Clone(a.groups[fixed:])
+		a.groups = a.groups[:fixed]
+		for _, d := range formed {
+			a.groups = append(a.groups, d.divide()...)
+		}
+		return a.roster(work), nil, a.left
+	}
+	loose := tie(free, s.Fixed)
+	a.place(free)
+	roster := a.roster(work)
+	for _, d := range a.groups {
+		within = append(within, d.sets(roster, loose))
+	}
+	return roster, within, a.left
+}
+
+// tie marks the members of the fixed sets that are complete and validate. It returns the nodes that
+// validate and belong to no set.
+func tie(all []*candidate, fixed [][]string) (loose map[string]*candidate) {
+	loose = byName(all)
+	maps.DeleteFunc(loose, func(_ string, c *candidate) bool { return !c.Validates })
+	for _, mates := range complete(loose, fixed) {
+		for _, c := range mates {
+			c.mates = mates
+		}
+	}
+	return loose
+}
+
+func byName(all []*candidate) map[string]*candidate {
+	nodes := make(map[string]*candidate, len(all))
+	for _, c := range all {
+		nodes[c.Name] = c
+	}
+	return nodes
+}
+
+// complete returns the sets whose members are all there. It removes the members of all sets from
+// the nodes.
+func complete(nodes map[string]*candidate, sets [][]string) (whole [][]*candidate) {
+	for _, names := range sets {
+		var mates []*candidate
+		for _, name := range names {
+			if c := nodes[name]; c != nil {
+				mates = append(mates, c)
+				delete(nodes, name)
+			}
+		}
+		if len(mates) == len(names) {
+			whole = append(whole, mates)
+		}
+	}
+	return whole
+}
+
+// together moves the members of each tied set to the place of its first.
+func together(nodes []*candidate) []*candidate {
+	rank := make(map[*candidate]int, len(nodes))
+	for i, c := range slices.Backward(nodes) {
+		rank[c.leader()] = i
+	}
+	return slices.SortedStableFunc(slices.Values(nodes),
+		func(x, y *candidate) int { return cmp.Compare(rank[x.leader()], rank[y.leader()]) })
+}
+
+// leader is the same for the members of a tied or former set, and differs for all other nodes.
+func (c *candidate) leader() *candidate {
+	switch {
+	case c.mates != nil:
+		return c.mates[0]
+	case c.former != nil:
+		return c.former[0]
+	}
+	return c
+}
+
+// between moves the end of a group that begins at from, so that it parts no tied set.
+func between(nodes []*candidate, from, end int) int {
+	parts := func(i int) bool { return i < len(nodes) && nodes[i].leader() == nodes[i-1].leader() }
+	end = min(end, from+MaxGroup)
+	for end > from && parts(end) {
+		end--
+	}
+	return end
+}
+
+// sets returns the tied sets that lie within a group, and new ones of its loose members.
+func (d *draft) sets(r *Roster, loose map[string]*candidate) (all []Set) {
+	setOf := func(members []*candidate) (s Set) {
+		for _, c := range members {
+			if _, i, _ := r.Find(c.Name); slices.Contains(d.members, c) {
+				s = s.With(i)
+			}
+		}
+		return s
+	}
+	var free []*candidate
+	for _, c := range d.members {
+		if c.mates != nil && c == c.leader() && setOf(c.mates).Len() == len(c.mates) {
+			all = append(all, setOf(c.mates))
+		} else if loose[c.Name] != nil {
+			free = append(free, c)
+		}
+	}
+	formed, _ := split(d.job, free)
+	for _, set := range formed {
+		all = append(all, setOf(set.members))
+	}
+	return all
+}
+
+// divide splits a group into sets. It stays as it is if some member would have none.
+func (d *draft) divide() []*draft {
+	sets, rest := split(d.job, d.members)
+	if len(rest) > 0 {
+		return []*draft{d}
+	}
+	return sets
+}
+
+// split forms the smallest sets that meet the terms, and adds the remaining nodes to them if it
+// can. One node that does not validate costs a set its evaluations, so such nodes come last.
+func split(t Terms, nodes []*candidate) (sets []*draft, rest []*candidate) {
+	nodes = slices.SortedStableFunc(slices.Values(nodes),
+		func(x, y *candidate) int { return int(flag(y.Validates)) - int(flag(x.Validates)) })
+	sets, nodes = formAgain(t, nodes)
+	for len(nodes) > 0 {
+		d, others := grow(t, nodes)
+		if d == nil {
+			rest, nodes = append(rest, nodes[0]), nodes[1:]
+		} else {
+			sets, nodes = append(sets, d), others
+		}
+	}
+	return sets, slices.DeleteFunc(rest, func(c *candidate) bool { return enlarge(sets, c) })
+}
+
+// formAgain returns the former sets among the nodes that still meet the terms, and the other nodes.
+func formAgain(t Terms, nodes []*candidate) (sets []*draft, others []*candidate) {
+	others = slices.Clone(nodes)
+	for _, first := range nodes {
+		if first.former == nil || first != first.former[0] {
+			continue
+		}
+		d := &draft{job: t}
+		for _, c := range first.former {
+			if slices.Contains(nodes, c) {
+				d.add(c)
+			}
+		}
+		if len(d.members) == len(first.former) && d.spare() >= 0 {
+			sets = append(sets, d)
+			others = slices.DeleteFunc(others, func(c *candidate) bool { return c.leader() == first })
+		}
+	}
+	return sets, others
+}
+
+// grow adds to the first node those that suit it best, until they meet the terms. It returns nil if
+// they never do.
+func grow(t Terms, nodes []*candidate) (d *draft, others []*candidate) {
+	d, others = &draft{job: t}, slices.Clone(nodes[1:])
+	for d.add(nodes[0]); d.spare() < 0; {
+		if len(others) == 0 {
+			return nil, nil
+		}
+		best := slices.MaxFunc(others,
+			func(x, y *candidate) int { return cmp.Compare(d.spareWith(x), d.spareWith(y)) })
+		d.add(best)
+		others = slices.DeleteFunc(others, func(c *candidate) bool { return c == best })
+	}
+	return d, others
+}
+
+// enlarge adds a node to a set that can take it: to the last, or if it validates, to the smallest.
+func enlarge(sets []*draft, c *candidate) bool {
+	var best *draft
+	for _, d := range slices.Backward(sets) {
+		if d.spareWith(c) >= 0 && (best == nil || c.Validates && len(d.members) < len(best.members)) {
+			best = d
+		}
+	}
+	if best != nil {
+		best.add(c)
+	}
+	return best != nil
+}

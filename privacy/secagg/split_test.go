@@ -1,0 +1,117 @@
+package secagg
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
+
+// sets returns the names in the groups or sets that a fleet forms without some nodes. Each member
+// must accept its own.
+func (f fleet) sets(t *testing.T, s Sets, job Terms, absent ...int) (all [][]string) {
+	t.Helper()
+	var nodes []*Announcement
+	for i, a := range f.announce() {
+		if a.Validates = true; !slices.Contains(absent, i) {
+			nodes = append(nodes, a)
+		}
+	}
+	roster, within, _ := s.Arrange("job", someWork, job, nodes)
+	for i, g := range roster.Groups {
+		sets := []Set{g.all()}
+		if !s.Whole {
+			sets = within[i]
+		}
+		for _, set := range sets {
+			var members []Member
+			var names []string
+			for k := range set.All() {
+				members, names = append(members, g.Members[k]), append(names, g.Members[k].Name)
+			}
+			for k, m := range members {
+				if own := f[int(m.Key[1])|int(m.Key[2])<<8].of(members, k); job.join(own).least() > len(names) {
+					t.Errorf("%s refuses the set %v", m.Name, names)
+				}
+			}
+			all = append(all, names)
+		}
+	}
+	slices.SortFunc(all, slices.Compare)
+	return all
+}
+
+func sizesOf(sets [][]string) string {
+	var sizes []int
+	for _, set := range sets {
+		sizes = append(sizes, len(set))
+	}
+	slices.Sort(sizes)
+	return fmt.Sprint(sizes)
+}
+
+func TestSetsAreSmallAndHonourDemands(t *testing.T) {
+	for _, c := range []struct {
+		fleet fleet
+		job   Terms
+		want  string
+	}{
+		{make(fleet, 3), usual, "[3]"},
+		{make(fleet, 5), usual, "[5]"},
+		{make(fleet, 11), usual, "[3 4 4]"},
+		{make(fleet, 11), Terms{4, 1}, "[5 6]"},
+		{make(fleet, 9).circle(0, 6), usual, "[3 3 3]"},
+		{make(fleet, 7).circle(0, 6), usual, "[3 4]"},
+	} {
+		for _, whole := range []bool{true, false} {
+			if got := sizesOf(c.fleet.sets(t, Sets{Whole: whole}, c.job)); got != c.want {
+				t.Errorf("%d nodes, %v, whole %v: sets of %s, want %s", len(c.fleet), c.job, whole, got, c.want)
+			}
+		}
+	}
+	strict := make(fleet, 12).with(4, Demand{Terms: Terms{5, 1}})
+	if got := slices.Concat(strict.sets(t, Sets{Whole: true}, usual)...); len(got) != 12 {
+		t.Errorf("with one strict owner only %v have a set", got)
+	}
+}
+
+// However absences move the borders of large groups, they cost only the absent nodes' sets.
+func TestAnAbsenceBreaksOnlyItsSet(t *testing.T) {
+	f := make(fleet, 200)
+	fixed := f.sets(t, Sets{Whole: true}, usual)
+	for _, absent := range [][]int{nil, {7}, span(0, 10), span(50, 120)} {
+		want := slices.DeleteFunc(slices.Clone(fixed), func(set []string) bool {
+			return slices.ContainsFunc(absent, func(i int) bool { return slices.Contains(set, name(i)) })
+		})
+		for _, whole := range []bool{true, false} {
+			got := f.sets(t, Sets{Fixed: fixed, Whole: whole}, usual, absent...)
+			if !slices.EqualFunc(got, want, slices.Equal) {
+				t.Errorf("without %v, whole %v: %d sets, want %d", absent, whole, len(got), len(want))
+			}
+		}
+	}
+}
+
+func TestNewcomersChangeNoSet(t *testing.T) {
+	fixed := make(fleet, 6).sets(t, Sets{}, usual)
+	for nodes, want := range map[int]string{8: "[3 3]", 10: "[3 3 4]"} {
+		got := make(fleet, nodes).sets(t, Sets{Fixed: fixed}, usual)
+		if sizesOf(got) != want || !slices.EqualFunc(got[:2], fixed, slices.Equal) {
+			t.Errorf("%d nodes form %v after %v", nodes, got, fixed)
+		}
+	}
+}
+
+// The two nodes that lost their third join other sets. No further set changes.
+func TestRegroupingKeepsWholeSets(t *testing.T) {
+	f := make(fleet, 30)
+	former := f.sets(t, Sets{Whole: true}, usual)
+	for _, whole := range []bool{true, false} {
+		now := f.sets(t, Sets{Former: former, Whole: whole}, usual, 4)
+		changed := slices.DeleteFunc(slices.Clone(now), func(set []string) bool {
+			return slices.ContainsFunc(former, func(o []string) bool { return slices.Equal(o, set) })
+		})
+		if len(now) != 9 || sizesOf(changed) != "[4 4]" {
+			t.Errorf("whole %v: %d sets, of which %v are new", whole, len(now), changed)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package federation
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/fedavg"
+	"choir.example/internal/testutil/slow"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+func publishing(_ *fedavg.Settings, spec *choirv1.JobSpec) { spec.Publish = "" }
+
+// evaluated lists the updates and the evaluated rows of each closed round. A shop has 20 such rows.
+func (s *shops) evaluated() string {
+	var all []string
+	for _, record := range s.records() {
+		if r, ok := record.(*audit.RoundClosed); ok {
+			all = append(all, fmt.Sprintf("%d:%d", r.Count, r.EvalExamples))
+		}
+	}
+	return strings.Join(all, " ")
+}
+
+// A node vanishes after it has dealt its shares. Its peers' updates count, but of the evaluations
+// only those of the other sets.
+func TestGuardADropOutCostsOnlyItsSetsEvaluation(t *testing.T) {
+	withShops(t, 1, 1, 9, func(s *shops) {
+		s.stopAt(moment{far, "job", 2, "input"}, true)
+		s.submitMasked("job", 3, publishing)
+		job := s.ended("job", "finished")
+		if got, want := s.evaluated(), "9:0 9:180 8:120 8:120 6:120"; got != want {
+			s.t.Errorf("updates and rows %s, want %s\n%s", got, want, describe(job))
+		}
+		s.serves(NodeName(1), 1, time.Minute)
+		s.restart(far, false, 0)
+	})
+}
+
+// Four nodes are one set. Without one of them the job trains on, does not take the lack of figures
+// for a lack of gain, and waits with its release until a person regroups it.
+func TestGuardAJobNeverRegroupsItself(t *testing.T) {
+	withShops(t, 1, 1, 4, func(s *shops) {
+		s.stopAt(moment{far, "job", 2, "input"}, false)
+		s.submitMasked("job", 5, func(_ *fedavg.Settings, spec *choirv1.JobSpec) {
+			spec.Publish, spec.Patience, spec.MinGainPpm = "", 1, 1000
+		})
+		s.until("the job waits", 10*time.Minute,
+			func() bool { return strings.Contains(s.job("job").Reason, "choir job regroup job") })
+		time.Sleep(time.Minute)
+		job := s.job("job")
+		for _, text := range []string{job.Reason, strings.Join(job.Notes, "\n")} {
+			if !strings.Contains(text, far) || !strings.Contains(text, "choir job regroup job") {
+				s.t.Errorf("the status says %q", text)
+			}
+		}
+		if got, want := s.evaluated(), "4:0 4:80 3:0 3:0 3:0 3:0"; got != want {
+			s.t.Errorf("updates and rows %s, want %s\n%s", got, want, describe(job))
+		}
+		s.restart(NodeName(1), false, 0)
+		_, err := s.Operator().ControlJob(s.t.Context(),
+			&choirv1.ControlJobRequest{Name: "job", Action: state.ActionRegroup})
+		s.must(err)
+		s.ended("job", "finished")
+		if got := s.evaluated(); !strings.HasSuffix(got, " 3:60") {
+			s.t.Errorf("after the regrouping: %s", got)
+		}
+		s.serves(NodeName(1), 1, time.Minute)
+		if r := last[*audit.JobControlled](s.records()); r.Action != audit.ActionRegroup {
+			s.t.Errorf("the log has %+v", r)
+		}
+		s.restart(far, false, 0)
+	})
+}
+
+// Sampled cohorts are made of whole sets, so every round has figures, and all nodes get their turn.
+func TestSampledCohortsEvaluate(t *testing.T) {
+	slow.Proof(t)
+	withShops(t, 1, 1, 15, func(s *shops) {
+		s.submitMasked("job", 12, func(_ *fedavg.Settings, spec *choirv1.JobSpec) {
+			spec.Publish, spec.Goal, spec.OverSelectionPercent = "", 6, 30
+		})
+		s.ended("job", "finished")
+		if got := s.evaluated(); strings.Count(got, ":0") != 1 { // the statistics
+			s.t.Errorf("updates and rows %s", got)
+		}
+		for _, name := range s.Nodes() {
+			if s.sent(name) == 0 {
+				s.t.Errorf("%s took no part", name)
+			}
+		}
+	})
+}
