@@ -133,7 +133,7 @@ func flipPages(t testing.TB, path string) {
 	write(t, path, string(b))
 }
 
-// A node with a damaged store does not start and says why. It never trains on half a store.
+// A node with a damaged store starts, and names the cure. It never trains on half a store.
 func TestTornStore(t *testing.T) {
 	slow.Proof(t)
 	t.Parallel()
@@ -144,9 +144,8 @@ func TestTornStore(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			s := stopped(t)
 			c.damage(t, s.path("n1", "store.db"))
-			p := s.again("n1")
-			s.fails(p, "store.db", "choir: error:")
-			t.Log(last(p.log.String(), 2))
+			s.again("n1")
+			s.says("n1", "choir data repair")
 		})
 	}
 }

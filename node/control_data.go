@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 
 	"choir.example/model/data"
 	"choir.example/node/inference"
@@ -53,6 +54,8 @@ func (n *Node) serveData(mux *http.ServeMux) {
 		mux.HandleFunc("POST"+at+"delete", jsonHandler(n.deleteImport))
 		mux.HandleFunc("POST"+at+"import", jsonHandler(n.takeImport))
 		mux.HandleFunc("POST"+at+"backup", n.giveBackup)
+		mux.HandleFunc("POST"+at+"backup-sound", n.giveBackup)
+		mux.HandleFunc("POST"+at+"repair", jsonHandler(n.repairTables))
 		mux.HandleFunc("POST"+at+"restore", jsonHandler(n.takeBackup))
 		mux.HandleFunc("POST"+at+"drop", jsonHandler(n.dropTable))
 	}
@@ -117,6 +120,17 @@ func (n *Node) dropTable(r *http.Request) (any, error) {
 	return n.server.DropTable(tableOf(r))
 }
 
+func (n *Node) repairTables(r *http.Request) (any, error) {
+	dryRun := r.URL.Query().Has("dry-run")
+	all, err := n.tables.Repair(r.Context(), tableOf(r), dryRun)
+	for _, one := range all {
+		if !dryRun && !one.Sound() && one.Failed == "" {
+			n.deps.Log.Warn("table repaired", "table", one.Table, "lost", one.Lost, "mended", one.Mended)
+		}
+	}
+	return all, err
+}
+
 // ordered decodes the first line of the body and returns the rest, the file. Callers must call
 // drain even if they refuse the file: the client reads no reply before it has sent everything.
 func ordered(r *http.Request, what any) (file *bufio.Reader, drain func(), err error) {
@@ -165,6 +179,9 @@ func readLabels(r io.Reader) ([]byte, error) {
 	return b, err
 }
 
+// lacksHeader precedes a backup without damaged blocks. Each of its values is a store.Loss in JSON.
+const lacksHeader = "Choir-Lacks"
+
 func (n *Node) giveBackup(w http.ResponseWriter, r *http.Request) {
 	var lock seal.Lock
 	_, _, err := ordered(r, &lock)
@@ -174,7 +191,15 @@ func (n *Node) giveBackup(w http.ResponseWriter, r *http.Request) {
 	}
 	defer n.eraser.Delay()()
 	out := &begun{w: w}
-	if err := n.tables.Backup(r.Context(), tableOf(r), out, lock); err != nil {
+	if strings.HasSuffix(r.URL.Path, "-sound") {
+		err = n.tables.BackupSound(r.Context(), tableOf(r), out, lock, func(l store.Loss) {
+			loss, _ := json.Marshal(l) // strings and numbers always encode
+			w.Header().Add(lacksHeader, string(loss))
+		})
+	} else {
+		err = n.tables.Backup(r.Context(), tableOf(r), out, lock)
+	}
+	if err != nil {
 		if out.yes {
 			n.deps.Log.Error("backup ended early", "error", err)
 			panic(http.ErrAbortHandler) // breaks the stream, so that the client notices

@@ -129,19 +129,63 @@ func (c *Controller) transfer(
 
 // Backup writes a backup of the store to w. See Store.Backup.
 func (c *Controller) Backup(ctx context.Context, w io.Writer, lock seal.Lock) error {
+	_, err := c.backup(ctx, "backup", w, lock)
+	return err
+}
+
+// BackupSound is Backup without the damaged blocks. It returns the rows that the backup lacks.
+func (c *Controller) BackupSound(
+	ctx context.Context, w io.Writer, lock seal.Lock,
+) ([]store.Loss, error) {
+	header, err := c.backup(ctx, "backup-sound", w, lock)
+	if err != nil {
+		return nil, err
+	}
+	var lacks []store.Loss
+	err = json.Unmarshal([]byte("["+strings.Join(header.Values(lacksHeader), ",")+"]"), &lacks)
+	return lacks, err
+}
+
+func (c *Controller) backup(
+	ctx context.Context, command string, w io.Writer, lock seal.Lock,
+) (http.Header, error) {
 	body, err := order(lock, http.NoBody)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	resp, err := c.send(ctx, http.MethodPost, c.path("backup"), body)
-	if err != nil {
-		return err
+	resp, err := c.send(ctx, http.MethodPost, c.path(command), body)
+	if errors.Is(err, io.EOF) { // the node broke the stream before its first bytes had left
+		return nil, c.backupStopped(ctx, err)
+	} else if err != nil {
+		return nil, err
 	}
 	defer resp.Body.Close()
 	if _, err := io.Copy(w, resp.Body); err != nil {
-		return fmt.Errorf("the backup stopped early; the node's log says why: %w", err)
+		return nil, c.backupStopped(ctx, err)
 	}
-	return nil
+	return resp.Header, nil
+}
+
+// backupStopped explains a backup that broke off. The node knows of damage once it has met it.
+func (c *Controller) backupStopped(ctx context.Context, err error) error {
+	tables, _ := c.Tables(ctx) // err says enough otherwise
+	for _, t := range tables {
+		if t.Damaged != "" && (c.table == "" || c.table == t.Name) {
+			return fmt.Errorf("the backup stopped early (%w): table %s: %s, and a backup with "+
+				"--skip-damaged leaves the rest out", err, t.Name, t.Damaged)
+		}
+	}
+	return fmt.Errorf("the backup stopped early; the node's log says why: %w", err)
+}
+
+// Repair repairs all tables, or the named one. See Tables.Repair.
+func (c *Controller) Repair(ctx context.Context, dryRun bool) (all []store.Repair, err error) {
+	path := c.path("repair")
+	if dryRun {
+		path += "&dry-run"
+	}
+	err = c.call(ctx, http.MethodPost, path, nil, &all)
+	return all, err
 }
 
 // Restore restores a backup into the node's store. See Store.Restore.

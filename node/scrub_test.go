@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -21,7 +23,7 @@ import (
 
 // The scrub finds a damaged row before anything needs it. The node continues to serve predictions.
 // Its status, health page and metrics name the damage, and it tells the coordinators why it
-// declines tasks. Deleting the import clears the damage.
+// declines tasks. A backup can skip the row, and a repair drops it.
 func TestDamagedRowIsFound(t *testing.T) {
 	t.Parallel()
 	p := newTestFederation(t, "test")
@@ -76,11 +78,18 @@ func TestDamagedRowIsFound(t *testing.T) {
 		"\nchoir_node_damaged_rows 1\n") {
 		t.Errorf("no damaged row in\n%s", body)
 	}
-	if _, err := n.Store().Delete(id); err != nil {
-		t.Fatal(err)
+	lock, _ := nodetest.LockPair(t)
+	nodetest.WantError(t, control.Backup(t.Context(), io.Discard, lock), "choir data repair",
+		"--skip-damaged")
+	lacks, err := control.BackupSound(t.Context(), io.Discard, lock)
+	if err != nil || len(lacks) != 1 || lacks[0].Import != id || lacks[0].Rows != 1 {
+		t.Errorf("the backup lacks %+v, %v", lacks, err)
 	}
-	if why := n.Store().Damage(); why != "" {
-		t.Errorf("without the import: %s", why)
+	for _, dryRun := range []bool{true, false} {
+		all, err := control.Repair(t.Context(), dryRun)
+		if err != nil || !slices.Equal(all[0].Lost, lacks) || (n.Store().Damage() != "") != dryRun {
+			t.Errorf("dry run %v: %+v, %v; damage: %s", dryRun, all, err, n.Store().Damage())
+		}
 	}
 }
 

@@ -47,8 +47,12 @@ func placeOf(hint []byte) uint64 {
 	return binary.BigEndian.Uint64(hint)
 }
 
-// hintFor returns the place of the block that may have an answer, 0 if there is none.
+// hintFor returns the place of the block that may have an answer, 0 if there is none. The caller
+// holds the edit lock.
 func (s *Store) hintFor(d digest) (place uint64, err error) {
+	if place, unsaved := s.journal.hints[d]; unsaved {
+		return place, nil
+	}
 	err = s.view(func(tx *bbolt.Tx) error {
 		place = placeOf(tx.Bucket(bucketAnswers).Get(d[:]))
 		return nil
@@ -83,17 +87,30 @@ func (c *change) forgetAnswersOf(b *block) {
 	}
 }
 
-// putHints writes the change's hints, and adds their effect to drift.
-func (c *change) putHints(tx *bbolt.Tx, drift *uint64) (err error) {
-	all := tx.Bucket(bucketAnswers)
+// hintDrift returns what the change's hints add to drift.
+func (c *change) hintDrift() (drift uint64, err error) {
 	for d, place := range c.hints {
-		if old := placeOf(all.Get(d[:])); old != 0 {
-			*drift -= hintSum(d, old)
+		old, err := c.s.hintFor(d)
+		if err != nil {
+			return 0, err
 		}
+		if old != 0 {
+			drift -= hintSum(d, old)
+		}
+		if place != 0 {
+			drift += hintSum(d, place)
+		}
+	}
+	return drift, nil
+}
+
+// putHints writes hints, of which 0 removes.
+func putHints(tx *bbolt.Tx, hints map[digest]uint64) (err error) {
+	all := tx.Bucket(bucketAnswers)
+	for d, place := range hints {
 		if place == 0 {
 			err = all.Delete(d[:])
 		} else {
-			*drift += hintSum(d, place)
 			err = all.Put(d[:], numberKey(place))
 		}
 		if err != nil {

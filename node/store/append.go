@@ -157,6 +157,7 @@ func (b *arrivals) store(ctx context.Context, s *Store) error {
 	if len(b.After) > 0 {
 		b.To++
 	}
+	c.small = len(b.rows) <= smallRows
 	return c.commit()
 }
 

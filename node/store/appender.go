@@ -37,7 +37,7 @@ func (c *change) newImport(name string, shares Shares) *appender {
 
 // addImport adds an import with a given record, and without rows.
 func (c *change) addImport(r record) *appender {
-	r.Rows, r.Train, r.Validation, r.Held, r.Hidden = 0, 0, 0, 0, 0
+	r.clearCounts()
 	c.imports[r.ID], c.added = &r, append(c.added, &r)
 	return c.appendTo(r.ID)
 }

@@ -34,34 +34,36 @@ const (
 func (s *Store) Backup(
 	ctx context.Context, w io.Writer, lock seal.Lock, progress func(done, rows int64),
 ) error {
-	if err := s.backup(ctx, w, lock, progress); err != nil {
-		return fmt.Errorf("back up %s: %w", s.path, diskError(err))
-	}
-	return nil
+	sn := s.Snapshot()
+	defer sn.Close()
+	return sn.backup(ctx, w, lock, progress)
 }
 
-func (s *Store) backup(
+func (sn *Snapshot) backup(
 	ctx context.Context, w io.Writer, lock seal.Lock, progress func(done, rows int64),
-) error {
-	if s.Schema() == nil {
+) (err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("back up %s: %w", sn.s.path, diskError(err))
+		}
+	}()
+	if sn.Schema() == nil {
 		return fmt.Errorf("%w, and no rows", ErrNoSchema)
 	}
 	sealed, err := seal.SealStream(w, lock)
 	if err != nil {
 		return err
 	}
-	if err := s.writeBackup(ctx, sealed, progress); err != nil {
+	if err := sn.writeBackup(ctx, sealed, progress); err != nil {
 		return err
 	}
 	return sealed.Close()
 }
 
 // writeBackup writes the plaintext of a backup.
-func (s *Store) writeBackup(
+func (sn *Snapshot) writeBackup(
 	ctx context.Context, plain io.Writer, progress func(done, rows int64),
 ) error {
-	sn := s.Snapshot()
-	defer sn.Close()
 	if _, err := io.WriteString(plain, backupMagic); err != nil {
 		return err
 	}
@@ -96,6 +98,9 @@ func (sn *Snapshot) writeTable(ctx context.Context, w io.Writer, progress func(r
 	if errors.Is(err, ErrErased) {
 		return fmt.Errorf("%w; start the backup again", err)
 	}
+	if errors.As(err, new(*rowError)) {
+		return fmt.Errorf("%w, and a backup with --skip-damaged leaves the rest out", err)
+	}
 	if err != nil {
 		return err
 	}
@@ -124,6 +129,9 @@ func (sn *Snapshot) writeValues(out *frameWriter) error {
 			continue
 		}
 		b, err := v.read(nil, sn.readBlob)
+		if errors.Is(err, errDamaged) {
+			b, err = v.read(nil, sn.s.readFlipped)
+		}
 		if err != nil {
 			return err
 		}

@@ -64,9 +64,12 @@ func (s *Store) unsealBlob(dst []byte, b blob, sealed []byte) ([]byte, error) {
 // mappedBytes is how much of the file readers keep in resident memory.
 const mappedBytes = 4 << 20
 
-// readBlob appends the plaintext of a blob in the file to dst. If the blob is damaged or missing,
-// the error is seal.ErrSealed.
+// readBlob appends the plaintext of a blob to dst. If the blob is damaged or missing, the error is
+// seal.ErrSealed.
 func (s *Store) readBlob(dst []byte, b blob) (plain []byte, err error) {
+	if sealed := s.unsavedBlob(b.id); sealed != nil {
+		return s.unsealBlob(dst, b, sealed)
+	}
 	err = s.view(func(tx *bbolt.Tx) error {
 		in := tx.Bucket(bucketBlobs).Bucket(numberKey(b.id))
 		if in == nil {
@@ -113,13 +116,15 @@ func (s *Store) retire(blobs ...retiredBlob) {
 	s.retired = append(s.retired, blobs...)
 }
 
-// takeGarbage takes at most n blobs that no snapshot needs off the list of retired ones. The caller
-// deletes them, or calls retireUnused.
+// takeGarbage takes at most n blobs off the list of retired ones that neither a snapshot nor the
+// file's own state needs. The caller deletes them, or calls retireUnused. It drops such blobs that
+// are only in memory.
 func (s *Store) takeGarbage(n int) (ids []uint64) {
 	s.pins.Lock()
 	defer s.pins.Unlock()
 	s.retired = slices.DeleteFunc(s.retired, func(r retiredBlob) bool {
-		if len(ids) == n {
+		unsaved := s.unsaved[r.id] != nil
+		if len(ids) == n && !unsaved || r.born <= s.saved && s.saved < r.died {
 			return false
 		}
 		for sn := range s.snapshots {
@@ -127,7 +132,11 @@ func (s *Store) takeGarbage(n int) (ids []uint64) {
 				return false
 			}
 		}
-		ids = append(ids, r.id)
+		if unsaved {
+			delete(s.unsaved, r.id)
+		} else {
+			ids = append(ids, r.id)
+		}
 		return true
 	})
 	return ids

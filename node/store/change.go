@@ -45,10 +45,15 @@ type change struct {
 	locked, counted bool // it holds the edit lock; it counts as under way
 	newSchema       bool
 	restore         bool
+	repairs         bool
 	destroys, hides bool
 	urgent          bool                     // it may use the disk's reserve
 	also            func(tx *bbolt.Tx) error // a conversion's work in the last transaction
 	done            bool
+
+	small       bool // it may go into the journal
+	replayed    bool // it comes from there
+	endsJournal bool
 }
 
 // flushBytes is how much data goes into one transaction.
@@ -66,6 +71,21 @@ func (s *Store) edit(ctx context.Context) (*change, error) {
 	c := s.newChange()
 	c.locked = true
 	return c, nil
+}
+
+// editIfFree is edit without waiting. It returns nil if the lock is taken, or there is no state.
+func (s *Store) editIfFree() *change {
+	if s.state.Load() == nil {
+		return nil
+	}
+	select {
+	case s.edits <- struct{}{}:
+	default:
+		return nil
+	}
+	c := s.newChange()
+	c.locked = true
+	return c
 }
 
 // begin starts a change that lets others commit meanwhile. Until lock it may only add imports and
@@ -225,7 +245,7 @@ func (c *change) setBlock(place uint64, b *block) {
 
 // stage makes a blob. It first writes the earlier ones if they fill a transaction.
 func (c *change) stage(plain []byte) (blob, error) {
-	if c.bytes >= flushBytes {
+	if c.bytes >= flushBytes && !c.replayed {
 		if err := c.flush(nil); err != nil {
 			return blob{}, err
 		}

@@ -44,6 +44,10 @@ func (c *change) commit() error {
 		return err
 	}
 	c.publish(next, added, removed)
+	if c.replayed { // Open goes on
+		c.end()
+		return nil
+	}
 	if err = c.s.finishDestruction(); err != nil {
 		err = onlyIf(c.destroys, fmt.Errorf("%w: %w", errKeyRemains, err))
 	}
@@ -196,9 +200,12 @@ func differ[K cmp.Ordered, E interface {
 	return added, removed
 }
 
-// store writes the last blobs and the directory of the next state in one transaction.
+// store makes the next state durable: in the journal, or else in the store's file.
 func (c *change) store(next *state, wrap *seal.Box, added, removed []entry) error {
-	drift := c.s.drift
+	drift, err := c.hintDrift()
+	if err != nil {
+		return err
+	}
 	for _, e := range removed {
 		next.sum -= entrySum(e)
 		drift += answersIn(e)
@@ -207,31 +214,53 @@ func (c *change) store(next *state, wrap *seal.Box, added, removed []entry) erro
 		next.sum += entrySum(e)
 		drift -= answersIn(e)
 	}
-	toSeal, root := slices.Values(added), c.s.sealRoot(next.root)
+	if c.replayed || c.writeJournal() {
+		c.remember(added, removed)
+	} else if err := c.checkpoint(next, wrap, added, removed); err != nil {
+		return err
+	}
+	c.s.drift += drift
+	return nil
+}
+
+// checkpoint writes what the journal has, the last blobs and the directory of the next state in one
+// transaction.
+func (c *change) checkpoint(next *state, wrap *seal.Box, added, removed []entry) error {
+	toSeal, root, keep := slices.Values(added), c.s.sealRoot(next.root), c.keepsJournal()
 	if c.destroys {
 		toSeal = next.entries()
 	}
 	err := c.flush(func(tx *bbolt.Tx) error {
-		directory := tx.Bucket(bucketDirectory)
+		if err := c.s.saveJournal(tx, wrap, keep); err != nil {
+			return err
+		}
 		for _, e := range removed {
-			if err := directory.Delete([]byte(e.slot())); err != nil {
+			if err := tx.Bucket(bucketDirectory).Delete([]byte(e.slot())); err != nil {
 				return err
 			}
 		}
 		for e := range toSeal {
-			slot := e.slot()
-			if err := directory.Put([]byte(slot), wrap.Seal(entryPlace(slot), e.encode())); err != nil {
+			if err := putEntry(tx, wrap, e); err != nil {
 				return err
 			}
 		}
-		return errors.Join(c.putHints(tx, &drift), c.putMeta(tx, root))
+		return errors.Join(putHints(tx, c.hints), c.putMeta(tx, root))
 	})
 	if err != nil {
 		c.s.breakIfStored(root)
 		return err
 	}
-	c.s.drift = drift
+	var box *seal.Box
+	if keep {
+		box = journalBox(wrap, root)
+	}
+	c.s.restartJournal(next.version, box)
 	return nil
+}
+
+func putEntry(tx *bbolt.Tx, wrap *seal.Box, e entry) error {
+	slot := e.slot()
+	return tx.Bucket(bucketDirectory).Put([]byte(slot), wrap.Seal(entryPlace(slot), e.encode()))
 }
 
 func (c *change) putMeta(tx *bbolt.Tx, root []byte) error {
@@ -272,7 +301,7 @@ func (c *change) publish(next *state, added, removed []entry) {
 			s.retired = append(s.retired, retiredBlob{b.id, b.born, next.version})
 		}
 	}
-	if c.destroys || c.hides {
+	if c.destroys || c.hides || c.repairs {
 		s.endEra(ErrErased)
 		s.era = newEra()
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"choir.example/internal/canon"
+	"choir.example/internal/errkind"
 	"choir.example/model/data"
 
 	"go.etcd.io/bbolt"
@@ -42,6 +43,14 @@ func entrySum(e entry) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
+// entriesSum returns what root.sum must be.
+func (st *state) entriesSum() (sum uint64) {
+	for e := range st.entries() {
+		sum += entrySum(e)
+	}
+	return sum
+}
+
 // root says which key opens the directory, and what the directory must hold. It is sealed under the
 // data key.
 type root struct {
@@ -73,6 +82,10 @@ func (s *Store) loadRoot(tx *bbolt.Tx) (root, error) {
 	if err != nil {
 		return root{}, damagef("the root of its directory: %v", err)
 	}
+	return decodeRoot(plain)
+}
+
+func decodeRoot(plain []byte) (root, error) {
 	r := canon.NewReader(plain)
 	loaded := root{keyName{r.String(), r.Uint()}, r.Uint(), r.Uint(), r.Uint()}
 	return loaded, r.Close()
@@ -85,8 +98,8 @@ func (s *Store) loadSchema(tx *bbolt.Tx, st *state) error {
 	}
 	b, err := s.box.Open(metaPlace(metaSchema), sealed)
 	if err != nil {
-		return fmt.Errorf("schema: %w: it is damaged, or was sealed under other keys than those "+
-			"beside the store", err)
+		return errkind.Of(fmt.Errorf("schema: %w: it is damaged, or was sealed under other keys than "+
+			"those beside the store", err), errDamaged)
 	}
 	if st.schema, err = data.ParseSchema(b); err != nil {
 		return err
@@ -102,7 +115,6 @@ func (s *Store) loadDirectory(tx *bbolt.Tx, st *state) error {
 	if wrap == nil {
 		return cmp.Or(err, damagef("its directory names an unknown key"))
 	}
-	var sum uint64
 	var plain []byte
 	err = tx.Bucket(bucketDirectory).ForEach(func(k, sealed []byte) (err error) {
 		slot := string(k)
@@ -117,18 +129,20 @@ func (s *Store) loadDirectory(tx *bbolt.Tx, st *state) error {
 	if err != nil {
 		return err
 	}
-	for e := range st.entries() {
-		sum += entrySum(e)
-	}
 	switch {
-	case sum != st.sum:
+	case st.entriesSum() != st.sum:
 		return damagef("an import or some of its rows are missing, or there are extra ones")
 	case st.schema == nil && len(st.imports) > 0:
 		return damagef("its schema is missing")
 	}
+	st.sort()
+	return nil
+}
+
+// sort orders the imports and values of a state that is not yet in use.
+func (st *state) sort() {
 	slices.SortFunc(st.imports, func(a, b *record) int { return cmp.Compare(a.Order, b.Order) })
 	slices.SortFunc(st.values, func(a, b *value) int { return compareName(a, b.name) })
-	return nil
 }
 
 // load adds an entry to a state that is not yet in use. Blocks come in the order of their places.

@@ -7,7 +7,7 @@ import (
 
 func plainBackup(t *testing.T, s *Store) []byte {
 	var plain bytes.Buffer
-	must(t, s.writeBackup(t.Context(), &plain, nil))
+	writePlainBackup(t, s, &plain)
 	return plain.Bytes()
 }
 

@@ -93,8 +93,8 @@ func (i Imported) String() string {
 //
 // If the schema has a key, Import skips the rows that the table has and replaces the changed ones.
 // Without a key all rows count, but Import does nothing if a file with the same bytes was imported
-// before. Stored rows that lack an owner get it from equal rows of the file. The result says what
-// happened.
+// before, except to bring back rows that Repair has dropped. Stored rows that lack an owner get it
+// from equal rows of the file. The result says what happened.
 func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, error) {
 	old, err := s.importedBefore(ctx, r)
 	if err != nil || old != nil && !s.mayGainOwners(old) {
@@ -152,7 +152,7 @@ func (s *Store) importedBefore(ctx context.Context, r io.Reader) (*Import, error
 	if _, err := file.Seek(start, io.SeekStart); err != nil {
 		return nil, err
 	}
-	if r := s.state.Load().byDigest(in.digest()); r != nil {
+	if r := s.state.Load().byDigest(in.digest()); r != nil && r.Lost == 0 {
 		return &r.Import, nil
 	}
 	return nil, nil
@@ -277,6 +277,9 @@ func (f *importWriter) commit(
 	switch {
 	case f.keyed != nil:
 		r, err = f.keyed.mergeFile(ctx, &f.file, &done)
+	case old != nil && old.Lost > 0:
+		r, done.Added, err = f.c.refill(ctx, &f.file, old)
+		done.Unchanged, old = f.file.rows-done.Added, nil
 	default:
 		r, err = f.mergeKeyless(ctx, old, &done)
 	}

@@ -35,6 +35,7 @@ type record struct {
 	Open     bool   `json:"open,omitempty"`     // it takes rows as they happen
 	Hidden   int    `json:"hidden,omitempty"`   // rows, besides Rows
 	ByKey    bool   `json:"by_key,omitempty"`   // the part of each row follows from its key alone
+	Lost     int    `json:"lost,omitempty"`     // rows that damage took; its file brings them back
 }
 
 func (r *record) slot() string  { return string(slotImport) + r.ID }
@@ -59,6 +60,9 @@ func (r *record) addRows(b *block, sign int) {
 	r.Held += sign * int(b.counts[Held.code()])
 	r.Rows, r.Hidden = r.Rows+sign*b.visible(), r.Hidden+sign*int(b.hidden)
 }
+
+// clearCounts makes the record one without rows.
+func (r *record) clearCounts() { r.Rows, r.Train, r.Validation, r.Held, r.Hidden = 0, 0, 0, 0, 0 }
 
 // part returns the part of row n of the file, counted from 1.
 func (r *record) part(n int) Part { return r.Shares.part(r.Digest, n) }

@@ -41,6 +41,7 @@ type keyIndex struct {
 	fresh *sorter.Sorter // entries for flush: key, place, first seen
 
 	unknownUntil int64 // see firstOfNew; 0 until it is needed
+	gaps         []keyindex.Gap
 }
 
 // changeValues are the values of a change, for package keyindex.
@@ -88,10 +89,10 @@ func (c *change) changeKey(next *data.Schema) error {
 	return c.put(keyCoverName, nil)
 }
 
-// uncoverCopies notes that the index is out of date, if a destruction may leave only such rows of a
-// key as are not in it. A damaged cover must not keep rows from being destroyed.
+// uncoverCopies notes that the index is out of date, if a destruction or a repair may leave only
+// such rows of a key as are not in it. A damaged cover must not keep rows from being destroyed.
 func (c *change) uncoverCopies() error {
-	if !c.destroys {
+	if !c.destroys && !c.repairs {
 		return nil
 	}
 	var cover keyCover
@@ -106,9 +107,12 @@ func (c *change) uncoverCopies() error {
 func (c *change) openKeys(ctx context.Context) (*keyIndex, error) {
 	index, err := keyindex.Open(changeValues{c}, keyIndexName)
 	if err != nil {
-		return nil, err
+		return nil, withCure(err)
 	}
 	x := &keyIndex{Index: index, c: c, keys: data.NewKeys(c.schema), fresh: c.newSorter()}
+	if x.gaps, err = c.keyGaps(); err != nil {
+		return nil, err
+	}
 	cover, err := c.value(keyCoverName)
 	if err != nil {
 		return nil, err
@@ -124,6 +128,16 @@ func (c *change) openKeys(ctx context.Context) (*keyIndex, error) {
 }
 
 func (x *keyIndex) close() { x.fresh.Close() }
+
+// Find returns the entry of a key. A key that the index may have forgotten counts as one whose row
+// is gone and whose first day is unknown.
+func (x *keyIndex) Find(key keyindex.Key) (keyindex.Entry, bool, error) {
+	e, found, err := x.Index.Find(key)
+	if !found && err == nil && slices.ContainsFunc(x.gaps, key.In) {
+		return keyindex.Entry{Key: key, First: unknownFirst}, true, nil
+	}
+	return e, found, withCure(err)
+}
 
 func (x *keyIndex) catchUp(ctx context.Context) error {
 	x.keyCover = keyCover{Columns: x.keys.Columns()}

@@ -49,8 +49,8 @@ const (
 	keysOfLayout3 = 3
 )
 
-// openKeyFile reads the keys. If the error is fs.ErrNotExist, it returns an empty keyFile that can
-// be used.
+// openKeyFile reads the keys. If the error is fs.ErrNotExist or errDamaged, it returns an empty
+// keyFile that can be used.
 func openKeyFile(path string, box *seal.Box) (*keyFile, error) {
 	k := &keyFile{path: path, box: box.Sub("import keys"), keys: map[string][]byte{},
 		beforeWrite: func() error { return nil }}
@@ -67,21 +67,44 @@ func openKeyFile(path string, box *seal.Box) (*keyFile, error) {
 	}
 	plain, err := k.box.Open([]byte("keys"), sealed)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w: it is damaged, or was sealed under other keys than those "+
-			"beside it", path, err)
+		return k, errkind.Of(fmt.Errorf("%s: %w: it is damaged, or was sealed under other keys than "+
+			"those beside it", path, err), errDamaged)
 	}
+	return k, k.decode(plain)
+}
+
+// openFlipped reads a file that openKeyFile has found damaged, and reports whether it could.
+func (k *keyFile) openFlipped() bool {
+	sealed, _ := seal.ReadPrivate(k.path)
+	plain, ok := openFlipped(k.box, []byte("keys"), sealed)
+	return ok && k.decode(plain) == nil
+}
+
+// check returns an error if the file is not the one that was read or written last.
+func (k *keyFile) check() error {
+	sealed, err := seal.ReadPrivate(k.path)
+	if err == nil {
+		_, err = k.box.Open([]byte("keys"), sealed)
+	}
+	if errors.Is(err, fs.ErrNotExist) || isUnsealed(err) {
+		return damagef("%s: %v", k.path, err)
+	}
+	return err
+}
+
+func (k *keyFile) decode(plain []byte) error {
 	r := canon.NewReader(plain)
 	if v := r.Uint(); r.Err() == nil && v != keysOfLayout2 && v != keysOfLayout3 {
-		return nil, fmt.Errorf("%s: unknown version %d: %s", path, v, newerCure)
+		return fmt.Errorf("%s: unknown version %d: %s", k.path, v, newerCure)
 	}
 	for range r.Len(1) {
 		id := r.String()
 		k.keys[id] = r.Fixed(keyBytes)
 	}
 	if err := r.Close(); err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return fmt.Errorf("%s: %w", k.path, err)
 	}
-	return k, nil
+	return nil
 }
 
 // keyBytes is the length of a key.

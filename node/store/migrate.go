@@ -109,7 +109,7 @@ func (s *Store) openOld(id string, sealed []byte) (*oldImport, error) {
 	box, err := s.keys.open(id)
 	if box == nil {
 		return nil, cmp.Or(err, fmt.Errorf("the key of import %s was destroyed, but this file still "+
-			"has the import: it is an older copy; %s", id, damageCure))
+			"has the import: it is an older copy; %s", id, olderCopyCure))
 	}
 	plain, err := box.Open(oldRecordPlace(id), sealed)
 	if err != nil {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"cmp"
+	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -10,21 +11,26 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"time"
 
 	"choir.example/internal/errkind"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/platform/shred"
+	"choir.example/node/store/internal/keyindex"
 	"choir.example/privacy/seal"
 
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 )
 
-// What to do about a damaged store, and about one of a later version.
+// What to do about a damaged store, about an older copy of one, and about one of a later
+// version.
 const (
-	damageCure = "remove it, and restore a backup or import the data again"
-	newerCure  = "a newer choir wrote it; use that one, or restore a backup that this one made"
+	damageCure    = "choir data repair keeps what is sound"
+	olderCopyCure = "remove it, and restore a backup or import the data again"
+	newerCure     = "a newer choir wrote it; use that one, or restore a backup that this one made"
 )
 
 func openStore(path string, box *seal.Box, log *slog.Logger) (*Store, error) {
@@ -42,7 +48,7 @@ func newStore(path string, box *seal.Box, log *slog.Logger) *Store {
 	return &Store{path: path, box: box, now: time.Now, changed: make(chan struct{}, 1),
 		log: cmp.Or(log, slog.New(slog.DiscardHandler)), beforeWrite: func() error { return nil },
 		largest: largestStore(), edits: make(chan struct{}, 1), snapshots: map[*Snapshot]struct{}{},
-		era: newEra(), forgetting: newForgetting(filepath.Dir(path), box)}
+		unsaved: map[uint64][]byte{}, era: newEra(), forgetting: newForgetting(filepath.Dir(path), box)}
 }
 
 // start opens the files.
@@ -72,10 +78,17 @@ func openError(path string, err error) error {
 			"stop that process, or use another directory", path), berrors.ErrTimeout)
 	case isTooLarge(err):
 		return fmt.Errorf("open store %s: %w; %s", path, diskError(err), tooLargeCure)
-	case errors.Is(err, errDamaged):
-		return fmt.Errorf("open store %s: %w; %s", path, err, damageCure)
 	}
-	return fmt.Errorf("open store %s: %w", path, diskError(err))
+	return fmt.Errorf("open store %s: %w", path, withCure(diskError(err)))
+}
+
+// withCure adds the cure to an error about damage that lacks it.
+func withCure(err error) error {
+	damaged := errors.Is(err, errDamaged) || errors.Is(err, keyindex.ErrDamaged)
+	if !damaged || strings.Contains(err.Error(), damageCure) {
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, damageCure)
 }
 
 // verify checks the pages of an existing store. The lock keeps other processes from writing
@@ -143,7 +156,8 @@ func (s *Store) prepare(fresh bool) error {
 		return missing
 	}
 	s.keys.beforeWrite = s.beforeWrite
-	err := errors.Join(removeIfThere(s.newPath()), shred.File(s.keys.newPath()))
+	err := errors.Join(removeIfThere(s.newPath()), removeIfThere(s.path+rebuiltSuffix),
+		shred.File(s.keys.newPath()))
 	if err != nil && !IsDiskFull(err) {
 		return err
 	}
@@ -154,10 +168,15 @@ func (s *Store) prepare(fresh bool) error {
 	if err := s.view(func(tx *bbolt.Tx) error { return s.loadState(tx, missing) }); err != nil {
 		return err
 	}
+	if err := s.replayJournal(); err != nil {
+		s.state.Store(nil) // Close must not end the journal
+		return err
+	}
 	if err := s.migrate(); err != nil {
 		return err
 	}
-	for _, finish := range []func() error{s.finishDestruction, s.mendAnswers,
+	for _, finish := range []func() error{s.finishDestruction,
+		func() error { return s.endJournal(context.Background()) }, s.mendAnswers,
 		func() error { return s.collect(0) }} {
 		if err := finish(); err != nil && !IsDiskFull(err) {
 			return err
@@ -175,8 +194,13 @@ func (s *Store) reachLayout(fresh bool, missing error) error {
 		if meta == nil {
 			return onlyIf(!fresh, damagef("its part %q is missing", bucketMeta))
 		}
-		switch found = string(meta.Get(metaLayout)); found {
-		case layout:
+		found = string(meta.Get(metaLayout))
+		if tx.Bucket(bucketDirectory) != nil && (!isLayout(found) || isFlippedLayout(found)) {
+			return damagef("its layout is %q, want %q", found, layout)
+		}
+		switch found {
+		case layout, journalLayout:
+			found = layout
 			return checkBuckets(tx, buckets)
 		case oldLayout:
 			return s.checkOld(tx, missing)
@@ -197,6 +221,19 @@ func (s *Store) reachLayout(fresh bool, missing error) error {
 		return migrationError(s.makeBuckets(key))
 	}
 	return s.makeBuckets(key) // its keys follow, because keys without buckets mean damage
+}
+
+// isLayout reports whether a text can name the layout of some version.
+func isLayout(text string) bool {
+	number, _, _ := strings.Cut(text, "+")
+	_, err := strconv.Atoi(number)
+	return err == nil
+}
+
+// isFlippedLayout reports whether a text is one of this version's layouts with a flipped bit.
+func isFlippedLayout(text string) bool {
+	b := []byte(text)
+	return flipBack(b, func() bool { return string(b) == layout || string(b) == journalLayout })
 }
 
 func checkBuckets(tx *bbolt.Tx, names [][]byte) error {
@@ -234,11 +271,11 @@ func (s *Store) loadState(tx *bbolt.Tx, missing error) (err error) {
 	if s.keys.keys[st.key.String()] == nil {
 		switch {
 		case s.keys.hasLater(st.key):
-			return fmt.Errorf("rows were deleted, but this file still has them: it is an older copy; %s",
-				damageCure)
+			return errors.New("rows were deleted, but this file still has them: it is an older copy; " +
+				olderCopyCure)
 		case st.sum != 0 || tx.Bucket(oldImports) != nil:
-			return cmp.Or(missing, fmt.Errorf("%s lacks its key: put back the file that belongs to it, "+
-				"or %s", KeysFileName, damageCure))
+			return errkind.Of(cmp.Or(missing, fmt.Errorf("%s lacks its key: put back the file that "+
+				"belongs to it", KeysFileName)), errDamaged)
 		}
 		if err := s.keys.add(st.key); err != nil {
 			return err

@@ -205,7 +205,8 @@ func (p *feedbackPlan) add(o Outcome, known []answer, replace bool) error {
 
 // carryOut changes the feedback and commits.
 func (c *change) carryOut(p *feedbackPlan, at time.Time) error {
-	c.urgent = true                           // an outcome cannot be sent again later, and is small
+	c.urgent = true // an outcome cannot be sent again later, and is small
+	c.small = len(p.writes) <= smallRows
 	edits := map[uint64]map[digest]data.Row{} // by place; a nil row is removed
 	for _, a := range p.removed {
 		a.row = nil

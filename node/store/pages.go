@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"math/bits"
 	"os"
 )
 
@@ -32,6 +33,9 @@ func checkPagesBy(path string, through func(io.ReaderAt) io.ReaderAt) error {
 	c, root, free, err := newestMeta(through(f), uint64(info.Size()))
 	if err != nil {
 		return err
+	}
+	if c.fault != nil {
+		return c.fault
 	}
 	if err := c.bucket(root); err != nil {
 		return err
@@ -69,6 +73,11 @@ type pageChecker struct {
 	f    io.ReaderAt
 	size uint64 // of a page
 	seen []bool // by page
+	// damage that the meta page shows. With a flipped bit there, bbolt would use the other one, and
+	// silently lose the last transaction.
+	fault error
+	// bits by which the id in a page's header may be wrong
+	tolerance int
 }
 
 // newestMeta reads both meta pages and uses the one that bbolt would use.
@@ -80,20 +89,29 @@ func newestMeta(f io.ReaderAt, length uint64) (c *pageChecker, root, free uint64
 			if _, err := f.ReadAt(m, int64(at+pageHeader)); err != nil {
 				continue
 			}
-			sum := fnv.New64a()
-			sum.Write(m[:metaBytes-8])
 			number := func(i int) uint64 { return binary.NativeEndian.Uint64(m[i:]) }
-			high, tx := number(40), number(48)
-			if binary.NativeEndian.Uint32(m) != metaMagic || number(56) != sum.Sum64() ||
-				uint64(binary.NativeEndian.Uint32(m[8:])) != size || c != nil && tx <= newest {
+			valid := func() bool {
+				sum := fnv.New64a()
+				sum.Write(m[:metaBytes-8])
+				return binary.NativeEndian.Uint32(m) == metaMagic && number(56) == sum.Sum64()
+			}
+			flipped := !valid()
+			if flipped && (bits.OnesCount32(binary.NativeEndian.Uint32(m)^metaMagic) > 1 ||
+				!flipBack(m, valid)) {
 				continue
 			}
-			if high < 3 || high > length/size {
-				return nil, 0, 0,
-					damagef("it has %d bytes, want %d pages of %d; its end is missing", length, high, size)
+			high, tx := number(40), number(48)
+			if uint64(binary.NativeEndian.Uint32(m[8:])) != size || c != nil && tx <= newest {
+				continue
 			}
-			c, root, free, newest = &pageChecker{f: f, size: size, seen: make([]bool, high)}, number(16),
-				number(32), tx
+			c = &pageChecker{f: f, size: size, seen: make([]bool, max(2, min(high, length/size)))}
+			root, free, newest = number(16), number(32), tx
+			if high < 3 || high > length/size {
+				c.fault = damagef("it has %d bytes, want %d pages of %d; its end is missing", length,
+					high, size)
+			} else if flipped {
+				c.fault = damagef("a bit has flipped in page %d", at/size)
+			}
 			c.seen[0], c.seen[1] = true, true
 		}
 	}
@@ -114,7 +132,7 @@ func (c *pageChecker) page(id uint64) ([]byte, error) {
 		return nil, fmt.Errorf("read page %d: %w", id, err)
 	}
 	more := uint64(binary.NativeEndian.Uint32(p[12:]))
-	if binary.NativeEndian.Uint64(p) != id || more >= high-id {
+	if bits.OnesCount64(binary.NativeEndian.Uint64(p)^id) > c.tolerance || more >= high-id {
 		return nil, damagef("page %d has a wrong header", id)
 	}
 	for i := id; i <= id+more; i++ {

@@ -105,7 +105,7 @@ func TestBackupLeavesOutLocalValues(t *testing.T) {
 		return errors.Join(c.put("a", nil), c.put(localPrefix+"a", nil))
 	}))
 	var plain bytes.Buffer
-	must(t, s.writeBackup(t.Context(), &plain, nil))
+	writePlainBackup(t, s, &plain)
 	must(t, restoreStream(to, "", plain.Bytes()))
 	if len(to.names("a")) != 1 || len(to.names(localPrefix+"a")) != 0 {
 		t.Errorf("restored %q", to.names(""))
@@ -117,7 +117,7 @@ func TestRestoreSurvivesAFaultAtEachWrite(t *testing.T) {
 	from, dir := bulkyStore(t, t.TempDir(), 2500), t.TempDir()
 	addExample(t, from, "p", make(data.Row, 129))
 	var plain bytes.Buffer
-	must(t, from.writeBackup(t.Context(), &plain, nil))
+	writePlainBackup(t, from, &plain)
 	empty := openTestStore(t, dir)
 	must(t, empty.Close())
 	atEachWrite(t, dir, empty.box,
@@ -151,4 +151,12 @@ func FuzzBackupStream(f *testing.F) {
 			must(t, err)
 		}
 	})
+}
+
+// writePlainBackup writes the plaintext of a backup.
+func writePlainBackup(t *testing.T, s *Store, plain *bytes.Buffer) {
+	t.Helper()
+	sn := s.Snapshot()
+	defer sn.Close()
+	must(t, sn.writeBackup(t.Context(), plain, nil))
 }

@@ -34,9 +34,10 @@ type rowError struct {
 
 func (e *rowError) Error() string {
 	if e.count == 1 {
-		return fmt.Sprintf("row %d of import %s: %v", e.first, e.id, e.err)
+		return fmt.Sprintf("row %d of import %s: %v; %s", e.first, e.id, e.err, damageCure)
 	}
-	return fmt.Sprintf("rows %d to %d of import %s: %v", e.first, e.first+e.count-1, e.id, e.err)
+	return fmt.Sprintf("rows %d to %d of import %s: %v; %s", e.first, e.first+e.count-1, e.id, e.err,
+		damageCure)
 }
 func (e *rowError) Unwrap() error { return e.err }
 
@@ -83,6 +84,13 @@ func (d *damages) writable() error {
 	return d.pages
 }
 
+// stopWriting remembers damage of the file.
+func (d *damages) stopWriting(why error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.pages = why
+}
+
 // Scrub reads every row and page slowly, and remembers which are damaged. Other users of the store
 // wait for a few rows at most.
 func (s *Store) Scrub(ctx context.Context) error {
@@ -103,9 +111,7 @@ func (s *Store) Scrub(ctx context.Context) error {
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		s.damages.mu.Lock()
-		s.damages.pages = err
-		s.damages.mu.Unlock()
+		s.damages.stopWriting(err)
 	}
 	return ctx.Err()
 }
@@ -137,12 +143,38 @@ func (s *Store) scrubDirectory(pace *slowReader) error {
 		return err
 	}
 	defer func() { <-s.edits }()
+	return s.checkDirectory()
+}
+
+// checkDirectory reads what the next start will need. The caller holds the edit lock.
+func (s *Store) checkDirectory() error {
+	if err := s.keys.check(); err != nil {
+		return err
+	}
 	return s.view(func(tx *bbolt.Tx) (err error) {
-		st := &state{schema: s.Schema()}
+		if err := checkBuckets(tx, buckets); err != nil {
+			return err
+		}
+		found := string(tx.Bucket(bucketMeta).Get(metaLayout))
+		if found != layout && found != journalLayout {
+			return damagef("its layout is %q, want %q", found, layout)
+		}
+		st := &state{}
+		if err := s.loadSchema(tx, st); err != nil {
+			return err
+		}
 		if st.root, err = s.loadRoot(tx); err != nil {
 			return err
 		}
-		return s.loadDirectory(tx, st)
+		if err := s.loadDirectory(tx, st); err != nil {
+			return err
+		}
+		for e := range st.entries() {
+			if id := e.content().id; id != 0 && tx.Bucket(bucketBlobs).Bucket(numberKey(id)) == nil {
+				return damagef("block %d is missing", id)
+			}
+		}
+		return nil
 	})
 }
 
@@ -201,8 +233,7 @@ func (s *Store) Damage() string {
 		return "the store is damaged; " + damageCure
 	}
 	if err := s.damages.writable(); err != nil {
-		return fmt.Sprintf("the store takes no more rows: %v; make a backup if that still works, "+
-			"then %s", err, damageCure)
+		return fmt.Sprintf("the store takes no more rows: %v", withCure(err))
 	}
 	st := s.state.Load()
 	found := s.damages.in(st)
@@ -218,6 +249,5 @@ func (s *Store) Damage() string {
 	if len(texts) == 0 {
 		return ""
 	}
-	return strings.Join(texts,
-		"; ") + ": delete the damaged imports with choir data delete, and import them again"
+	return strings.Join(texts, "; ") + "; " + damageCure
 }

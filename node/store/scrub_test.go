@@ -39,13 +39,13 @@ func TestScrubCountsDamagedRows(t *testing.T) {
 	}
 }
 
-// A damaged directory would fail the next start. The scrub tells while a backup still works.
+// A damaged directory would fail the next start. The scrub tells while memory still has it.
 func TestScrubFindsADamagedDirectory(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 5)
 	must(t, s.update(func(tx *bbolt.Tx) error {
 		return tx.Bucket(bucketDirectory).Put([]byte(s.state.Load().blocks[0].slot()), []byte("x"))
 	}))
-	if err := s.Scrub(t.Context()); err != nil || !strings.Contains(s.Damage(), "make a backup") {
+	if err := s.Scrub(t.Context()); err != nil || !strings.Contains(s.Damage(), damageCure) {
 		t.Errorf("%v, %q", err, s.Damage())
 	}
 	lock, _ := nodetest.LockPair(t)

@@ -78,6 +78,8 @@ type Store struct {
 	keys  *keyFile      // guarded by edits
 	drift uint64        // guarded by edits; see answers.go
 
+	journal journal // guarded by edits
+
 	mu       sync.Mutex // guards underway; locked after edits
 	underway int        // changes that began without the edit lock
 
@@ -85,6 +87,8 @@ type Store struct {
 	snapshots map[*Snapshot]struct{}
 	era       era
 	retired   []retiredBlob
+	saved     uint64            // version of the state that the file has; see journal.go
+	unsaved   map[uint64][]byte // sealed blobs of later states
 }
 
 // Files of the store, in the node's directory.
@@ -93,7 +97,8 @@ const (
 	KeysFileName = "store.keys"
 )
 
-// layout is the version of the buckets and their contents.
+// layout is the version of the buckets and their contents. A later one must differ from it in more
+// than one bit, or it is taken for damage.
 const layout = "3"
 
 var (
@@ -146,14 +151,14 @@ func IsDiskFull(err error) bool {
 // while it is open, or if the disk fails. From then on every call fails.
 func (s *Store) catchDamage(f func() error) (err error) {
 	if s.broken.Load() {
-		return damagef("an earlier access failed")
+		return withCure(damagef("an earlier access failed"))
 	}
 	faults := debug.SetPanicOnFault(true)
 	defer func() {
 		debug.SetPanicOnFault(faults)
 		if r := recover(); r != nil {
 			s.broken.Store(true)
-			err = damagef("%v", r)
+			err = withCure(damagef("%v", r))
 		}
 	}()
 	return f()
@@ -172,7 +177,7 @@ func (s *Store) view(f func(tx *bbolt.Tx) error) error {
 func (s *Store) update(f func(tx *bbolt.Tx) error) error {
 	return s.exclusively(func() error {
 		if err := s.damages.writable(); err != nil {
-			return err
+			return withCure(err)
 		}
 		return diskError(s.db.Load().Update(func(tx *bbolt.Tx) error {
 			if err := f(tx); err != nil {
@@ -196,9 +201,13 @@ func (s *Store) exclusively(f func() error) error {
 	})
 }
 
-// Close releases the file. It leaves a broken store open: closing would wait forever for the locks
-// that bbolt still holds.
+// Close saves the journal, unless a change is under way, and releases the files. It leaves a broken
+// store open: closing would wait forever for the locks that bbolt still holds.
 func (s *Store) Close() error {
+	if c := s.editIfFree(); c != nil {
+		_ = c.endJournal() // otherwise the next Open does
+		c.abort()
+	}
 	s.pins.Lock()
 	s.endEra(berrors.ErrDatabaseNotOpen)
 	s.pins.Unlock()
@@ -208,6 +217,7 @@ func (s *Store) Close() error {
 	s.writes.Lock()
 	defer s.writes.Unlock()
 	s.closed = true
+	s.closeJournal()
 	return s.db.Load().Close()
 }
 

@@ -28,18 +28,23 @@ func (t *Tables) Suspend(ctx context.Context, ids []string) error {
 	tables, _ := t.All() // nothing uses a table that could not be opened
 	var failed error
 	for _, s := range tables {
-		err := s.sift(ctx, func(v *sieve) error {
-			if len(owners) == 0 && !slices.ContainsFunc(v.blocks(), (*block).hasHidden) {
-				return nil
-			}
-			v.whole = true
-			return v.hideOnly(hiddenSuspended, erasedBy(v.schema, owners))
-		})
+		err := s.hideOwners(ctx, hiddenSuspended, owners)
 		if err != nil {
 			failed = errors.Join(failed, fmt.Errorf("table %s: %w", s.Schema().Name, err))
 		}
 	}
 	return failed
+}
+
+// hideOwners sets a bit of Meta.Hidden in the rows of some owners, and clears it in all others.
+func (s *Store) hideOwners(ctx context.Context, bit uint8, owners forget.Tombstones) error {
+	return s.sift(ctx, func(v *sieve) error {
+		if len(owners) == 0 && !slices.ContainsFunc(v.blocks(), (*block).hasHidden) {
+			return nil
+		}
+		v.whole = true
+		return v.hideOnly(bit, erasedBy(v.schema, owners))
+	})
 }
 
 // Suspended returns a test for the rows of a schema whose owners Tables.Suspend hides now.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
 	"choir.example/internal/canon"
 	"choir.example/privacy/seal"
@@ -25,23 +26,49 @@ const (
 // Backup writes all tables as one age file, or only the named one. It refuses to leave out a table
 // that cannot be opened. See Store.Backup.
 func (t *Tables) Backup(ctx context.Context, name string, w io.Writer, lock seal.Lock) error {
-	if name != "" || len(t.tables()) < 2 {
-		s, err := t.Find(name)
-		if err != nil {
-			return fmt.Errorf("back up %s: %w", t.dir, err)
+	return t.backup(ctx, name, w, lock, func(*Snapshot) error { return nil })
+}
+
+// BackupSound is Backup without the damaged blocks. It first reads all rows, and calls lacks for
+// each import that has such blocks.
+func (t *Tables) BackupSound(
+	ctx context.Context, name string, w io.Writer, lock seal.Lock, lacks func(Loss),
+) error {
+	return t.backup(ctx, name, w, lock, func(sn *Snapshot) error {
+		lost, err := sn.skipDamaged(ctx)
+		for _, l := range lost {
+			lacks(l)
 		}
-		return s.Backup(ctx, w, lock, nil)
-	}
+		return err
+	})
+}
+
+// backup calls prepare with the snapshot of each table before it writes.
+func (t *Tables) backup(
+	ctx context.Context, name string, w io.Writer, lock seal.Lock, prepare func(*Snapshot) error,
+) error {
 	all, err := t.All()
+	alone := name != "" || len(t.tables()) < 2
+	if alone {
+		all = []*Store{nil}
+		all[0], err = t.Find(name)
+	} else if err != nil {
+		err = fmt.Errorf("repair or drop the damaged tables, or back up the others one by one: %w", err)
+	}
 	if err != nil {
-		return fmt.Errorf("back up %s: drop the damaged tables, or back up the others one by one: %w",
-			t.dir, err)
+		return fmt.Errorf("back up %s: %w", t.dir, err)
 	}
 	var snapshots []*Snapshot
 	for _, s := range all {
 		sn := s.Snapshot()
 		defer sn.Close()
+		if err := prepare(sn); err != nil {
+			return fmt.Errorf("back up %s: %w", s.path, err)
+		}
 		snapshots = append(snapshots, sn)
+	}
+	if alone {
+		return snapshots[0].backup(ctx, w, lock, nil)
 	}
 	sealed, err := seal.SealStream(w, lock)
 	if err == nil {
@@ -54,6 +81,35 @@ func (t *Tables) Backup(ctx context.Context, name string, w io.Writer, lock seal
 		return fmt.Errorf("back up %s: %w", t.dir, diskError(err))
 	}
 	return nil
+}
+
+// skipDamaged takes the damaged blocks out of a snapshot that nobody else reads.
+func (sn *Snapshot) skipDamaged(ctx context.Context) ([]Loss, error) {
+	damaged, err := sn.damagedBlocks(ctx)
+	if err != nil || len(damaged) == 0 {
+		return nil, err
+	}
+	st, r := sn.state, Repair{Table: sn.Schema().Name}
+	sound := &state{version: st.version, schema: st.schema, shape: st.shape, values: st.values,
+		blocks: slices.DeleteFunc(slices.Clone(st.blocks),
+			func(b *block) bool { return slices.Contains(damaged, b) })}
+	for _, old := range st.imports {
+		own := *old
+		for _, b := range damaged {
+			if b.owner == own.ID {
+				own.addRows(b, -1)
+				own.Lost += b.rows()
+				r.lose(old, b.rows())
+			}
+		}
+		if own.Rows+own.Hidden > 0 {
+			sound.imports = append(sound.imports, &own)
+		}
+	}
+	sn.s.pins.Lock()
+	defer sn.s.pins.Unlock()
+	sn.state = sound
+	return r.Lost, nil
 }
 
 func (t *Tables) writeTables(ctx context.Context, out *frameWriter, snapshots []*Snapshot) error {

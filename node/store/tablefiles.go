@@ -35,7 +35,8 @@ const (
 )
 
 // OpenTables opens the tables in a node's directory under the node's data key, and finishes
-// interrupted work. It fails if no table can be opened; otherwise List names the damaged ones.
+// interrupted work. List names the tables that cannot be opened. It fails if that is so for all,
+// and damage is not the cause.
 func OpenTables(dir string, dataKey *seal.Box) (*Tables, error) {
 	return OpenTablesLogged(dir, dataKey, nil)
 }
@@ -86,7 +87,7 @@ func (t *Tables) openAll() error {
 		return err
 	}
 	first := t.openSlot(t.dir)
-	t.first = first.store
+	t.first.Store(first.store)
 	t.replace(nil, first)
 	if errors.Is(first.err, berrors.ErrTimeout) {
 		return first.err
@@ -103,7 +104,8 @@ func (t *Tables) openAll() error {
 			_ = os.Remove(filepath.Join(t.dir, TablesDir, e.Name()))
 		}
 	}
-	if !slices.ContainsFunc(*t.slots.Load(), func(s *slot) bool { return s.store != nil }) {
+	usable := func(s *slot) bool { return s.store != nil || errors.Is(s.err, errDamaged) }
+	if !slices.ContainsFunc(*t.slots.Load(), usable) {
 		return first.err
 	}
 	t.loadLatest()
@@ -214,7 +216,9 @@ func finishDrop(dir string) error {
 	if isDropped(dir) {
 		keys := filepath.Join(dir, KeysFileName)
 		err := errors.Join(shred.Sweep(keys), shred.File(keys), shred.File(keys+".new"),
-			removeIfThere(filepath.Join(dir, FileName+".new")))
+			removeIfThere(filepath.Join(dir, FileName+".new")),
+			removeIfThere(filepath.Join(dir, FileName+journalSuffix)),
+			removeIfThere(filepath.Join(dir, FileName+rebuiltSuffix)))
 		if err != nil {
 			return fmt.Errorf("destroy the keys of a dropped table: %w", err)
 		}

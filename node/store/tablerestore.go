@@ -188,7 +188,7 @@ func (t *Tables) restore(b *tableBackup, only string) error {
 		switch s := cmp.Or(t.named(name), t.nameless()); {
 		case s == nil:
 		case s.store == nil:
-			return fmt.Errorf("drop the damaged table %s first: %w", s.name(), s.err)
+			return fmt.Errorf("repair or drop the damaged table %s first: %w", s.name(), s.err)
 		case s.hasRows():
 			return fmt.Errorf("table %s: %w", short(name), ErrHoldsRows)
 		default:

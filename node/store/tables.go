@@ -31,7 +31,7 @@ type Tables struct {
 	unlock  func() error
 	changed chan struct{}           // of all stores
 	slots   atomic.Pointer[[]*slot] // slices are replaced, not changed
-	first   *Store                  // in dir itself; nil if it could not be opened
+	first   atomic.Pointer[Store]   // in dir itself; nil if it could not be opened
 	latest  atomic.Pointer[string]  // see Find
 
 	forgetting *forgetting // of all stores
@@ -150,7 +150,7 @@ func (t *Tables) Main() *Store {
 	if s, err := t.Find(""); err == nil {
 		return s
 	}
-	return t.first
+	return t.first.Load()
 }
 
 // For returns the table with the name of a schema. The error matches ErrNoTable only if there

@@ -61,7 +61,7 @@ func (v *value) read(dst []byte, from blobReader) ([]byte, error) {
 	}
 	b, err := from(dst, v.body)
 	if isUnsealed(err) {
-		return nil, damagef("its part %q: %v", v.name, err)
+		return nil, withCure(damagef("its part %q: %v", v.name, err))
 	}
 	return b, err
 }

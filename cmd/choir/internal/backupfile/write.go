@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -22,6 +23,8 @@ type WriteFlags struct {
 	Recipient  []string `help:"An age recipient, age1…, who can open the backup. Repeat it for several." placeholder:"AGE1" xor:"lock"`
 	Passphrase string   `name:"passphrase-file" help:"File of mode 0600 with the backup's passphrase in its first line; - is standard input. Without this flag and --recipient you are asked." placeholder:"FILE" xor:"lock"`
 	Force      bool     `help:"Overwrite an existing file."`
+
+	Facts map[string]any `kong:"-"` // that Write adds to its JSON
 }
 
 // Lock returns the recipients or the passphrase that encrypt the backup.
@@ -62,8 +65,9 @@ func (c *WriteFlags) Write(t *cli.Terminal, o cli.OutputFlag, backup func(io.Wri
 	if err := osfile.Rename(f.Name(), c.File); err != nil {
 		return fmt.Errorf("write backup: %w", err)
 	}
-	return o.Tell(t, t.Out, map[string]any{"file": c.File, "bytes": out.n}, "%s: %s", c.File,
-		format.Bytes(out.n))
+	facts := map[string]any{"file": c.File, "bytes": out.n}
+	maps.Copy(facts, c.Facts)
+	return o.Tell(t, t.Out, facts, "%s: %s", c.File, format.Bytes(out.n))
 }
 
 // readBack checks that a file has the SHA-256 of what was written to it.

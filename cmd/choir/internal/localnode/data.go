@@ -35,6 +35,8 @@ type Data interface {
 	// Budget opens the privacy ledger. Backups and restores carry it only after this call.
 	Budget() (Budget, error)
 	Backup(ctx context.Context, w io.Writer, lock seal.Lock) error
+	BackupSound(ctx context.Context, w io.Writer, lock seal.Lock) ([]store.Loss, error)
+	Repair(ctx context.Context, dryRun bool) ([]store.Repair, error)
 	Restore(ctx context.Context, file io.Reader, unlock seal.Unlock,
 		size int64) ([]node.Import, error)
 }
@@ -173,6 +175,17 @@ func (s stoppedStore) ImportIDX(
 
 func (s stoppedStore) Backup(ctx context.Context, w io.Writer, lock seal.Lock) error {
 	return s.tables.Backup(ctx, s.name, w, lock)
+}
+
+func (s stoppedStore) BackupSound(
+	ctx context.Context, w io.Writer, lock seal.Lock,
+) (lacks []store.Loss, err error) {
+	err = s.tables.BackupSound(ctx, s.name, w, lock, func(l store.Loss) { lacks = append(lacks, l) })
+	return lacks, err
+}
+
+func (s stoppedStore) Repair(ctx context.Context, dryRun bool) ([]store.Repair, error) {
+	return s.tables.Repair(ctx, s.name, dryRun)
 }
 
 func (s stoppedStore) Restore(

@@ -9,6 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/backupfile"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/node/store"
 )
 
 // backupCommand is `choir data backup`.
@@ -17,6 +18,8 @@ type backupCommand struct {
 	cli.OutputFlag
 	backupfile.WriteFlags
 	Table string `help:"Back up only this table. Default: all." placeholder:"NAME"`
+
+	SkipDamaged bool `help:"Leave out damaged blocks of rows, and say how many rows the backup lacks."`
 
 	Successor string `help:"Make it the final backup: retire this node from private jobs for ever, and pass its ledger to the node of this name." placeholder:"NAME"`
 	Yes       bool   `help:"With --successor: do not ask for confirmation."`
@@ -55,6 +58,19 @@ func (c *backupCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if err != nil {
 		return err
 	}
-	return c.Write(t, c.OutputFlag,
-		func(w io.Writer) error { return h.WithTable(c.Table).Backup(ctx, w, lock) })
+	h = h.WithTable(c.Table)
+	if !c.SkipDamaged {
+		return c.Write(t, c.OutputFlag, func(w io.Writer) error { return h.Backup(ctx, w, lock) })
+	}
+	return c.Write(t, c.OutputFlag, func(w io.Writer) error {
+		lacks, err := h.BackupSound(ctx, w, lock)
+		if err != nil {
+			return err
+		}
+		c.Facts = map[string]any{"lacks": append([]store.Loss{}, lacks...)}
+		for _, l := range lacks {
+			fmt.Fprintf(t.Err, "choir: warning: table %s: the backup lacks %s\n", l.Table, describeLoss(l))
+		}
+		return nil
+	})
 }

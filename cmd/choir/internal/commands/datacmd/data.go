@@ -12,6 +12,7 @@ type Command struct {
 	Erase    eraseCommand    `cmd:"" help:"Erase a customer from all tables."`
 	Lift     liftCommand     `cmd:"" help:"Take rows of an erased customer again."`
 	Expire   expireCommand   `cmd:"" help:"Show expired rows that wait, or destroy them now."`
+	Repair   repairCommand   `cmd:"" help:"Drop damaged rows, and keep the sound ones."`
 	Schema   schemaCommand   `cmd:"" help:"Show, set or draft the schema of the rows."`
 	Generate generateCommand `cmd:"" help:"Generate data to try things out."`
 	Backup   backupCommand   `cmd:"" help:"Back up the store to an encrypted file."`

@@ -1,0 +1,339 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"choir.example/internal/canon"
+	"choir.example/internal/platform/osfile"
+	"choir.example/privacy/seal"
+
+	"go.etcd.io/bbolt"
+)
+
+// A transaction writes a whole block again, and a dozen pages of bbolt's own. For rows that come
+// one at a time, that wears out flash. So a small change writes only what it changed, as one page
+// of a journal, and its blobs and entries stay in memory. The next ordinary commit is a checkpoint:
+// it saves them, and the journal starts again. After a crash, Open replays the journal.
+//
+// The journal's key follows from the wrapping key and from the root of the last checkpoint. Pages
+// from before that do not open, and a destruction reaches old copies of the journal, too.
+const (
+	journalSuffix = ".journal"
+	// journalLayout stands for layout while the journal may have rows, so that a program that would
+	// miss them refuses the store. Close puts layout back.
+	journalLayout = layout + "+journal"
+
+	journalPages = 128
+	pageBytes    = 4096
+	pageRoom     = pageBytes - seal.Overhead - 8 // for a piece of a delta, after three numbers
+
+	// Limits of a small change.
+	smallRows  = 64
+	smallPages = 8
+	// unsavedBytes bounds the blobs that wait in memory for a checkpoint.
+	unsavedBytes = 1 << 20
+)
+
+// journal is what a store has committed since its last checkpoint. The edit lock guards it.
+type journal struct {
+	marked bool      // the store's file has journalLayout
+	file   *os.File  // nil until the first small change; replaced under Store.writes, too
+	box    *seal.Box // nil if the next commit must be a checkpoint
+	next   int       // page
+
+	entries map[string]entry // by slot; nil for a removed one
+	hints   map[digest]uint64
+}
+
+func (s *Store) journalPath() string { return s.path + journalSuffix }
+
+// journalBox returns the box for the journal that follows a sealed root.
+func journalBox(wrap *seal.Box, root []byte) *seal.Box {
+	return wrap.Sub(fmt.Sprintf("journal %x", sha256.Sum256(root)))
+}
+
+// openJournal makes the journal's file in its full size, so that later writes change nothing but
+// their own pages. Without the file, all commits are ordinary ones.
+func (s *Store) openJournal() error {
+	f, err := osfile.OpenFile(s.journalPath(), os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
+	if err != nil {
+		return err
+	}
+	blank := make([]byte, pageBytes)
+	for page := 0; page < journalPages && err == nil; page++ {
+		// Linux caches a large write in large pieces, and writes a piece whole when it changes.
+		_, err = f.Write(blank)
+	}
+	if err := errors.Join(err, f.Sync(), osfile.SyncDir(filepath.Dir(s.path))); err != nil {
+		return errors.Join(err, f.Close(), os.Remove(s.journalPath()))
+	}
+	s.journal.file = f
+	return nil
+}
+
+// closeJournal closes the journal's file. The caller holds writes.
+func (s *Store) closeJournal() {
+	if s.journal.file != nil {
+		_ = s.journal.file.Close() // every write was synced
+	}
+}
+
+// keepsJournal reports whether there is a journal after the change's checkpoint. It starts one for
+// a small change.
+func (c *change) keepsJournal() bool {
+	j := &c.s.journal
+	if c.small && j.file == nil && !j.marked {
+		_ = c.s.exclusively(c.s.openJournal)
+	}
+	return j.file != nil && !c.endsJournal
+}
+
+// writeJournal makes a small change durable in the journal, and reports whether it could.
+func (c *change) writeJournal() bool {
+	j := &c.s.journal
+	if !c.small || j.box == nil || c.newSchema || c.destroys || len(c.garbage) > 0 ||
+		len(c.staged) > len(c.pending) || c.s.unsavedSize()+c.bytes > unsavedBytes ||
+		!c.urgent && c.s.checkSpace(c.bytes) != nil {
+		return false
+	}
+	d, ok := c.delta()
+	if !ok {
+		return false
+	}
+	pages := j.seal(d.encode())
+	if n := len(pages) / pageBytes; n > smallPages || j.next+n > journalPages {
+		return false
+	}
+	err := c.s.exclusively(func() error {
+		if err := errors.Join(c.s.damages.writable(), c.s.beforeWrite()); err != nil {
+			return err
+		}
+		if _, err := j.file.WriteAt(pages, int64(j.next)*pageBytes); err != nil {
+			return err
+		}
+		return syncData(j.file)
+	})
+	if err != nil { // the checkpoint works, or says why not
+		j.box = nil
+		return false
+	}
+	j.next += len(pages) / pageBytes
+	return true
+}
+
+// seal returns the next pages for an encoded delta. Each names the first and the last of them.
+func (j *journal) seal(encoded []byte) (pages []byte) {
+	page, last := j.next, j.next+(len(encoded)-1)/pageRoom
+	for piece := range slices.Chunk(encoded, pageRoom) {
+		var w canon.Writer
+		w.Uint(uint64(j.next))
+		w.Uint(uint64(last))
+		w.Bytes(piece)
+		w.Fixed(make([]byte, pageBytes-seal.Overhead-len(w.Buf)))
+		pages = j.box.AppendSeal(pages, numberKey(uint64(page)), w.Buf)
+		page++
+	}
+	return pages
+}
+
+// remember keeps a change that the journal has in memory until the next checkpoint.
+func (c *change) remember(added, removed []entry) {
+	j := &c.s.journal
+	if j.entries == nil {
+		j.entries, j.hints = map[string]entry{}, map[digest]uint64{}
+	}
+	for _, e := range removed {
+		j.entries[e.slot()] = nil
+	}
+	for _, e := range added {
+		j.entries[e.slot()] = e
+	}
+	maps.Copy(j.hints, c.hints)
+	c.s.pins.Lock()
+	defer c.s.pins.Unlock()
+	maps.Copy(c.s.unsaved, c.pending)
+}
+
+// unsavedBlob returns a sealed blob that is only in memory, nil for any other.
+func (s *Store) unsavedBlob(id uint64) []byte {
+	s.pins.Lock()
+	defer s.pins.Unlock()
+	return s.unsaved[id]
+}
+
+// unsavedSize returns the bytes of the blobs that the next checkpoint writes.
+func (s *Store) unsavedSize() (n int) {
+	for _, e := range s.journal.entries {
+		if e != nil {
+			n += len(s.unsavedBlob(e.content().id))
+		}
+	}
+	return n
+}
+
+// saveJournal writes what the journal has to the store's file. keep says whether it goes on.
+func (s *Store) saveJournal(tx *bbolt.Tx, wrap *seal.Box, keep bool) (err error) {
+	j := &s.journal
+	for _, slot := range slices.Sorted(maps.Keys(j.entries)) {
+		e := j.entries[slot]
+		if e == nil {
+			err = errors.Join(err, tx.Bucket(bucketDirectory).Delete([]byte(slot)))
+			continue
+		}
+		if sealed := s.unsavedBlob(e.content().id); sealed != nil {
+			err = errors.Join(err, putBlob(tx, e.content().id, sealed))
+		}
+		err = errors.Join(err, putEntry(tx, wrap, e))
+	}
+	now := layout
+	if keep {
+		now = journalLayout
+	}
+	return errors.Join(err, putHints(tx, j.hints), tx.Bucket(bucketMeta).Put(metaLayout, []byte(now)))
+}
+
+// restartJournal follows a checkpoint, which has saved the state of a version. box is that of the
+// next pages, nil if the journal ends.
+func (s *Store) restartJournal(version uint64, box *seal.Box) {
+	j := &s.journal
+	s.pins.Lock()
+	s.saved = version
+	for _, e := range j.entries {
+		if e != nil {
+			delete(s.unsaved, e.content().id)
+		}
+	}
+	s.pins.Unlock()
+	if box == nil && (j.marked || j.file != nil) {
+		_ = s.exclusively(func() error { // Open removes a file that stays
+			s.closeJournal()
+			j.file = nil
+			return os.Remove(s.journalPath())
+		})
+	}
+	j.marked, j.box, j.next, j.entries, j.hints = box != nil, box, 0, nil, nil
+}
+
+// endJournal makes a checkpoint and removes the journal, if there is one.
+func (s *Store) endJournal(ctx context.Context) error {
+	c, err := s.edit(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.abort()
+	return c.endJournal()
+}
+
+func (c *change) endJournal() error {
+	if j := &c.s.journal; !j.marked && j.file == nil {
+		return nil
+	}
+	c.endsJournal = true
+	return c.commit()
+}
+
+// replayJournal follows the loading of the first state.
+func (s *Store) replayJournal() error {
+	var root []byte
+	err := s.view(func(tx *bbolt.Tx) error {
+		meta := tx.Bucket(bucketMeta)
+		s.journal.marked = string(meta.Get(metaLayout)) == journalLayout
+		root = bytes.Clone(meta.Get(metaRoot))
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if !s.journal.marked {
+		_ = os.Remove(s.journalPath()) // nothing in it opens any more
+		return nil
+	}
+	found, err := s.readJournal(s.journalPath(), root)
+	if err != nil {
+		return err
+	}
+	if found.damaged {
+		return damagef("its newest rows are in %s, which is damaged or missing", s.journalPath())
+	}
+	return s.replay(found.sound)
+}
+
+// journalContents is what a journal's file has.
+type journalContents struct {
+	sound   []*delta
+	damaged bool     // later ones are lost
+	later   []*delta // those of the lost ones that can be read
+}
+
+// readJournal reads the journal that follows a sealed root. It ends at the first page that does not
+// open, as after a write that was cut. Only a later delta shows that such a page is damaged.
+func (s *Store) readJournal(path string, root []byte) (found journalContents, err error) {
+	all, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return found, err
+	}
+	wrap, err := s.keys.open(s.state.Load().key.String())
+	if err != nil {
+		return found, err
+	}
+	box, cut := journalBox(wrap, root), false
+	var encoded []byte
+	var from, pieces uint64 // of the delta that is being read
+	var end uint64          // the page after the last sound delta
+	for page := range uint64(len(all) / pageBytes) {
+		sealed := all[page*pageBytes:][:pageBytes]
+		plain, err := box.Open(numberKey(page), sealed)
+		if err != nil && !cut {
+			plain, _ = openFlipped(box, numberKey(page), sealed)
+		}
+		if plain == nil {
+			cut = true
+			continue
+		}
+		r := canon.NewReader(plain)
+		first, last, piece := r.Uint(), r.Uint(), r.Bytes()
+		if first != from || pieces == 0 {
+			encoded, from, pieces = nil, first, 0
+		}
+		encoded, pieces = append(encoded, piece...), pieces+1
+		found.damaged = found.damaged || first > end
+		if pieces <= last-first {
+			continue
+		}
+		d, err := decodeDelta(encoded)
+		switch {
+		case err != nil:
+			return found, fmt.Errorf("%s: %w", path, err)
+		case cut:
+			found.later = append(found.later, d)
+		default:
+			found.sound, end = append(found.sound, d), last+1
+		}
+	}
+	found.damaged = found.damaged || len(all) < journalPages*pageBytes
+	return found, nil
+}
+
+// replay commits deltas again, in memory. So a store opens on a full disk, too.
+func (s *Store) replay(deltas []*delta) error {
+	c, err := s.edit(context.Background())
+	if err != nil {
+		return err
+	}
+	defer c.abort()
+	c.replayed, c.urgent = true, true
+	for _, d := range deltas {
+		if err := c.apply(d); err != nil {
+			return fmt.Errorf("replay the journal: %w", err)
+		}
+	}
+	return c.commit()
+}

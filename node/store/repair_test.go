@@ -1,0 +1,394 @@
+package store
+
+import (
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	randv2 "math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"choir.example/internal/imagefile"
+	"choir.example/model/data"
+	"choir.example/node/internal/nodetest"
+	"choir.example/privacy/seal"
+
+	"go.etcd.io/bbolt"
+)
+
+// orders makes the table of orders.
+func (f *forgetful) orders(more ...data.Column) *Store {
+	s, err := f.SetSchema("", ordersSchema(more...))
+	f.ok(err)
+	return s
+}
+
+// repaired repairs all tables, after a dry run that must say the same.
+func (f *forgetful) repaired() []Repair {
+	f.t.Helper()
+	dry, err := f.Repair(f.t.Context(), "", true)
+	f.ok(err)
+	all, err := f.Repair(f.t.Context(), "", false)
+	f.ok(err)
+	if fmt.Sprint(dry) != fmt.Sprint(all) || f.Damage() != "" {
+		f.t.Fatalf("a dry run says %+v, the repair %+v; left: %s", dry, all, f.Damage())
+	}
+	return all
+}
+
+func lostRows(all []Repair) (n int) {
+	for _, r := range all {
+		for _, l := range r.Lost {
+			n += l.Rows
+		}
+	}
+	return n
+}
+
+// wantAmong checks that all stored orders are as they were, and that so many are gone.
+func wantAmong(t *testing.T, s *Store, before map[int]storedOrder, gone int) {
+	t.Helper()
+	now := ordersIn(t, s)
+	for n, order := range now {
+		if order != before[n] {
+			t.Fatalf("order %d is %+v, was %+v", n, order, before[n])
+		}
+	}
+	if len(now) != len(before)-gone {
+		t.Fatalf("%d of %d orders are left, want %d fewer", len(now), len(before), gone)
+	}
+}
+
+func TestRepairDropsOnlyDamagedBlocks(t *testing.T) {
+	for name, more := range map[string][]data.Column{"plain": nil, "keyed": {orderKey}} {
+		t.Run(name, func(t *testing.T) {
+			f := newForgetful(t)
+			s, file := f.orders(more...), ordersFrom(0, 2*blockRows+9)
+			id := importOrders(t, s, file, Source{}).Import.ID
+			f.table("other", noOwner)
+			f.add("other", "1@0=1")
+			before := ordersIn(t, s)
+			flipBlock(t, s, 1)
+			f.now = f.now.Add(9 * oneDay)
+
+			lock, unlock := nodetest.LockPair(t)
+			var backup bytes.Buffer
+			nodetest.WantError(t, f.Backup(t.Context(), "", &backup, lock), damageCure, "--skip-damaged")
+			backup.Reset()
+			var lacks []Loss
+			f.ok(f.BackupSound(t.Context(), "", &backup, lock, func(l Loss) { lacks = append(lacks, l) }))
+			all, want := f.repaired(), []Loss{{"orders", id, "orders.csv", blockRows}}
+			if !slices.Equal(lacks, want) || !slices.Equal(all[0].Lost, want) ||
+				all[0].Rows != blockRows+9 || !all[1].Sound() {
+				t.Fatalf("the backup lacks %v; repaired: %+v", lacks, all)
+			}
+			elsewhere := newForgetful(t)
+			_, err := elsewhere.Restore(t.Context(), "", &backup, unlock)
+			f.ok(err)
+			f.restart()
+			for _, s := range []*Store{f.named("orders"), elsewhere.named("orders")} {
+				wantAmong(t, s, before, blockRows)
+				wantImported(t, importOrders(t, s, file, Source{}), blockRows, 0, blockRows+9, 0)
+				wantAmong(t, s, before, 0)
+				if !importOrders(t, s, file, Source{}).Already {
+					t.Error("the file is imported a third time")
+				}
+			}
+		})
+	}
+}
+
+func TestRepairOfImagesAndTexts(t *testing.T) {
+	pets, images, texts := imageSchema(224), "image,cat\n", "note,cat\n"
+	notes := &data.Schema{Name: "notes", Unit: "note", Label: "cat", Columns: []data.Column{
+		{Name: "note", Kind: data.Text, Length: 4096, Buckets: 99, Words: 1},
+		{Name: "cat", Kind: data.Boolean}}}
+	notes.Complete()
+	for i := range 7 {
+		size := imagefile.SizeOf(pets.Image)
+		images += imagefile.Text(bytes.Repeat([]byte{byte(i)}, size.Values()), size) + ",yes\n"
+		texts += strings.Repeat("purr ", i+1) + ",yes\n"
+	}
+	for schema, file := range map[*data.Schema]string{pets: images, notes: texts} {
+		f := newForgetful(t)
+		s, err := f.SetSchema("", schema)
+		f.ok(err)
+		importCSV(t, s, Train, file)
+		before, err := s.Rows(Train)
+		f.ok(err)
+		flipBlock(t, s, len(s.state.Load().blocks)-1) // it has one row
+		if all := f.repaired(); lostRows(all) != 1 {
+			t.Errorf("%+v", all)
+		}
+		importCSV(t, s, Train, file)
+		if after, err := s.Rows(Train); err != nil || !slices.EqualFunc(before, after, sameBits) {
+			t.Errorf("%s: %d rows, or others than before: %v", schema.Name, len(after), err)
+		}
+	}
+}
+
+// Damage holds an erasure up. The repair finishes it, and the customer stays out.
+func TestRepairFinishesAnErasure(t *testing.T) {
+	f := newForgetful(t)
+	f.table("a", hashedOwner)
+	f.add("a", "5@-1=1 77@-1=2")
+	f.add("a", "5@-1=3 77@-1=4")
+	owner := f.owner("77")
+	flipBlock(t, f.named("a"), 1)
+	nodetest.WantError(t, f.Erase(t.Context(), owner), damageCure)
+	if all := f.repaired(); lostRows(all) != 2 || f.Erasing() {
+		t.Errorf("%+v, erasing: %v", all, f.Erasing())
+	}
+	f.add("a", "5@-1=3 77@-1=4")
+	f.want("a", "1 3")
+}
+
+// spoil changes the sealed bytes of the values whose names end alike.
+func spoil(t *testing.T, s *Store, suffix string, how func([]byte)) {
+	t.Helper()
+	for _, v := range s.state.Load().values {
+		if b := (&block{body: v.body}); strings.HasSuffix(v.name, suffix) && v.body.id != 0 {
+			sealed := sealedBlock(t, s, b)
+			how(sealed)
+			must(t, s.update(func(tx *bbolt.Tx) error { return blobOf(tx, b).Put(blobKey, sealed) }))
+		}
+	}
+}
+
+// No key gets a second first day. Only where the index has forgotten keys without rows do new keys
+// get none.
+func TestRepairKeepsTheDaysOfKeys(t *testing.T) {
+	flip, wipe := func(b []byte) { b[30] ^= 8 }, func(b []byte) { clear(b) }
+	for name, c := range map[string]struct {
+		how            func([]byte)
+		deleted, doubt bool
+	}{
+		"flipped":             {flip, true, false},
+		"wiped":               {wipe, false, false},
+		"wiped, without rows": {wipe, true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newForgetful(t)
+			s, first := f.orders(orderKey), f.now.Unix()
+			gone := importOrders(t, s, ordersFrom(0, 1000), Source{}).Import.ID
+			importOrders(t, s, ordersFrom(1000, 2000), Source{})
+			if c.deleted {
+				_, err := s.Delete(gone)
+				f.ok(err)
+			}
+			spoil(t, s, "/1", c.how) // the second of three pages
+			_, err := s.Import(t.Context(), strings.NewReader(ordersFrom(0, 2000)), Source{})
+			nodetest.WantError(t, err, damageCure)
+			if r := f.repaired()[0]; len(r.Lost) > 0 || (len(r.Warnings) > 0) != c.doubt {
+				t.Errorf("%+v", r)
+			}
+			f.now = f.now.Add(180 * oneDay)
+			f.restart()
+			importOrders(t, f.Main(), ordersFrom(0, 3000), Source{})
+			unknown := 0
+			for n, order := range ordersIn(t, f.Main()) {
+				want := map[bool]int64{true: first, false: f.now.Unix()}[n < 2000]
+				if order.first == unknownFirst && n/1000 != 1 {
+					unknown++
+				} else if order.first != want {
+					t.Fatalf("order %d was first seen at %d, want %d", n, order.first, want)
+				}
+			}
+			if (unknown > 0) != c.doubt || unknown > 800 {
+				t.Errorf("%d of 2,000 keys have no day", unknown)
+			}
+		})
+	}
+}
+
+var flips = flag.Int("flips", 40, "bits that TestRepairOfAnyFlippedBit flips")
+
+// busyShop returns a directory as a kill leaves it, with keyed imports, feedback and a journal.
+func busyShop(t *testing.T, imports int) (dir string, box *seal.Box, all map[int]storedOrder) {
+	f := newForgetful(t)
+	s := f.orders(orderKey, orderOwner)
+	for i := range imports {
+		importOrders(t, s, ordersFrom(100+10*i, 110+10*i), Source{})
+	}
+	for n := range 4 {
+		must(t, sendOrder(t, s, n, 1))
+		must(t, s.AddExample(fmt.Sprint(n), orderRow(t, s, 50+n, true), f.now))
+	}
+	box, err := seal.OpenKeys(filepath.Join(f.dir, "keys"), rand.Reader)
+	must(t, err)
+	return filepath.Dir(copyFiles(t, f.dir)), box, ordersIn(t, s)
+}
+
+// damagedCopy opens a copy of a directory in which one file was changed.
+func damagedCopy(
+	t *testing.T, dir string, box *seal.Box, file string, how func([]byte),
+) *forgetful {
+	t.Helper()
+	f := &forgetful{t: t, dir: filepath.Dir(copyFiles(t, dir))}
+	b, err := os.ReadFile(filepath.Join(f.dir, file))
+	must(t, err)
+	how(b)
+	nodetest.WriteFile(t, filepath.Join(f.dir, file), b)
+	f.Tables, err = OpenTables(f.dir, box)
+	must(t, err)
+	t.Cleanup(func() { _ = f.Close() })
+	if why := f.Damage(); why != "" && !strings.Contains(why, damageCure) {
+		t.Errorf("no cure in %q", why)
+	}
+	return f
+}
+
+// usedBytes returns the places in a file that hold something: headers, which count ten times, and
+// all others. Free pages are left out.
+func usedBytes(t *testing.T, path string) (places []int) {
+	b, err := os.ReadFile(path)
+	must(t, err)
+	c, root, free, err := newestMeta(bytes.NewReader(b), uint64(len(b)))
+	must(t, errors.Join(err, c.bucket(root)))
+	c.seen[free] = true
+	for page, used := range c.seen {
+		p := b[page*int(c.size):][:c.size]
+		for i := range len(bytes.TrimRight(p, "\x00")) {
+			if weight := max(1, 10-i/16); used {
+				places = append(places, slices.Repeat([]int{page*int(c.size) + i}, weight)...)
+			}
+		}
+	}
+	return places
+}
+
+// Wherever a bit flips, the repair loses at most one block, counts it, and forgets no key.
+func TestRepairOfAnyFlippedBit(t *testing.T) {
+	const seed = 3
+	rng := randv2.New(randv2.NewPCG(seed, 0))
+	for _, imports := range []int{1, 12} { // with buckets inside their parent, and with branch pages
+		dir, box, before := busyShop(t, imports)
+		places := usedBytes(t, filepath.Join(dir, FileName))
+		for i := range *flips / 2 {
+			file, at, bit := FileName, places[rng.IntN(len(places))], rng.IntN(8)
+			switch i % 20 {
+			case 0:
+				file, at = KeysFileName, rng.IntN(100)
+			case 1:
+				file, at = FileName+journalSuffix, rng.IntN(7*pageBytes)
+			}
+			name := fmt.Sprintf("seed %d, %s, page %d, byte %d, bit %d", seed, file, at/4096, at%4096, bit)
+			t.Run(name, func(t *testing.T) {
+				f := damagedCopy(t, dir, box, file, func(b []byte) { b[at] ^= 1 << bit })
+				all, err := f.Repair(t.Context(), "", false)
+				if err != nil || f.Damage() != "" || len(all[0].Lost) > 1 || len(all[0].Warnings) > 0 {
+					t.Fatalf("%v, %+v", err, all)
+				}
+				s := f.Main()
+				wantAmong(t, s, before, lostRows(all))
+				err = s.AddExample("2", orderRow(t, s, 99, true), time.Now())
+				if len(all[0].Lost) == 0 && !errors.Is(err, ErrAnswered) {
+					t.Errorf("a second outcome: %v", err)
+				}
+				importOrders(t, s, orderLines(slices.Collect(maps.Keys(before)),
+					func(int) int { return 1 }), Source{})
+				for n, order := range ordersIn(t, s) {
+					if n != 99 && order.first != before[n].first {
+						t.Fatalf("order %d has another first day", n)
+					}
+				}
+			})
+		}
+	}
+}
+
+// wipeEntry overwrites an entry of the directory.
+func wipeEntry(t *testing.T, s *Store, e entry) {
+	must(t, s.update(func(tx *bbolt.Tx) error {
+		return tx.Bucket(bucketDirectory).Put([]byte(e.slot()), make([]byte, 100))
+	}))
+}
+
+// A running node has the directory in memory, and loses nothing with it. A stopped one loses the
+// block of a lost entry, and only the name of a lost record.
+func TestRepairOfALostDirectory(t *testing.T) {
+	for running, lost := range map[bool]int{true: 0, false: blockRows} {
+		f := newForgetful(t)
+		s := f.orders(orderKey)
+		importOrders(t, s, ordersFrom(10, 10+2*blockRows), Source{})
+		importOrders(t, s, ordersFrom(0, 5), Source{})
+		must(t, errors.Join(sendOrder(t, s, 6, 1), sendOrder(t, s, 7, 1)))
+		before, st := ordersIn(t, s), s.state.Load()
+		wipeEntry(t, s, st.blocks[0])
+		wipeEntry(t, s, st.imports[1])
+		if !running {
+			f.restart()
+		}
+		if all := f.repaired(); lostRows(all) != lost || all[0].Table != "orders" {
+			t.Errorf("running %v: %+v", running, all)
+		}
+		must(t, f.Main().CheckStableSplit())
+		f.restart()
+		wantAmong(t, f.Main(), before, lost)
+	}
+}
+
+func TestRepairOfAWipedJournal(t *testing.T) {
+	dir, box, before := busyShop(t, 1)
+	f := damagedCopy(t, dir, box, FileName+journalSuffix, func(b []byte) {
+		clear(b[3*pageBytes:][:pageBytes])
+	})
+	if all := f.repaired(); lostRows(all) != 4 || len(all[0].Warnings) != 2 {
+		t.Errorf("%+v", all)
+	}
+	wantAmong(t, f.Main(), before, 4)
+}
+
+func TestTableBeyondRepairNamesItsCure(t *testing.T) {
+	dir, box, _ := busyShop(t, 1)
+	for _, file := range []string{FileName, KeysFileName} {
+		f := damagedCopy(t, dir, box, file, func(b []byte) { clear(b) })
+		all, err := f.Repair(t.Context(), "", false)
+		if err != nil || !strings.Contains(all[0].Failed, "choir data drop store.db --yes") {
+			t.Fatalf("%v, %+v", err, all)
+		}
+		_, err = f.Drop(FileName)
+		f.ok(err)
+		importOrders(t, f.orders(), ordersFrom(0, 1), Source{})
+	}
+}
+
+// A kill or a full disk at any write leaves a table that the next repair completes.
+func TestRepairSurvivesAFaultAtEachWrite(t *testing.T) {
+	dir, box, before := busyShop(t, 2)
+	for _, rebuilds := range []bool{false, true} {
+		for writes, done := 0, false; !done; writes++ {
+			f := damagedCopy(t, dir, box, FileName, func([]byte) {})
+			s := f.Main()
+			flipBlock(t, s, 1)
+			if rebuilds {
+				wipeEntry(t, s, s.state.Load().imports[0])
+			}
+			left, after := writes, []*forgetful{f}
+			s.beforeWrite = func() error {
+				if left--; left == -1 {
+					after = append(after, damagedCopy(t, f.dir, box, FileName, func([]byte) {}))
+				}
+				return onlyIf(left < 0, syscall.ENOSPC)
+			}
+			_, err := f.Repair(t.Context(), "", false)
+			f.ok(err)
+			done, s.beforeWrite = left >= 0, func() error { return nil }
+			for _, f := range after {
+				f.repaired()
+				wantAmong(t, f.Main(), before, 10)
+				if files, _ := filepath.Glob(filepath.Join(f.dir, FileName+"*")); len(files) != 1 {
+					t.Errorf("the directory has %q", files)
+				}
+			}
+		}
+	}
+}
