@@ -81,3 +81,33 @@ func TestALyingCoordinatorErasesNothing(t *testing.T) {
 		})
 	}
 }
+
+// lineageDesk counts the questions about releases.
+type lineageDesk struct {
+	choirv1.UnimplementedLineageServer
+	asked atomic.Int32
+}
+
+func (d *lineageDesk) Learnt(
+	context.Context, *choirv1.LearntRequest,
+) (*choirv1.LearntReply, error) {
+	d.asked.Add(1)
+	return &choirv1.LearntReply{}, nil
+}
+
+func TestShowAsksACoordinatorWhetherOrNotItFindsRows(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p, desk := newTestFederation(t, "test"), &lineageDesk{}
+		p.Coordinator("c1",
+			&fedtest.Service{Register: func(r *grpc.Server) { choirv1.RegisterLineageServer(r, desk) }})
+		n := p.node(t.TempDir(), nil, "c1")
+		fedtest.Customers(t, n.tables, 1)
+		for id, rows := range map[string]int{"1": 1, "2": 0} {
+			o := fedtest.Must(n.ShowOwner(t.Context(), id))
+			if calls := desk.asked.Swap(0); o.Count() != rows || calls != 1 {
+				t.Errorf("customer %s: %d rows, %d calls", id, o.Count(), calls)
+			}
+		}
+	})
+}

@@ -1,7 +1,7 @@
 package main
 
 import (
-	"io"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -10,13 +10,19 @@ import (
 )
 
 // waiting runs a command that takes longer than life.command allows.
-func (l *life) waiting(line string) string {
-	var out strings.Builder
+func (l *life) waiting(line string) string { return l.waitingFor(exitOK, line) }
+
+// waitingFor is waiting for any exit code. After a failure it returns standard error, too.
+func (l *life) waitingFor(exit int, line string) string {
+	var out, talk strings.Builder
 	if code := run(l.t.Context(), strings.Fields(strings.ReplaceAll(line, "./", l.dir+"/")),
-		&cli.Terminal{Out: &out, Err: io.Discard, Dial: l.network.Dialer("people")}); code != exitOK {
-		l.failf(ruleWorks, "choir %s: exit %d", line, code)
+		&cli.Terminal{Out: &out, Err: &talk, Dial: l.network.Dialer("people")}); code != exit {
+		l.failf(ruleWorks, "choir %s: exit %d: %s%s", line, code, &out, &talk)
 	}
-	return out.String()
+	if exit == exitOK {
+		return out.String()
+	}
+	return out.String() + talk.String()
 }
 
 // With --wait, one command orders an erasure and lists the answers. It ends when all have come.
@@ -35,5 +41,61 @@ func TestEraseWaitsForAnswers(t *testing.T) {
 			"order 2: 3 of 4 nodes signed \"done\": n1, n2, n3\noutstanding: n4 (no answer yet)")
 		l.refuses("credential request auditor --name al --out ./al.csr --wait 1s --context ./al",
 			"no certificate has come")
+	})
+}
+
+// Two nodes cannot reach all rows. The officer sees why, their owners follow the cures, and the
+// order closes.
+func TestPartialErasuresAreCured(t *testing.T) {
+	t.Parallel()
+	recallStory(t, func(l *life) {
+		const erase = "privacy erase --owner u7 --context ./olga "
+		if _, talk, _ := l.command(erase + "--all-nodes --dry-run"); strings.Contains(talk, "warning") {
+			l.failf(rulePrinted, "without jobs: %s", talk)
+		}
+		l.trainJob("plain", 1, "")
+		_, talk, _ := l.command(erase + "--all-nodes --dry-run")
+		l.expect(talk, "weight in 1 job without differential privacy: plain")
+
+		const columns = "name: late\nunit: visit\nlabel: y\ncolumns:\n" +
+			"- {name: n, kind: numeric, max: 9}\n- {name: y, kind: boolean}\n"
+		l.write("old.yaml", columns+"ignore: [who]\n")
+		l.write("new.yaml", columns+"- {name: who, owner: true}\n")
+		l.write("late.csv", "who,n,y\nu7,1,1\nu8,2,0\n")
+		late, trainer := l.shops[0], l.shops[1]
+		config, err := os.ReadFile(l.path("n2.yaml"))
+		l.must(err)
+		l.switchOff(late)
+		l.switchOff(trainer)
+		l.choir("data import --config ./n1.yaml --schema ./old.yaml ./late.csv")
+		l.refuses("data erase --config ./n1.yaml --owner u9 --yes", "a table has no owner column")
+		l.choir("data schema --config ./n1.yaml ./new.yaml")
+		l.write("n2.yaml", "%s\ntrainer: {command: [train]}\n", config)
+		l.expect(l.choir("data show --config ./n2.yaml --owner u7"), "trainer may read data of its own")
+		l.switchOn(late)
+		l.switchOn(trainer)
+		told := l.waitingFor(exitFail, erase+"--nodes n1,n2,n3 --wait 1h")
+		l.choir("audit report --out ./report.html")
+		report, err := os.ReadFile(l.path("report.html"))
+		l.must(err)
+		list, talk, _ := l.command("privacy erasures")
+		for _, text := range []string{told, string(report), list + talk} {
+			l.expect(text, "n1 (partial: some rows have no owner), "+
+				"n2 (partial: the trainer may read data of its own)")
+			l.expect(text, "choir data erase --ownerless --yes")
+			l.expect(text, "tables_only: true")
+		}
+
+		l.switchOff(late)
+		l.switchOff(trainer)
+		l.expect(l.choir("data import --config ./n1.yaml --table late ./late.csv"),
+			"1 recognised from before the owner column, 1 rows of erased customers blocked")
+		l.expect(l.choir("data erase --config ./n1.yaml --ownerless --yes"), "erased 1 row without")
+		l.write("n2.yaml", "%s\ntrainer: {command: [train], tables_only: true}\n", config)
+		l.switchOn(late)
+		l.switchOn(trainer)
+		l.expect(l.waiting(erase+"--again 1 --wait 1h -o json"),
+			`{"done":["n1","n2"],"nodes":["n1","n2"],"order":2,"outstanding":[]}`)
+		l.expect(l.choir("privacy erasures"), "no erasure is open")
 	})
 }

@@ -44,14 +44,19 @@ func (l *life) orderErasure() bool {
 			s.blocked = append(s.blocked, r)
 		}
 	}
-	for i := 0; l.outstanding(order) != ""; i++ {
+	for i := 0; l.outstanding(order) == s.name+":"; i++ {
 		l.wait()
 		if i == 6 {
 			l.failf(rulePrinted, "%s is outstanding", l.outstanding(order))
 		}
 	}
-	if left := l.owned(s, "show", gone.customer); left > 0 {
-		l.failf(rulePrinted, "%s has signed, and keeps %d rows", s.name, left)
+	left, err := s.node.ShowOwner(l.t.Context(), fmt.Sprint(gone.customer))
+	l.must(err)
+	answer := l.outstanding(order)
+	if left.Count() > 0 || answer == "" && len(left.Gaps()) > 0 ||
+		answer != "" && answer != s.name+":partial" {
+		l.failf(rulePrinted, "%q has signed, and keeps %d rows and the gaps %v", answer, left.Count(),
+			left.Gaps())
 	}
 	return true
 }

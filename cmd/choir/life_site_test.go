@@ -296,7 +296,7 @@ func (l *life) switchOn(s *lifeShop) {
 	cfg := file.Config()
 	cfg.Control, cfg.Alone, s.port = false, false, bufconn.Listen(16<<10)
 	deps := node.Deps{Log: l.log(s.name), Dial: s.line.Over(l.network.Dialer(s.name)), Now: time.Now,
-		Rand: cryptorand.Reader, Listener: s.port}
+		Rand: cryptorand.Reader, Listener: s.port, Trainer: file.Trainer}
 	if s.knows != l.address {
 		s.knows = l.address
 		l.enrol(cfg, deps)

@@ -4,8 +4,10 @@ import (
 	"crypto/ed25519"
 	"regexp"
 	"strconv"
+	"testing"
 	"time"
 
+	"choir.example/coordinator/state"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )
@@ -36,4 +38,20 @@ func (e *telling) ordered(text string) string {
 		o.Sign(&seal.Credential{Chain: chain, Key: ed25519.NewKeyFromSeed(digestOf("key of otto"))})
 		return quoted(audit.Encode(o)) + " time_ms: " + strconv.FormatInt(o.TimeMS, 10)
 	})
+}
+
+// An older coordinator takes gaps for an unknown outcome, so all must refuse them alike.
+func TestGapsNeedProtocol4(t *testing.T) {
+	key := ed25519.NewKeyFromSeed(digestOf("key of a"))
+	o := &audit.Order{Number: 1, Action: audit.OrderErase, Nodes: []string{"a"}}
+	c := audit.Confirmation{Node: "a", Order: 1, Outcome: audit.OutcomeDone, Gaps: audit.NoGaps,
+		TimeMS: 1}
+	c.Sign(o.Digest(), key)
+	for speaks, want := range map[uint32]int{3: 0, 4: 1} {
+		s := &state.State{Protocol: speaks, Orders: audit.Orders{}.With(o, 0, nil),
+			Nodes: map[string]state.Node{"a": {Key: key[32:]}}}
+		if fresh, err := s.SiftConfirmations([]audit.Confirmation{c}); len(fresh) != want {
+			t.Errorf("protocol %d: %v, %v", speaks, fresh, err)
+		}
+	}
 }

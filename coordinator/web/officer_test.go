@@ -80,6 +80,17 @@ func TestOfficerSeesOpenOrders(t *testing.T) {
 	never(t, body, "Order 1<", "<script>")
 }
 
+func TestOfficerSeesWhyAnErasureIsPartial(t *testing.T) {
+	s, nodes := site(t), []string{"n1", "n2"}
+	s.state.Orders = audit.Orders{}.
+		With(&audit.Order{Number: 1, Action: audit.OrderErase, Nodes: nodes}, 1, nodes).
+		Confirmed(&audit.OrdersConfirmed{Confirmations: []audit.Confirmation{
+			{Node: "n1", Order: 1, Outcome: audit.OutcomeDone},
+			{Node: "n2", Order: 1, Outcome: audit.OutcomePartial, Gaps: audit.GapRows}}})
+	want(t, page(t, s, "/officer"), "n2 (partial: some rows have no owner)", "--ownerless",
+		"answered 1 erasure by the older rules")
+}
+
 func TestOfficerSeesPeriods(t *testing.T) {
 	s := site(t)
 	runDaily(t, s.state, []string{"n1"}, 2, func(int) int { return 1 })

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
@@ -210,4 +212,56 @@ func TestEraseSpeed(t *testing.T) {
 	if took > 10*time.Second {
 		t.Error("that is more than 10 s")
 	}
+}
+
+func TestFeedbackWithALocalTimeBringsNoErasedCustomerBack(t *testing.T) {
+	s := shopWithTables(t, 2, "7,1,b\n8,3,a\n")
+	eraseCustomer(t, s, "7", func() {})
+	soon := time.Now().UTC().Add(5 * time.Hour)
+	for at, blocked := range map[string]int{soon.Format(time.DateTime): 1, soon.Format(time.RFC3339): 0} {
+		inputs := strings.TrimSuffix(askCustomer, "]") +
+			`,{"name":"order","datatype":"BYTES","shape":[1],"data":["` + at + `"]}]`
+		w := ask(s.handler(), "POST", inferPath, inputs+"}", nil)
+		var got struct{ Parameters map[string]string }
+		if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || w.Code != 200 {
+			t.Fatalf("%d %s", w.Code, w.Body)
+		}
+		for _, body := range []string{`{"prediction_id":"` + got.Parameters["prediction_id"] + `"`,
+			inputs + fmt.Sprintf(`,"model":"toy","prediction_id":"%032d"`, blocked)} {
+			taken, err := s.TakeFeedback(strings.NewReader(body + `,"outcome":"d"}`))
+			if err != nil || taken.Blocked != blocked || taken.Examples != 1-blocked {
+				t.Errorf("%s: %+v, %v", body, taken, err)
+			}
+		}
+	}
+}
+
+// One request has a row of customer 7 and one without an owner. That it goes with customer 7 must
+// not show in the node's answer.
+func TestPredictionsWithoutAnOwnerAreAGap(t *testing.T) {
+	s := shopWithTables(t, 2, "7,1,b\n8,3,a\n")
+	gaps := func(want string) {
+		t.Helper()
+		if got := fmt.Sprint(eraseCustomer(t, s, "7", func() {}).Gaps()); got != want {
+			t.Errorf("gaps %s, want %s", got, want)
+		}
+	}
+	recommend(t, s, "8")
+	gaps("[]")
+	anonymous := func() {
+		s.recent.remember(&prediction{id: [16]byte{1}, model: s.models()["toy"].model, count: 2,
+			at: s.deps.Now(), rows: []data.Row{{7, 1, 0, 0, 0}, {math.NaN(), 1, 0, 0, 0}}})
+	}
+	anonymous()
+	gaps("[predictions]")
+	gaps("[predictions]")
+	anonymous()
+	o, err := s.deps.Tables.FindOwnerless(t.Context())
+	if err := errors.Join(err, s.Forget(o, func() error { return nil })); err != nil {
+		t.Fatal(err)
+	}
+	gaps("[]")
+	anonymous()
+	s.deps.Now = func() time.Time { return time.Now().Add(25 * time.Hour) }
+	gaps("[]")
 }

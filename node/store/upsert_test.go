@@ -305,7 +305,11 @@ func TestOverlapWithoutKeyIsNamed(t *testing.T) {
 		t.Error(got.Overlap)
 	}
 	must(t, s.SetSchema(ordersSchema(orderOwner)))
-	if got := importOrders(t, s, ordersFrom(500, 700), Source{}); got.Added != 200 ||
+	if got := importOrders(t, s, ordersFrom(500, 700), Source{}); got.Added != 100 ||
+		got.Named != 100 || got.Overlap != "" {
+		t.Errorf("%s: %q", got, got.Overlap)
+	}
+	if got := importOrders(t, s, ordersFrom(600, 800), Source{}); got.Added != 200 ||
 		!strings.Contains(got.Overlap, "100 of its 200 rows") {
 		t.Errorf("%s: %q", got, got.Overlap)
 	}

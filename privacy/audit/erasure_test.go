@@ -59,3 +59,54 @@ func TestTheVerifierChecksWithdrawals(t *testing.T) {
 		t.Error("want one withdrawal, after which the node is revoked")
 	}
 }
+
+func TestGapsTravelInTheOutcome(t *testing.T) {
+	public, key, _ := ed25519.GenerateKey(nil)
+	order := &Order{Number: 1, Action: OrderErase, Nodes: []string{"a"}}
+	all := Orders{}.With(order, 0, nil)
+	for i, c := range []struct{ outcome, gaps, want string }{
+		{OutcomeDone, "", "unchecked"},
+		{OutcomeDone, NoGaps, "checked"},
+		{OutcomeDone, "", "refused"},
+		{OutcomeDone, GapRows, "refused"},
+		{OutcomeLost, NoGaps, "refused"},
+		{OutcomePartial, NoGaps, "refused"},
+		{OutcomePartial, "rows,rows", "refused"},
+		{OutcomePartial, "anna", "refused"},
+		{OutcomePartial + ":", "", "refused"},
+		{OutcomePartial, "", "outstanding"},
+		{OutcomePartial, strings.Join(Gaps(), ","), "outstanding"},
+	} {
+		signed := Confirmation{Node: "a", Order: 1, Outcome: c.outcome, Gaps: c.gaps, TimeMS: int64(i + 1)}
+		signed.Sign(order.Digest(), key)
+		read, err := DecodeConfirmation(signed.Encode())
+		if err != nil || read.Outcome != c.outcome || read.Gaps != c.gaps {
+			t.Fatalf("%+v is read as %+v, %v", c, read, err)
+		}
+		fresh, refused := all.Sift([]Confirmation{read}, func(string) []byte { return public })
+		all = all.Confirmed(&OrdersConfirmed{fresh})
+		got := "unchecked"
+		switch {
+		case refused != nil:
+			got = "refused"
+		case len(all[0].Outstanding()) > 0:
+			got = "outstanding"
+		case len(all[0].Checked()) > 0:
+			got = "checked"
+		}
+		if got != c.want {
+			t.Errorf("%+v: %s, %v", c, got, refused)
+		}
+	}
+}
+
+func TestARepetitionChecksAnOlderDone(t *testing.T) {
+	all := OrdersOf([]Record{&Order{Number: 1, Action: OrderErase, Nodes: []string{"a", "b"}},
+		&Order{Number: 2, Action: OrderErase, Nodes: []string{"a", "b"}, Repeats: 1},
+		&OrdersConfirmed{[]Confirmation{{Node: "a", Order: 1, Outcome: OutcomeDone},
+			{Node: "a", Order: 2, Outcome: OutcomeDone, Gaps: NoGaps},
+			{Node: "b", Order: 2, Outcome: OutcomeDone}}}})
+	if !slices.Equal(all[0].Checked(), []string{"a"}) || len(all[0].Outstanding()) > 0 {
+		t.Errorf("%+v", all[0])
+	}
+}

@@ -33,6 +33,7 @@ type shop struct {
 	hidden []string
 	story  []string
 
+	finds      store.Owned
 	cannotHide error
 	forgotten  []string // owners whose predictions are gone
 }
@@ -81,13 +82,13 @@ func (s *shop) Suspend(_ context.Context, ids, fresh []string) error {
 
 func (s *shop) Erase(_ context.Context, id string) (*store.Owned, error) {
 	s.mu.Lock()
-	takes, err := s.takes, s.fails
+	takes, err, found := s.takes, s.fails, s.finds
 	s.mu.Unlock()
-	if err != nil {
+	if err != nil && found.Err() == nil {
 		return nil, err
 	}
 	defer time.Sleep(takes)
-	return &store.Owned{}, s.tell("erase " + id)
+	return &found, errors.Join(err, s.tell("erase "+id))
 }
 
 func (s *shop) set(takes time.Duration, fails error) {
@@ -212,4 +213,25 @@ func TestPredictionsAreForgottenAfterAFailureToHide(t *testing.T) {
 			t.Errorf("the predictions of %v are forgotten", s.forgotten)
 		}
 	})
+}
+
+func TestTheAnswerIsPartialWhereRowsMayBeOutOfReach(t *testing.T) {
+	t.Parallel()
+	for gaps, found := range map[string]store.Owned{
+		"column":              {Unowned: []string{"a"}},
+		"collisions":          {Colliding: []string{"a"}},
+		"rows":                {Tables: []store.OwnedRows{{Ownerless: 1}}},
+		"predictions,trainer": {OwnerlessPredictions: 1, TrainerData: true},
+		"damage":              {Tables: []store.OwnedRows{{Error: "a block is damaged"}}},
+	} {
+		inShop(t, Config{Delay: slot}, func(s *shop) {
+			s.finds = found
+			s.set(0, found.Err())
+			s.order(1, "anna")
+			s.after(slot, "", "erase anna at 5m0s")
+			s.stop()
+			s.start()
+			s.after(time.Hour, "", "partial for "+gaps+" 1 at 10m0s")
+		})
+	}
 }

@@ -30,6 +30,7 @@ type centre struct {
 
 	mu        sync.Mutex // guards the fields below
 	orders    []*choirv1.ProvenOrder
+	speaks    uint32
 	unproven  bool  // no majority has signed the log
 	failure   error // of the handlers
 	obeyed    []uint64
@@ -67,7 +68,8 @@ func erasure(node string) audit.Order {
 }
 
 func (c *centre) news() *choirv1.OrderNews {
-	return &choirv1.OrderNews{Count: uint64(len(c.orders)), Last: uint64(len(c.orders))}
+	return &choirv1.OrderNews{Count: uint64(len(c.orders)), Last: uint64(len(c.orders)),
+		Protocol: c.speaks}
 }
 
 func (c *centre) sync(
@@ -138,6 +140,28 @@ func TestOrderIsObeyedAndConfirmedOnce(t *testing.T) {
 		}
 		if len(c.confirmed) != 1 || c.confirmed[0].Outcome != audit.OutcomeDone {
 			t.Errorf("confirmed %+v, want one done", c.confirmed)
+		}
+	})
+}
+
+func TestGapsWaitForCoordinatorsThatCanReadThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCentre(t)
+		c.speaks = 3
+		c.give(seal.RoleOfficer, erasure("n1"), customer)
+		if err := c.follow().Confirm(1, audit.OutcomePartial, audit.GapRows); err != nil {
+			t.Fatal(err)
+		}
+		c.follow()
+		c.speaks = 4
+		c.follow()
+		c.follow()
+		var got []string
+		for _, answer := range c.confirmed[1:] {
+			got = append(got, answer.Outcome+" "+answer.Gaps)
+		}
+		if want := []string{"partial ", "partial rows"}; !slices.Equal(got, want) {
+			t.Errorf("answers %q, want %q", got, want)
 		}
 	})
 }

@@ -1,0 +1,168 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/model/data"
+	"choir.example/node/internal/nodetest"
+)
+
+// visits returns a file with the rows from and up to some numbers, which have so many different
+// values. Row n is customer n%50's.
+func visits(from, to, values int) string {
+	text := "who,n,y\n"
+	for n := from; n < to; n++ {
+		text += fmt.Sprintf("u%d,%d,1\n", n%50, n*n/7%values)
+	}
+	return text
+}
+
+// lateOwner imports a file into a table that then gains its owner column.
+func lateOwner(t *testing.T, file string) (*forgetful, *Store, func(file string) Imported) {
+	f := newForgetful(t)
+	schema := nodetest.ParseSchema(t, `{"name":"v","unit":"row","label":"y","ignore":["who"],
+		"columns":[{"name":"n","kind":"numeric","max":1e7},{"name":"y","kind":"boolean"}]}`)
+	s, err := f.SetSchema("", schema)
+	f.ok(err)
+	add := func(file string) Imported {
+		t.Helper()
+		got, err := s.Import(t.Context(), strings.NewReader(file), Source{Name: "v.csv"})
+		f.ok(err)
+		return got
+	}
+	add(file)
+	schema.Ignore, schema.Columns = nil, append(schema.Columns, data.Column{Name: "who", Owner: true})
+	schema.Complete()
+	_, err = f.SetSchema("", schema)
+	f.ok(err)
+	return f, s, add
+}
+
+func (f *forgetful) wantOwner(id string, rows int, gaps string) {
+	f.t.Helper()
+	if o := f.owner(id); o.Count() != rows || strings.Join(o.Gaps(), ",") != gaps {
+		f.t.Errorf("%s has %d rows and the gaps %v, want %d and %q", id, o.Count(), o.Gaps(), rows, gaps)
+	}
+}
+
+func TestTheSameFileGivesRowsTheirOwners(t *testing.T) {
+	for _, values := range []int{3, 1e7} {
+		file := visits(0, 2500, values)
+		f, s, add := lateOwner(t, file)
+		before := s.List()
+		f.wantOwner("u7", 0, "rows")
+		if got := add(file); got.Named != 2500 || got.Added != 0 || got.Already {
+			t.Errorf("%d values: %s", values, got)
+		}
+		if got := add(file); !got.Already || !slices.Equal(s.List(), before) {
+			t.Errorf("a third time: %s; imports %+v, want %+v", got, s.List(), before)
+		}
+		f.restart()
+		f.wantOwner("u7", 50, "")
+	}
+}
+
+func TestALaterExportGivesRowsTheirOwners(t *testing.T) {
+	f, s, add := lateOwner(t, visits(10, 2000, 1e7))
+	if got := add(visits(5000, 5100, 1e7)); got.Named != 0 || got.Added != 100 {
+		t.Errorf("other rows: %s", got)
+	}
+	got := add(strings.Replace(visits(100, 3000, 1e7), "u3,", ",", 1)) // one is a guest's
+	if got.Named != 1900 || got.Added != 1000 || got.Import.Rows != 1000 || got.Overlap != "" {
+		t.Errorf("%s; %+v", got, got)
+	}
+	f.wantOwner("u7", 58+2, "rows")
+	o, err := f.FindOwnerless(t.Context())
+	f.ok(err)
+	f.ok(f.Erase(t.Context(), o))
+	f.wantOwner("u7", 58+2, "")
+	if o.Count() != 90+1 || s.List()[0].Rows != 1899 || f.Erasing() {
+		t.Errorf("%d rows went; left: %+v", o.Count(), s.List())
+	}
+}
+
+func TestRowsThatAreEqualByChanceGainNoOwners(t *testing.T) {
+	_, _, add := lateOwner(t, "who,n,y\n"+strings.Repeat("a,1,1\nb,2,1\n", 20))
+	if got := add("who,n,y\nc,2,1\nd,2,1\ne,1,1\n"); got.Named != 0 || got.Added != 3 {
+		t.Error(got)
+	}
+}
+
+// The erased customer's rows stay without an owner, and go with the rest.
+func TestOwnersComeAfterAnErasure(t *testing.T) {
+	for _, values := range []int{3, 1e7} {
+		file := visits(0, 400, values)
+		f, s, add := lateOwner(t, file)
+		f.erase("u7")
+		if got := add(file); got.Named != 392 || got.Blocked != 8 {
+			t.Error(got)
+		}
+		if got := add(file); !got.Already {
+			t.Errorf("a third time: %s", got)
+		}
+		f.wantOwner("u7", 0, "rows")
+		o, err := f.FindOwnerless(t.Context())
+		f.ok(err)
+		f.ok(f.Erase(t.Context(), o))
+		f.wantOwner("u8", 8, "")
+		if rows := s.List()[0].Rows; rows != 392 {
+			t.Errorf("%d rows are left", rows)
+		}
+	}
+}
+
+func TestAFileWithoutOwnersStaysImported(t *testing.T) {
+	const file = "n,y\n1,1\n"
+	if _, _, add := lateOwner(t, file); !add(file).Already {
+		t.Error("it is not known any more")
+	}
+}
+
+func TestGapsAreTheSameForEveryCustomer(t *testing.T) {
+	f := newForgetful(t)
+	gaps := func(want string) {
+		t.Helper()
+		f.wantOwner("77", 1, want)
+		f.wantOwner("6", 0, want)
+	}
+	s := f.table("a", numberedOwner)
+	f.add("a", "77@-3=1")
+	gaps("")
+	f.ok(s.AddExample("p", data.Row{math.NaN(), 0, 2, 1}, f.now))
+	gaps("rows")
+	_, err := s.Delete(FeedbackID)
+	f.ok(err)
+	gaps("")
+	two := *s.Schema() // 77 may be the payer of an earlier row
+	two.Columns = append(slices.Clip(two.Columns), data.Column{Name: "payer", Owner: true})
+	two.Complete()
+	f.ok(s.SetSchema(&two))
+	gaps("rows")
+	f.table("b", noOwner)
+	gaps("column,rows")
+	f.table("c", hashedOwner)
+	f.add("c", "5@-3=1")
+	flipBlock(t, f.named("c"), 0)
+	gaps("column,rows,damage")
+}
+
+func TestABackupFromBeforeTheOwnerColumnIsAGap(t *testing.T) {
+	f := newForgetful(t)
+	f.table("a", noOwner)
+	f.add("a", "77@-3=1")
+	lock, unlock := nodetest.LockPair(t)
+	var backup bytes.Buffer
+	f.ok(f.Backup(t.Context(), "", &backup, lock))
+	_, err := f.Drop("a")
+	f.ok(err)
+	f.table("a", hashedOwner)
+	f.wantOwner("77", 0, "")
+	_, err = f.Restore(t.Context(), "", &backup, unlock)
+	f.ok(err)
+	f.wantOwner("77", 0, "column")
+}
