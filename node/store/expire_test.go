@@ -179,3 +179,14 @@ func TestReplacedRowAgesAnew(t *testing.T) {
 		t.Errorf("%+v, %v; want a replaced row that histories did not have", got, err)
 	}
 }
+
+// A node that starts anew would take the clock's word, and destroy what the jump makes look old.
+func TestLostExpiryConfirmsNoJump(t *testing.T) {
+	f := aging(t)
+	for _, dir := range []string{f.dir, filepath.Join(f.dir, "spare")} {
+		f.ok(os.Truncate(filepath.Join(dir, expiryFileName), 9))
+	}
+	f.now = f.now.Add(35 * oneDay)
+	f.wantStored(f.keeping(90), "3 4 5", 2, "choir data expire --yes")
+	f.wantStored(f.sweep(Sweep{Confirm: true}), "3 4 5", 0, "")
+}

@@ -215,6 +215,7 @@ func (f *Follower) swap(m *model.Model, ref *choirv1.ReleaseRef, id [32]byte) {
 	}
 	f.Server.Swap(m, ref.Version, id)
 	f.Evaluator.ForgetRefused(m.Name)
+	f.keepVersion(f.savedPath(m.Name, m.Variant))
 	if f.Released != nil {
 		f.Released(m.Name, ref.Version, m.Variant)
 	}

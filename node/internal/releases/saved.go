@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"choir.example/internal/canon/blob"
+	"choir.example/internal/mend"
 	"choir.example/model"
 	"choir.example/node/internal/training"
 	"choir.example/privacy/audit"
@@ -93,6 +94,7 @@ func (f *Follower) loadRelease(path string) error {
 		return err
 	}
 	if len(file) < 40 || blob.ID(file[40:]) != [32]byte(file[8:40]) {
+		mend.Note(f.Dir, filepath.Base(path), "fetched again, as soon as a coordinator answers")
 		return errors.New("it is damaged")
 	}
 	m, err := model.Decode(file[40:])
