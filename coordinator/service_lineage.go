@@ -55,8 +55,8 @@ func (c *lineageService) Learnt(
 	return reply, nil
 }
 
-// keptLessons returns a node's last contribution to any model that a job keeps, by job. The model of
-// a push is left out once it is a release.
+// keptLessons returns a node's last contribution to any model that a job keeps, by job. The model
+// of a push is left out once it is a release.
 func keptLessons(taught audit.Taught, s *state.State, j *state.Job) map[string]audit.Contribution {
 	last := map[string]audit.Contribution{}
 	for _, id := range j.Models() {

@@ -58,8 +58,8 @@ func (c ordersService) Give(
 	return &choirv1.GiveOrderReply{}, nil
 }
 
-// lastWeights returns those weights of a release that the log still lacks, as just after an upgrade.
-// Its recall deletes the files.
+// lastWeights returns those weights of a release that the log still lacks, as just after an
+// upgrade. Its recall deletes the files.
 func (c ordersService) lastWeights(ctx context.Context, recall *audit.Order) *choirv1.Weights {
 	r, _ := c.replica.State().Release(recall.Model, recall.Version)
 	var files [][]byte

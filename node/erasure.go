@@ -48,7 +48,7 @@ func (n *Node) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
 	if all, err := n.client.AskLearnt(ctx); err != nil {
 		o.ReleasesUnknown = err.Error()
 	} else {
-		o.Releases = erasure.ReleasesThatLearnt(o, all, n.outbox.Journal.LastSent)
+		erasure.NameModels(o, all, n.outbox.Journal.LastSent)
 	}
 	return o, nil
 }

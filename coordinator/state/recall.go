@@ -12,9 +12,9 @@ import (
 )
 
 // A recall takes a model out of use for good. It reaches every release with that file, ends the
-// jobs that train from its weights, and releases an earlier model in its place. A copy under another
-// name is another file, and nodes know only files. So it leaves the nodes by an order of its own;
-// until then, nothing new may use it.
+// jobs that train from its weights, and releases an earlier model in its place. A copy under
+// another name is another file, and nodes know only files. So it leaves the nodes by an order of
+// its own; until then, nothing new may use it.
 
 // Blobs returns the blob of each variant.
 func (r Release) Blobs() (blobs [][32]byte) {

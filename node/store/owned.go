@@ -34,6 +34,10 @@ type Owned struct {
 	// them in, or says why it cannot
 	Releases        []OwnedRelease `json:"releases,omitempty"`
 	ReleasesUnknown string         `json:"releases_unknown,omitempty"`
+	// releases that may have, since they may be copies of models whose weights the audit log lacks
+	DoubtfulReleases []OwnedRelease `json:"doubtful_releases,omitempty"`
+	// jobs with such models among those of their rounds that the coordinators keep
+	Jobs []string `json:"jobs,omitempty"`
 
 	who       forget.Person
 	latest    int64 // the last time of the rows

@@ -56,7 +56,8 @@ func tellOfCopies(blind ...byte) []Record {
 	s.push("tiny", 112)
 	s.push("early", 101)
 	s.push("late", 103)
-	s.records = append(s.records, &StartModel{Job: "child", Blob: [32]byte{202}, Model: "web", Version: 1})
+	s.records = append(s.records,
+		&StartModel{Job: "child", Blob: [32]byte{202}, Model: "web", Version: 1})
 	s.train("child", 1, 202, 20, "b")
 	s.release("child", 1, 20)
 	s.weigh(203) // the file of a trainer, without and with a schema

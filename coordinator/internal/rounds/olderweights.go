@@ -18,8 +18,8 @@ import (
 )
 
 // Before protocol V4 the log named model files without their weights. Coordinators add those of the
-// files that they still have. A file that is gone is recognised in a copy of it: under its old name,
-// the copy has the digest that the log holds.
+// files that they still have. A file that is gone is recognised in a copy of it: under its old
+// name, the copy has the digest that the log holds.
 
 const (
 	weightsAtOnce = 256 // files in one command
@@ -93,7 +93,9 @@ func (rs *Rounds) recordWeights(ctx context.Context, all []*choirv1.FileWeights)
 
 // recognise records which older files an operator's file is a copy of. It returns the order that
 // recalled the file's weights, nil if none did.
-func (rs *Rounds) recognise(ctx context.Context, m *model.Model, file []byte) (*audit.Order, error) {
+func (rs *Rounds) recognise(
+	ctx context.Context, m *model.Model, file []byte,
+) (*audit.Order, error) {
 	weights, err := weightsDigest(bytes.NewReader(file), int64(len(file)))
 	if err != nil {
 		return nil, err

@@ -33,7 +33,8 @@ func TestWeightsDigest(t *testing.T) {
 	if err != nil || want.String()[:16] != "5bae910720ac8670" {
 		t.Fatalf("%v, %v: logs hold such digests, so they must never change", want, err)
 	}
-	renamed := `{"__metadata__":{"choir":"web"},"d":{"data_offsets":[0,2]},"c":{"data_offsets":[2,4]}}`
+	renamed := `{"__metadata__":{"choir":"web"},` +
+		`"d":{"data_offsets":[0,2]},"c":{"data_offsets":[2,4]}}`
 	if got, _ := digestOfWeights(safetensorsFile(renamed, "yzwx")); got != want {
 		t.Error("metadata, names or the order of tensors change the digest")
 	}

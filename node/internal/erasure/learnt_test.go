@@ -30,7 +30,12 @@ func TestReleasesThatLearnt(t *testing.T) {
 		all = append(all, &choirv1.LearntRelease{Model: "m", Version: uint64(i + 1),
 			Lessons: []*choirv1.Lesson{l}})
 	}
-	if got := fmt.Sprint(ReleasesThatLearnt(o, all, sent)); got != "[{m 2} {m 4} {m 6}]" {
-		t.Errorf("releases %s", got)
+	// releases 5 and 6 may be copies, and the coordinators keep the rounds behind 1 and 2
+	jobs := []*choirv1.LearntJob{{Job: "before", Lessons: all[0].Lessons},
+		{Job: "after", Lessons: all[1].Lessons}}
+	NameModels(o, &choirv1.LearntReply{Releases: all[:4], Doubtful: all[3:], Jobs: jobs}, sent)
+	got := fmt.Sprint(o.Releases, o.DoubtfulReleases, o.Jobs)
+	if got != "[{m 2} {m 4}] [{m 6}] [after]" {
+		t.Errorf("releases, doubtful ones and jobs: %s", got)
 	}
 }

@@ -112,15 +112,15 @@ func (c *Client) Succeed(
 	return reply, said
 }
 
-// AskLearnt asks which releases have learnt from this node. A person waits for the answer, so it
+// AskLearnt asks which models have learnt from this node. A person waits for the answer, so it
 // tries each coordinator only once.
-func (c *Client) AskLearnt(ctx context.Context) (all []*choirv1.LearntRelease, err error) {
+func (c *Client) AskLearnt(ctx context.Context) (all *choirv1.LearntReply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Patience(CallTimeout))
 	defer cancel()
 	err = c.once(ctx, &route{}, func(ctx context.Context, l *link) error {
 		return l.call(ctx, CallTimeout, always, func(ctx context.Context, _ *watchdog) error {
 			reply, err := choirv1.NewLineageClient(l.conn).Learnt(ctx, &choirv1.LearntRequest{})
-			all = reply.GetReleases()
+			all = reply
 			return err
 		})
 	})

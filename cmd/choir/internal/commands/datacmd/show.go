@@ -22,7 +22,7 @@ type showCommand struct{ ownerFlags }
 func (showCommand) Help() string {
 	return `Searches every table with an owner column, and the predictions that the node remembers. It shows
 hidden rows too, and names what it cannot search, with the cure. Texts, keys and hashed ids are
-stored only as hashes. It names the releases that have learnt from the rows, for which it asks a
+stored only as hashes. It names the models that have learnt from the rows, for which it asks a
 coordinator about the whole node. The command works whether the node runs or not.
 
 Example: choir data show --owner u247`
@@ -46,28 +46,8 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		err = errors.Join(err, printOwned(t.Out, "remembered predictions of model", model))
 	}
 	printLimits(t.Out, o)
-	printTrainedReleases(t.Out, name, o)
+	printTrainedModels(t.Out, name, o)
 	return errors.Join(err, o.Err())
-}
-
-// printTrainedReleases names the releases that were trained on a customer's rows.
-func printTrainedReleases(w io.Writer, node string, o *store.Owned) {
-	var names []string
-	for _, r := range o.Releases {
-		names = append(names, fmt.Sprintf("%s@%d", r.Model, r.Version))
-	}
-	switch {
-	case o.Count() == 0:
-	case o.ReleasesUnknown != "":
-		fmt.Fprintf(w, "no coordinator said which releases have learnt from these rows (%s); "+
-			"choir audit trace --node %s lists all that have learnt from this node\n", o.ReleasesUnknown,
-			node)
-	case len(names) == 0:
-		fmt.Fprintln(w, "no release has learnt from these rows")
-	default:
-		fmt.Fprintf(w, "releases that have learnt from these rows: %s\nerasure does not change them; "+
-			"recall and retraining do\n", strings.Join(names, ", "))
-	}
 }
 
 // printOwned prints rows with their values.

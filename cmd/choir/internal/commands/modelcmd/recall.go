@@ -104,9 +104,9 @@ func variantBlobs(r *choirv1.Release) (blobs [][32]byte) {
 	return blobs
 }
 
-// giveAll recalls the release if it is due, and with a reason also its copies. Nodes know only files,
-// so each copy gets an order of its own. It reads the log again until no copy is left, since one may
-// have been released meanwhile, and returns the last reading.
+// giveAll recalls the release if it is due, and with a reason also its copies. Nodes know only
+// files, so each copy gets an order of its own. It reads the log again until no copy is left, since
+// one may have been released meanwhile, and returns the last reading.
 func (c *recallCommand) giveAll(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, o *audit.Order, due bool,
 ) (log *recallLog, gave bool, _ error) {
