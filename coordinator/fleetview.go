@@ -41,6 +41,8 @@ func (c *Coordinator) nodeStatuses(
 		}
 		if fleet.Present(name) {
 			one.Present, one.Protocol = !n.Revoked, seen.Protocol
+		} else if seen.Resting && !n.Revoked {
+			one.Resting, one.Protocol = true, seen.Protocol
 		}
 		for _, model := range models {
 			if !n.Revoked {
@@ -83,7 +85,7 @@ func rolloutStatus(s *state.State, model string, n *choirv1.NodeStatus) *choirv1
 		u.State = rollout.Unused
 	case len(n.Report.GetOnlyModels()) > 0 && !slices.Contains(n.Report.OnlyModels, model):
 		u.State, u.Reason = rollout.Unused, "serves other models only, by its configuration"
-	case n.Present && protocol.Of(due.Protocol) > n.Protocol:
+	case (n.Present || n.Resting) && protocol.Of(due.Protocol) > n.Protocol:
 		u.State, u.Reason = rollout.Blocked, "its program is too old for this release; upgrade it"
 	case !known:
 		u.State = rollout.Unknown

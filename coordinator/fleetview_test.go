@@ -170,3 +170,31 @@ func TestRestingJobNamesItsCanary(t *testing.T) {
 		t.Errorf("after its promotion: %q", got)
 	}
 }
+
+// A node outside its hours is resting, at every coordinator. One that is off is not.
+func TestRestingNodeIsNotAway(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 2)
+		c1, c2 := f.enrol("a")[0].at("c1"), f.operatorsAt("c2")
+		for _, c := range []struct {
+			poll             *choirv1.PollRequest
+			silence          time.Duration
+			present, resting bool
+		}{
+			{&choirv1.PollRequest{Resting: true}, 0, false, true},
+			{&choirv1.PollRequest{}, 0, true, false},
+			{&choirv1.PollRequest{Resting: true, Leaving: true}, 0, false, false},
+			{&choirv1.PollRequest{Resting: true}, time.Minute, false, false},
+		} {
+			heard(t, "a polls", func() (*choirv1.PollReply, error) { return c1.Poll(f.ctx(), c.poll) })
+			time.Sleep(c.silence)
+			n := heard(t, "nodes are listed", func() (*choirv1.ListNodesReply, error) {
+				return c2.ListNodes(f.ctx(), &choirv1.ListNodesRequest{})
+			}).Nodes[0]
+			if n.Present != c.present || n.Resting != c.resting {
+				t.Errorf("%v after {%v}: present %v, resting %v", c.silence, c.poll, n.Present, n.Resting)
+			}
+		}
+	})
+}

@@ -13,6 +13,7 @@ type Status struct {
 	Protocol uint32        // newest protocol version that it speaks
 	Working  string        // job whose task it has and has not answered
 	Left     bool          // it said goodbye, or did not reconnect in time
+	Resting  bool          // it is connected, but takes no tasks now, as outside its hours
 	Unfit    string        // why it cannot take part in the job in question
 	Spent    bool          // the reason is that its own privacy budget ran out during the job
 	Recalled bool          // an earlier process heard it, this one did not

@@ -97,7 +97,7 @@ func (p *Tracker) Answer(req *choirv1.PresenceRequest, reply *choirv1.PresenceRe
 		told := &choirv1.Sighting{
 			Node: name, AgoMs: uint64((one.Ago + time.Millisecond - 1) / time.Millisecond),
 			Protocol: one.Protocol, Working: one.Working, Left: one.Left, Unfit: one.Unfit,
-			Spent: one.Spent,
+			Spent: one.Spent, Resting: one.Resting,
 		}
 		if req.Job != "" {
 			told.Progress, told.StalledMs = one.Progress, uint64(one.Stalled/time.Millisecond)
@@ -119,7 +119,7 @@ func (s Statuses) take(reply *choirv1.PresenceReply) {
 		s.add(x.Node, Status{
 			Ago: time.Duration(x.AgoMs) * time.Millisecond, Protocol: protocol.Of(x.Protocol),
 			Working: x.Working, Left: x.Left, Unfit: printable(x.Unfit), Spent: x.Spent,
-			Report: x.Report, Expires: x.CertificateExpiresMs,
+			Report: x.Report, Expires: x.CertificateExpiresMs, Resting: x.Resting,
 			reportAgo: time.Duration(x.ReportAgoMs) * time.Millisecond,
 			Progress:  x.Progress, Stalled: time.Duration(x.StalledMs) * time.Millisecond,
 		})

@@ -82,6 +82,7 @@ type record struct {
 	protocol  uint32
 	working   string
 	leaving   bool                      // it said goodbye, or takes no tasks now
+	resting   bool                      // its last poll said that it takes no tasks now
 	recalled  bool                      // an earlier process heard it, this one did not
 	unfit     map[string]*choirv1.Unfit // by job: why it cannot take part
 	report    *choirv1.NodeReport
@@ -139,6 +140,7 @@ func (p *Tracker) NotePoll(node string, req *choirv1.PollRequest) {
 	r := p.of(node)
 	r.protocol, r.unfit, r.polled = protocol.Of(req.Protocol), nil, now
 	r.leaving = req.Leaving || req.Resting && req.Working == nil
+	r.resting = req.Resting && !req.Leaving
 	r.roundTrip = min(time.Duration(req.RoundTripMs)*time.Millisecond, Window/returnTrips)
 	if req.Working != nil {
 		r.task.reported(req.Working, now)
@@ -195,11 +197,13 @@ func (p *Tracker) Recent(now time.Time, within time.Duration, job string) Status
 			Unfit: r.unfit[job].GetReason(), Spent: r.unfit[job].GetSpent(), Recalled: r.recalled,
 			Report: r.report, Expires: r.expires, reportAgo: max(now.Sub(r.polled), 0)}
 		s.Progress, s.Stalled = r.task.at(now)
+		gone := false
 		if r.calls == 0 {
 			s.Ago = max(now.Sub(r.last), 1)
-			s.Left = s.Left || r.open == 0 && !r.ended.IsZero() &&
+			gone = r.open == 0 && !r.ended.IsZero() &&
 				now.Sub(r.ended) > ReturnWindow+returnTrips*r.roundTrip && r.ended.Sub(r.last) < idleClose
 		}
+		s.Left, s.Resting = s.Left || gone, r.resting && !gone && s.Ago <= Window
 		if s.Ago <= max(within, Window) {
 			set[name] = s
 		} else if s.Ago > Remembered && r.open == 0 {

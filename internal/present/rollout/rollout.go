@@ -147,7 +147,7 @@ func (t *tally) add(n *choirv1.NodeStatus, u *choirv1.Uptake) {
 		t.groups[k], t.all = g, append(t.all, g)
 	}
 	g.Nodes++
-	if !n.Present {
+	if !n.Present && !n.Resting {
 		g.Away++
 	}
 	if len(g.Names) < mostNames {

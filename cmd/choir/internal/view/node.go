@@ -2,7 +2,7 @@ package view
 
 import choirv1 "choir.example/proto/choir/v1"
 
-// NodeState returns withdrawn, revoked, present or away.
+// NodeState returns withdrawn, revoked, present, resting or away.
 func NodeState(n *choirv1.NodeStatus) string {
 	switch {
 	case n.Withdrawn:
@@ -11,6 +11,8 @@ func NodeState(n *choirv1.NodeStatus) string {
 		return "revoked"
 	case n.Present:
 		return "present"
+	case n.Resting:
+		return "resting"
 	}
 	return "away"
 }

@@ -22,7 +22,8 @@ type nodesCommand struct{ client.ListFlags }
 func (nodesCommand) Help() string {
 	return `Lists each node with its last contact, the version of its program, the end of its certificate, and
 the releases that it serves. Lines below the table say why a node lacks a release, and name damage
-to its files. A node that is away is shown as it last reported; nodes before protocol 3 send no
+to its files. A node is resting while it is connected but takes no tasks: outside its hours, on
+battery or paused. A node that is away is shown as it last reported; nodes before protocol 3 send no
 report.
 
 Example: choir cluster nodes -o json`
