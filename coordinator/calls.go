@@ -36,7 +36,8 @@ const (
 	asIs freshness = iota + 1
 	// unlessBehind: the call is refused if this coordinator is known to be stuck behind the others. A
 	// caller without a certificate cannot make coordinators ask each other. If there is no leader,
-	// the entry that the call makes waits for one.
+	// the entry that the call makes waits for one. After a start, this rule and the next refuse until
+	// the log is applied.
 	unlessBehind
 	// unlessDoubted: the call is refused if this coordinator is known to be behind or hears of no
 	// leader. That costs no message, but the answer may be a few seconds old.

@@ -58,7 +58,8 @@ func (u *upToDate) require(ctx context.Context, want freshness) error {
 	switch want {
 	case asIs:
 	case unlessBehind, unlessDoubted:
-		if _, doubt = u.look(); want == unlessBehind && errors.Is(doubt, errNoLeader) {
+		doubt = u.replayed(ctx)
+		if want == unlessBehind && errors.Is(doubt, errNoLeader) && u.start() != nil {
 			doubt = nil
 		}
 	case command:
@@ -70,6 +71,19 @@ func (u *upToDate) require(ctx context.Context, want freshness) error {
 		return status.Errorf(codes.Unavailable, "%v", doubt)
 	}
 	return nil
+}
+
+// replayed returns why this coordinator may be behind. After a start it waits for the first check:
+// a log that is being replayed lacks members and tokens, and is full of rounds that ended long ago.
+func (u *upToDate) replayed(ctx context.Context) error {
+	if turned, _ := u.look(); !u.known() {
+		select {
+		case <-turned:
+		case <-ctx.Done():
+		case <-time.After(confirmWithin):
+		}
+	}
+	return u.ready()
 }
 
 // confirm returns nil once this coordinator has applied all that was committed before the call. If

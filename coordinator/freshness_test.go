@@ -2,6 +2,8 @@ package coordinator
 
 import (
 	"context"
+	"crypto/ed25519"
+	"crypto/x509"
 	"net/http"
 	"slices"
 	"strings"
@@ -247,6 +249,67 @@ func TestStatusNamesDisksWithoutALeader(t *testing.T) {
 		if !slices.ContainsFunc(s.Replicas,
 			func(r *choirv1.ReplicaStatus) bool { return strings.Contains(r.Trouble, "its disk") }) {
 			t.Error(s.Replicas)
+		}
+	})
+}
+
+// A coordinator that has just started knows neither members nor tokens. It must not say that they
+// do not exist, and it answers as soon as it has applied its log.
+func TestStartingCoordinatorDeniesNobody(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 2)
+		node, token := f.enrol("a")[0], f.token(time.Hour)
+		key, cluster := node.cred.Key, f.member("c1").replica.State().Cluster
+		ask := func() (renewed, enrolled error) {
+			c1, now := choirv1.NewEnrolmentClient(f.connect("c1", nil)), time.Now().UnixMilli()
+			_, renewed = c1.Renew(f.ctx(), &choirv1.RenewRequest{Name: "a", TimeMs: now,
+				Chain: node.cred.Chain, Signature: seal.ProveRenewal(key, cluster, "a", now)})
+			_, enrolled = c1.Enrol(f.ctx(),
+				enrolment(token, "b", ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))))
+			return renewed, enrolled
+		}
+		c2 := f.kill("c2")
+		f.restart(f.kill("c1"))
+		for _, when := range []string{"at the start", "without a leader"} {
+			renewed, enrolled := ask()
+			if status.Code(renewed) != codes.Unavailable || status.Code(enrolled) != codes.Unavailable {
+				t.Errorf("%s: %v; %v", when, renewed, enrolled)
+			}
+		}
+		f.restart(c2)
+		f.eventually("c1 is ready", func() bool { return f.member("c1").ready() == nil })
+		if renewed, enrolled := ask(); renewed != nil || enrolled != nil {
+			t.Errorf("with a leader: %v; %v", renewed, enrolled)
+		}
+	})
+}
+
+// A call that waits for the log to be applied is judged by that log.
+func TestStartingCoordinatorHeedsRevocations(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		eve := f.certify(seal.RoleOperator, "eve")
+		_, err := f.operators().RevokePerson(f.ctx(),
+			&choirv1.RevokePersonRequest{Fingerprint: seal.Fingerprint(eve.Chain[0])})
+		if err != nil {
+			t.Fatal(err)
+		}
+		leaf, err := x509.ParseCertificate(eve.Chain[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.restart(f.kill("c1"))
+		c1, id := f.member("c1"), seal.Identity{Role: seal.RoleOperator, Name: "eve",
+			Certificate: leaf, Root: seal.Fingerprint(f.root.Certificate().Raw)}
+		if err := c1.admit(id); err != nil {
+			t.Fatalf("the log is applied already: %v", err)
+		}
+		err = c1.requireFresh(context.WithValue(f.ctx(), identityKey{}, id),
+			choirv1.Operators_CreateToken_FullMethodName)
+		if status.Code(err) != codes.Unauthenticated {
+			t.Errorf("a revoked operator gets %v", err)
 		}
 	})
 }

@@ -32,9 +32,6 @@ func (c nodesService) Poll(
 	if len(req.Declined) > 0 {
 		c.rounds.NoteDeclines(c.replica.State(), node, req.Declined)
 	}
-	if err := c.replayed(ctx); err != nil {
-		return nil, status.Errorf(codes.Unavailable, "poll: %v", err)
-	}
 	ctx, cancel := context.WithTimeout(ctx,
 		time.Duration(min(req.WaitMs, uint64(presence.MaxPoll/time.Millisecond)))*time.Millisecond)
 	defer cancel()

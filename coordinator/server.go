@@ -98,7 +98,7 @@ func (c *Coordinator) authoriseUnary(
 		return nil, err
 	}
 	defer leave()
-	if err := c.upToDate.require(ctx, calls[info.FullMethod].fresh); err != nil {
+	if err := c.requireFresh(ctx, info.FullMethod); err != nil {
 		return nil, err
 	}
 	return next(ctx, req)
@@ -116,10 +116,26 @@ func (c *Coordinator) authoriseStream(
 		return err
 	}
 	defer leave()
-	if err := c.upToDate.require(ctx, calls[info.FullMethod].fresh); err != nil {
+	if err := c.requireFresh(ctx, info.FullMethod); err != nil {
 		return err
 	}
 	return next(srv, &identifiedStream{ss, ctx})
+}
+
+// requireFresh refuses a call if the answer could be out of date. It admits the caller once more,
+// because the entries that this coordinator has just caught up with may revoke it.
+func (c *Coordinator) requireFresh(ctx context.Context, method string) error {
+	if err := c.upToDate.require(ctx, calls[method].fresh); err != nil {
+		return err
+	}
+	id := caller(ctx)
+	if id.Role == seal.RoleNone {
+		return nil
+	}
+	if err := c.admit(id); err != nil {
+		return status.Errorf(codes.Unauthenticated, "%v", err)
+	}
+	return nil
 }
 
 // identifiedStream is a stream whose context knows the caller.

@@ -57,7 +57,8 @@ func (c enrolmentService) Enrol(
 
 // rehearse applies an enrolment or a request to join to a copy of the state. The callers have no
 // certificate yet, so a request that would be refused, or would change nothing, must not take a
-// place in the log. An unknown token passes, because another coordinator may just have made it.
+// place in the log. It waits a moment for an unknown token, which another coordinator may just have
+// made.
 func (c enrolmentService) rehearse(
 	ctx context.Context, token string, cmd *choirv1.Command,
 ) (news bool, err error) {
@@ -69,6 +70,9 @@ func (c enrolmentService) rehearse(
 	defer cancel()
 	s, err := c.replica.Wait(within, func(s *state.State) bool { _, ok := s.Tokens[token]; return ok })
 	if err != nil {
+		if doubt := c.upToDate.ready(); doubt != nil { // the others may know the token
+			return false, doubt
+		}
 		s = c.replica.State()
 	}
 	next, refused := state.Apply(s, s.Index, c.replica.Term(), b)

@@ -35,9 +35,6 @@ func (c maskingService) Exchange(
 	if !req.Ahead { // a call held between rounds must not get a resting node invited
 		defer c.presence.BeginExchange(e.node)()
 	}
-	if err := (nodesService{Coordinator: c.Coordinator}).replayed(ctx); err != nil {
-		return nil, status.Errorf(codes.Unavailable, "exchange: %v", err)
-	}
 	due := time.NewTimer(
 		time.Duration(min(req.WaitMs, uint64(presence.MaxPoll/time.Millisecond))) * time.Millisecond)
 	defer due.Stop()

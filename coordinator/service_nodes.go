@@ -27,27 +27,6 @@ type nodesService struct {
 	heads choirv1.HeadsServer
 }
 
-// replayed waits, after a start, for the first check whether this coordinator is up to date. A log
-// that is being replayed is full of open rounds that ended long ago.
-func (c nodesService) replayed(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, confirmWithin)
-	defer cancel()
-	for {
-		turned, _ := c.upToDate.look()
-		err := c.upToDate.ready()
-		if c.upToDate.known() {
-			return nil
-		}
-		select {
-		case <-turned:
-		case <-ctx.Done():
-			return err
-		case <-c.stopping:
-			return err
-		}
-	}
-}
-
 // known waits a moment until this replica has heard that the attempt takes updates. The node may
 // have learnt of it from another.
 func (c nodesService) known(ctx context.Context, key attempt.ID) (*state.State, error) {

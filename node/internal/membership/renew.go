@@ -12,10 +12,16 @@ import (
 	"choir.example/node/internal/transport"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
 )
 
-// renewAgain is the first pause after a failed renewal.
-const renewAgain = time.Minute
+// The first pause after a failed renewal. A node whose certificate has expired does not wait long
+// for coordinators that may be starting together with it.
+const (
+	renewAgain        = time.Minute
+	renewExpiredAgain = 2 * time.Second
+)
 
 // renewal is the state of renewing the certificate.
 type renewal struct {
@@ -77,8 +83,11 @@ func (m *Member) renew(ctx context.Context) (again time.Time) {
 		if ctx.Err() == nil {
 			m.deps.Log.Warn("certificate not renewed", "expires", leaf.NotAfter, "error", err)
 		}
-		reached := m.client.Handshakes() > handshakes
-		return now.Add(m.renewal.pace.Postpone(renewAgain, reached))
+		reached, first := m.client.Handshakes() > handshakes, renewAgain
+		if now.After(leaf.NotAfter) && rpc.HasCode(err, codes.Unavailable) {
+			first = renewExpiredAgain
+		}
+		return now.Add(m.renewal.pace.Postpone(first, reached))
 	}
 	m.renewal.pace = transport.Pace{}
 	leaf = m.client.Leaf()
