@@ -2,7 +2,11 @@ package node
 
 import (
 	"context"
+	"fmt"
+	"net/http"
+	"sync/atomic"
 
+	"choir.example/node/inference"
 	"choir.example/node/internal/erasure"
 	"choir.example/node/internal/membership"
 	"choir.example/privacy/seal"
@@ -15,7 +19,40 @@ import (
 // An enrolled node keeps the token, to find and trust the coordinators that made it if it has lost
 // track of them. It enrols again only if its certificate is too old to renew, or the federation was
 // restored from a backup that does not have the node.
+//
+// Enrol fails if no coordinator answers. AwaitEnrolment waits for one.
 func Enrol(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
+	return enrol(ctx, cfg, deps, token, nil)
+}
+
+// AwaitEnrolment is Enrol for a node that may start before its coordinators. It waits until one
+// answers, the token expires or ctx ends. Meanwhile Config.Health says that the node is alive, and
+// why it is not ready.
+func AwaitEnrolment(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
+	var reason atomic.Pointer[error]
+	stop := func() {}
+	defer func() { stop() }()
+	return enrol(ctx, cfg, deps, token, func(why error) error {
+		why = fmt.Errorf("it waits for a coordinator to enrol it: %w", why)
+		if reason.Swap(&why) != nil || cfg.Health == "" {
+			return nil
+		}
+		mux := http.NewServeMux()
+		mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
+			inference.ReplyError(w, http.StatusServiceUnavailable, *reason.Load())
+		})
+		h, err := listenHealth(cfg.Health, mux)
+		if err == nil {
+			stop = h.start(deps.Log)
+		}
+		return err
+	})
+}
+
+// enrol is Enrol with a function for membership.Deps.Waiting.
+func enrol(
+	ctx context.Context, cfg Config, deps Deps, token *seal.Token, waiting func(why error) error,
+) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
@@ -26,7 +63,9 @@ func Enrol(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error 
 	if err != nil {
 		return err
 	}
-	return membership.Enrol(ctx, cfg.Name, token, deps.membership(cfg.Dir, box.Sub("identity")))
+	with := deps.membership(cfg.Dir, box.Sub("identity"))
+	with.Waiting = waiting
+	return membership.Enrol(ctx, cfg.Name, token, with)
 }
 
 func (d Deps) membership(dir string, box *seal.Box) membership.Deps {

@@ -21,17 +21,7 @@ type health struct {
 }
 
 func (n *Node) newHealth(address string) (*health, error) {
-	l, err := net.Listen("tcp", address)
-	if err != nil {
-		return nil, fmt.Errorf("listen for health and metrics on %s (is the port in use?): %w", address,
-			err)
-	}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /healthz",
-		func(w http.ResponseWriter,
-			_ *http.Request) {
-			inference.Reply(w, http.StatusOK, map[string]bool{"ok": true})
-		})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		if err := n.ready(); err != nil {
 			inference.ReplyError(w, http.StatusServiceUnavailable, err)
@@ -43,6 +33,19 @@ func (n *Node) newHealth(address string) (*health, error) {
 		}{true, n.damage()})
 	})
 	mux.Handle("GET /metrics", promhttp.HandlerFor(n.metrics.registry, promhttp.HandlerOpts{}))
+	return listenHealth(address, mux)
+}
+
+// listenHealth opens the port for some routes and /healthz.
+func listenHealth(address string, mux *http.ServeMux) (*health, error) {
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, fmt.Errorf("listen for health and metrics on %s (is the port in use?): %w", address,
+			err)
+	}
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
+		inference.Reply(w, http.StatusOK, map[string]bool{"ok": true})
+	})
 	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !inference.IsLoopbackHost(r.Host) {
 			inference.ReplyError(w, http.StatusForbidden,

@@ -17,6 +17,11 @@ data:
     health: 127.0.0.1:9201
     log: json
     level: info
+  # With hostNetwork a pod would get the machine's hosts file, where an operator may have sent the coordinators' names to a
+  # forwarded port. Add names here that DNS does not know.
+  hosts: |
+    127.0.0.1 localhost
+    ::1 localhost
 ---
 apiVersion: apps/v1
 kind: DaemonSet
@@ -83,7 +88,7 @@ spec:
                   fieldPath: spec.nodeName
             - name: CHOIR_CONTEXT # where choir data, predict and feedback look for this node
               value: /var/lib/choir/context
-          startupProbe: # until a coordinator has let it in, for at most a day; then it asks again
+          startupProbe: # a node that waits for its coordinators is alive; converting a large store may take hours
             exec:
               command: [/choir, node, ready, --alive, --config, /etc/choir/node.yaml]
             periodSeconds: 10
@@ -119,6 +124,9 @@ spec:
               mountPath: /var/lib/choir
             - name: config
               mountPath: /etc/choir
+            - name: config
+              mountPath: /etc/hosts
+              subPath: hosts
             - name: secrets
               mountPath: /run/choir
             - name: tmp

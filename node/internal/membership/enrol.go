@@ -107,24 +107,57 @@ func (e *enrolment) join(ctx context.Context) error {
 }
 
 // enrol uses the token. If the coordinators are busy, it waits and tries again, because a whole
-// fleet may start at once. The wait depends on the node's key, so that nodes do not all return
-// together.
+// fleet may start at once. With Deps.Waiting it also waits for coordinators that do not answer. The
+// wait depends on the node's key, so that nodes do not all return together.
 func (e *enrolment) enrol(ctx context.Context) error {
+	logged := ""
 	for wait := time.Second; ; wait = min(2*wait, 30*time.Second) {
-		err := e.enrolOnce(ctx)
-		if !rpc.HasCode(err, codes.ResourceExhausted) || rpc.HasCode(err, codes.PermissionDenied) ||
-			rpc.HasCode(err, codes.AlreadyExists) {
+		absent, err := e.enrolOnce(ctx)
+		switch {
+		case err == nil || isRefusal(err) || ctx.Err() != nil:
 			return err
+		case rpc.HasCode(err, codes.ResourceExhausted):
+			e.deps.Log.Info("the coordinators are busy enrolling other nodes; waiting", "error", err)
+		case !absent || e.deps.Waiting == nil:
+			return err
+		case err.Error() != logged:
+			logged = err.Error()
+			e.deps.Log.Warn("waiting for a coordinator to enrol this node", "error", err)
 		}
-		e.deps.Log.Info("the coordinators are busy enrolling other nodes; waiting", "error", err)
+		if e.deps.Waiting != nil {
+			if err := e.deps.Waiting(err); err != nil {
+				return err
+			}
+		}
 		if pause.For(ctx, wait/2+wait*time.Duration(e.id.Key[len(e.id.Key)-1])/256) != nil {
 			return err
+		}
+		if err := e.token.Check(e.deps.Now()); err != nil {
+			return identity.ClockError(err, e.deps.Now())
 		}
 	}
 }
 
-// enrolOnce asks the token's coordinators, one after the other.
-func (e *enrolment) enrolOnce(ctx context.Context) error {
+// isRefusal reports whether the token, the name or the clock is at fault, so that the answers of
+// further coordinators would not help.
+func isRefusal(err error) bool {
+	return rpc.HasCode(err, codes.PermissionDenied) || rpc.HasCode(err, codes.AlreadyExists) ||
+		rpc.HasCode(err, codes.InvalidArgument) || errors.Is(err, seal.ErrExpired) ||
+		errors.Is(err, seal.ErrUnfitToken)
+}
+
+// isAbsence reports whether a coordinator could not be reached, or cannot answer yet. A server with
+// a wrong certificate is not absent.
+func isAbsence(err error) bool {
+	if u, ok := errors.AsType[*rpc.Unanswered](err); ok {
+		return u.Unwrap() == nil || errors.Is(u, rpc.ErrClosed)
+	}
+	return rpc.HasCode(err, codes.Unavailable) || rpc.HasCode(err, codes.DeadlineExceeded)
+}
+
+// enrolOnce asks the token's coordinators, one after the other. If none enrols the node, it reports
+// whether one of them was absent.
+func (e *enrolment) enrolOnce(ctx context.Context) (absent bool, _ error) {
 	req := &choirv1.EnrolRequest{
 		TokenId: e.token.ID, TokenSecret: e.token.Secret, Name: e.id.Name,
 		PublicKey: e.id.Key.Public().(ed25519.PublicKey),
@@ -135,13 +168,14 @@ func (e *enrolment) enrolOnce(ctx context.Context) error {
 	for _, address := range e.token.Addresses {
 		err := e.enrolAt(ctx, address, req)
 		if err == nil {
-			return nil
+			return false, nil
 		}
+		absent = absent || isAbsence(err)
 		if text := err.Error(); !said[text] { // coordinators give the same reason: report it once
 			said[text], errs = true, append(errs, fmt.Errorf("%s: %w", address, err))
 		}
 	}
-	return errors.Join(errs...)
+	return absent, errors.Join(errs...)
 }
 
 func (e *enrolment) enrolAt(ctx context.Context, address string, req *choirv1.EnrolRequest) error {

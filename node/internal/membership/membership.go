@@ -26,6 +26,9 @@ type Deps struct {
 	Dial rpc.Dialer
 	Now  func() time.Time // for Enrol the machine's clock, for Open the identity's
 	Rand io.Reader
+	// Waiting hears why Enrol tries again, and ends the wait by an error. If it is nil, Enrol waits
+	// only for coordinators that are busy.
+	Waiting func(why error) error
 }
 
 // Member follows the coordinators of an enrolled node. Only Trouble and Withdraw are safe for

@@ -27,8 +27,8 @@ type runCommand struct {
 // Help is the text of --help.
 func (runCommand) Help() string {
 	return `Give --join-file once, to enrol the node. An enrolled node continues where it was, with or without
-it. Enrolling also stores in the context where the node is, so that choir data, predict and
-feedback find it.
+it. If no coordinator answers yet, the node waits for one until the token expires. Enrolling also
+stores in the context where the node is, so that choir data, predict and feedback find it.
 
 SIGTERM stops the node; it sends unfinished updates after the next start. SIGHUP reads the
 configuration again: a new log level takes effect at once, and the log names the keys that need a
@@ -71,7 +71,11 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 			KeepTables: file.KeepTables}
 	defer file.LimitMemory()()
 	if c.Join != "" {
-		if err := c.Enrol(ctx, cfg, deps); err != nil {
+		switch err := c.Enrol(ctx, cfg, deps); {
+		case ctx.Err() != nil:
+			log.Info("node has stopped")
+			return nil
+		case err != nil:
 			return daemon.StartError(daemon.InFile(c.Config, file, err))
 		}
 	}
@@ -112,7 +116,7 @@ func (c *runCommand) Enrol(ctx context.Context, cfg node.Config, deps node.Deps)
 		}
 		return err
 	}
-	if err := node.Enrol(ctx, cfg, deps, token); err != nil {
+	if err := node.AwaitEnrolment(ctx, cfg, deps, token); err != nil {
 		return daemon.EnrolError(err)
 	}
 	return localnode.RememberConfig(c.ContextFlag, c.Config)
