@@ -159,7 +159,8 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 	n.server, err = inference.New(n.cfg.server(), inference.Deps{Log: n.deps.Log, Now: n.deps.Now,
 		Rand: n.deps.Rand, Tables: n.tables, Metrics: n.metrics.predictions,
 		Replies: n.deps.Replies, Listener: n.deps.Listener, NeedKeys: n.cfg.rules().NeedsKeys(),
-		HistoryRows: limits.HistoryRows(), RememberedBytes: limits.RememberedBytes()})
+		HistoryRows: limits.HistoryRows(), RememberedBytes: limits.RememberedBytes(),
+		RequestBytes: limits.RequestBytes()})
 	if err != nil {
 		return err
 	}

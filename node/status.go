@@ -49,6 +49,8 @@ type Status struct {
 	Models  []inference.ModelInUse `json:"models"`            // releases in use
 	// damaged files that it has mended in the last 30 days
 	Mended []Mended `json:"mended,omitempty"`
+	// releases that it lacks memory for, or serves in a smaller variant, and what would do
+	TooLarge []string `json:"too_large,omitempty"`
 	// the models that the node's configuration limits it to
 	OnlyModels []string `json:"only_models,omitempty"`
 	Spent      *Spent   `json:"spent,omitempty"`   // in private jobs
@@ -102,10 +104,14 @@ func (n *Node) Status() (*Status, error) {
 	s.Rows, s.HeadRecords, s.Fork = rowsOf(s.Tables), n.witness.Records(), n.witness.Fork()
 	s.Erasures = n.erasures.Pending(false)
 	limits := n.trainer.Examples.Budget()
-	s.Memory = limits.Memory
+	s.Memory, s.TooLarge = limits.Memory, n.releases.Shortages()
+	historyRows := limits.HistoryRows()
+	if n.server != nil {
+		historyRows = n.server.HistoryRows()
+	}
 	tables, _ := n.tables.All() // Damaged names the others
 	for _, table := range tables {
-		s.Cuts = append(s.Cuts, limits.Cuts(table)...)
+		s.Cuts = append(s.Cuts, limits.Cuts(table, historyRows)...)
 	}
 	waiting, err := n.outbox.Spool.Names()
 	s.Waiting = len(waiting)

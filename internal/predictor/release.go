@@ -35,6 +35,9 @@ func New(m *model.Model) (*Release, error) {
 	return r, nil
 }
 
+// Predictor returns the predictor of the release's model, which is safe for concurrent use.
+func (r *Release) Predictor() task.Predictor { return r.predictor }
+
 // SelfTest checks that the release answers synthetic rows with numbers.
 func (r *Release) SelfTest() error { return r.runner.selfTest(r) }
 

@@ -22,7 +22,9 @@ const pooledBody = 1 << 20 // 4,096 rows of about thirty columns as binary tenso
 
 // readBody reads a request's body and calls use, which must not keep it. It ignores the content
 // type: clients send none or a meaningless one, and web pages are recognised by their origin.
-func readBody(w http.ResponseWriter, r *http.Request, use func(body []byte) error) error {
+func (s *Server) readBody(
+	w http.ResponseWriter, r *http.Request, use func(body []byte) error,
+) error {
 	body := bodies.Get().(*bytes.Buffer)
 	body.Reset()
 	defer func() {
@@ -30,18 +32,24 @@ func readBody(w http.ResponseWriter, r *http.Request, use func(body []byte) erro
 			bodies.Put(body)
 		}
 	}()
-	body.Grow(int(min(max(r.ContentLength, 0), 1<<20)) + bytes.MinRead)
 	plain, err := decoded(http.MaxBytesReader(w, r.Body, MaxBody), r.Header["Content-Encoding"])
 	if err != nil {
 		return err
 	}
-	_, err = body.ReadFrom(plain)
+	if _, err = body.ReadFrom(io.LimitReader(plain, smallBody)); body.Len() == smallBody {
+		defer s.bodies.take(expectedCost(r))()
+		body.Grow(int(min(max(r.ContentLength-smallBody, 0), 1<<20)) + bytes.MinRead)
+		_, err = body.ReadFrom(io.LimitReader(plain, s.bodies.largestBody()))
+	}
 	switch {
 	case errors.As(err, new(*http.MaxBytesError)) || body.Len() > MaxBody:
 		return failed(failedSize,
 			fmt.Errorf("body: more than %d bytes; send fewer rows or smaller images", MaxBody))
 	case err != nil:
 		return failed(failedBody, fmt.Errorf("body: %w", err))
+	}
+	if err := s.bodies.checkBody(body.Bytes(), r); err != nil {
+		return err
 	}
 	return use(body.Bytes())
 }

@@ -37,10 +37,14 @@ type Deps struct {
 	Tables   *store.Tables // stores feedback and rows; may be nil
 	// whether rows and feedback without a key are refused
 	NeedKeys bool
-	// number of a table's newest rows from which it completes histories; 0: all
+	// number of a table's newest rows from which it completes histories, shared by all
+	// recommenders; 0: all
 	HistoryRows int
 	// memory for the predictions that feedback may name; 0: for 100,000 rows, or 128 MiB of images
 	RememberedBytes int64
+	// memory for the requests under way. They wait for each other, and one that needs more than three
+	// times as much is refused. 0: no limit
+	RequestBytes int64
 }
 
 // table returns the store for the rows of a schema. It is nil, without an error, if there is none.

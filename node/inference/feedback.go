@@ -121,7 +121,7 @@ func (s *Server) judge(
 	p *prediction, own *data.Schema, outcomes []outcome, taken store.Taken, hidden func(data.Row) bool,
 ) {
 	current := s.models()[p.model.Name]
-	if current == nil || current.model != p.model {
+	if current == nil || current.outline != p.model {
 		return
 	}
 	var judged []data.Row
@@ -160,7 +160,7 @@ func (s *Server) predicted(f Feedback, id [16]byte, now time.Time) (*prediction,
 	}
 	all, odd := inputs{tensors: f.Inputs}, &predictor.Warnings{}
 	in := s.forRelease(m, all)
-	done, err := s.images.reserve(m.model.Schema, in)
+	done, err := s.reserve(m, in)
 	if err != nil {
 		return nil, err
 	}
@@ -170,7 +170,7 @@ func (s *Server) predicted(f Feedback, id [16]byte, now time.Time) (*prediction,
 	if err != nil {
 		return nil, err
 	}
-	p = &prediction{model: m.model, rows: rows, resent: true,
+	p = &prediction{model: m.outline, rows: rows, resent: true,
 		undated: undated(m.model.Schema, rows), zoneless: zoneless(m.model.Schema, in, space)}
 	if err := s.readWider(p, m, all, in, odd); err != nil {
 		return nil, err
@@ -187,20 +187,22 @@ func (s *Server) feedback(w http.ResponseWriter, r *http.Request, m *release) {
 		s.fail(w, r, failed(failedToken, errToken))
 		return
 	}
-	var f Feedback
-	err := readBody(w, r,
-		func(body []byte) error { return failed(failedBody, decodeStrict(body, &f)) })
+	err := s.readBody(w, r, func(body []byte) error {
+		var f Feedback
+		if err := decodeStrict(body, &f); err != nil {
+			return failed(failedBody, err)
+		}
+		f.Model = m.model.Name
+		if taken, err := s.addFeedback(f); err != nil {
+			ReplyError(w, feedbackCode(err), err)
+		} else {
+			Reply(w, http.StatusOK, taken)
+		}
+		return nil
+	})
 	if err != nil {
 		s.fail(w, r, err)
-		return
 	}
-	f.Model = m.model.Name
-	taken, err := s.addFeedback(f)
-	if err != nil {
-		ReplyError(w, feedbackCode(err), err)
-		return
-	}
-	Reply(w, http.StatusOK, taken)
 }
 
 // feedbackCode returns the HTTP code for an error of addFeedback.

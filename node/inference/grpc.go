@@ -38,7 +38,8 @@ func (s *Server) listenGRPC(address string) (*grpcServer, error) {
 		return nil, err
 	}
 	g := &grpcServer{Server: s, open: !loopback}
-	options := []grpc.ServerOption{grpc.MaxRecvMsgSize(MaxBody), grpc.UnaryInterceptor(g.admit)}
+	options := []grpc.ServerOption{grpc.MaxRecvMsgSize(s.bodies.largestMessage()),
+		grpc.UnaryInterceptor(g.admit)}
 	if s.http.TLSConfig != nil {
 		options = append(options, grpc.Creds(credentials.NewTLS(s.http.TLSConfig.Clone())))
 	}
@@ -188,6 +189,7 @@ func (g *grpcServer) ModelInfer(
 		g.deps.Metrics.failures.WithLabelValues(reasonOf(err)).Inc()
 		return nil, asStatus(err)
 	}
+	defer answer.done()
 	took := time.Since(start)
 	g.servings.answered(answer.release, took)
 	g.deps.Metrics.predicted(answer.release.model.Name, answer.rows, took)

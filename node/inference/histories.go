@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"choir.example/internal/predictor"
+	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )
@@ -15,8 +16,9 @@ import (
 // only name the customer. It is nil for other models.
 type histories struct {
 	schema    *data.Schema
-	deps      *Deps   // has the table, which may come and go
-	feeding   *feeder // of the table; taken before mu
+	deps      *Deps      // has the table, which may come and go
+	feeding   *feeder    // of the table; taken before mu
+	most      func() int // the server's HistoryRows
 	fromStore lastTerms
 	lagging   atomic.Bool // requests may use holdings that are not fresh; see Forget
 
@@ -24,6 +26,7 @@ type histories struct {
 	holdings *data.Holdings // nil until they are read
 	table    *store.Store   // that they were read from; nil if there was none
 	revision uint64         // of the table then
+	limit    int            // what most returned then
 }
 
 // feeder is held while feedback or rows go to a table and to the histories of its models, and while
@@ -48,14 +51,32 @@ func (f *feeder) write() (done func()) {
 	}
 }
 
-// newHistories reads the rows at once, so that no request waits for that.
-func newHistories(schema *data.Schema, deps *Deps, feeding *feeder) *histories {
-	if deps.Store == nil && deps.Tables == nil || data.NewHoldings(schema, nil) == nil {
+// newHistories reads the rows at once, so that no request waits for that. A further recommender
+// first makes the others shrink to their share of Deps.HistoryRows.
+func (s *Server) newHistories(m *model.Model) *histories {
+	if s.deps.Store == nil && s.deps.Tables == nil || data.NewHoldings(m.Schema, nil) == nil {
 		return nil
 	}
-	h := &histories{schema: schema, deps: deps, feeding: feeding}
-	_ = h.refresh() // requests try again, and report the error
+	var others []*histories
+	for name, r := range s.models() {
+		if name != m.Name && r.histories != nil {
+			others = append(others, r.histories)
+		}
+	}
+	s.recommenders.Store(int64(len(others) + 1))
+	h := &histories{schema: m.Schema, deps: &s.deps, feeding: s.feederOf(m.Schema),
+		most: s.HistoryRows}
+	for _, one := range append(others, h) {
+		_ = one.refresh() // requests try again, and report the error
+	}
 	return h
+}
+
+// HistoryRows returns the number of a table's newest rows from which each recommender completes
+// histories; 0 means all.
+func (s *Server) HistoryRows() int {
+	n := max(int(s.recommenders.Load()), 1)
+	return (s.deps.HistoryRows + n - 1) / n
 }
 
 // fresh reports whether the holdings are those of the store, or about to be: a request need not
@@ -64,7 +85,7 @@ func (h *histories) fresh() bool {
 	table, err := h.deps.table(h.schema)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if err != nil || h.holdings == nil || h.table != table {
+	if err != nil || h.holdings == nil || h.table != table || h.limit != h.most() {
 		return false
 	}
 	if table == nil {
@@ -95,18 +116,18 @@ func (h *histories) read() error {
 	if h.fresh() {
 		return nil
 	}
-	holdings, revision := data.NewHoldings(h.schema, nil), uint64(0)
+	holdings, revision, limit := data.NewHoldings(h.schema, nil), uint64(0), h.most()
 	table, err := h.deps.table(h.schema)
 	if table != nil {
 		revision = table.Revision()
-		holdings, err = table.NewestHoldings(h.schema, h.deps.HistoryRows)
+		holdings, err = table.NewestHoldings(h.schema, limit)
 	}
 	if err != nil {
 		return fmt.Errorf("read histories: %w", err)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.holdings, h.table, h.revision = holdings, table, revision
+	h.holdings, h.table, h.revision, h.limit = holdings, table, revision, limit
 	return nil
 }
 

@@ -44,6 +44,7 @@ type inferReply struct {
 	warnings   string // may be empty
 	rows       int
 	outputs    []output
+	done       func() // gives its memory to the next request, once it is encoded
 }
 
 // parameters calls each for every parameter of the reply.
@@ -114,7 +115,7 @@ func (s *Server) infer(w http.ResponseWriter, r *http.Request, m *release) {
 	defer s.inFlight.Add(-1)
 	start := time.Now()
 	var answer *inferReply
-	err := readBody(w, r, func(body []byte) error {
+	err := s.readBody(w, r, func(body []byte) error {
 		text, tensors, err := splitBody(body, r.Header.Get(binaryHeader))
 		if err != nil {
 			return failed(failedBody, err)
@@ -130,6 +131,7 @@ func (s *Server) infer(w http.ResponseWriter, r *http.Request, m *release) {
 		return
 	}
 	body, text := answer.append(make([]byte, 0, 512))
+	answer.done()
 	if slices.ContainsFunc(answer.outputs, func(o output) bool { return o.packed }) {
 		respondBinary(w, body, text)
 	} else {
@@ -141,8 +143,8 @@ func (s *Server) infer(w http.ResponseWriter, r *http.Request, m *release) {
 }
 
 // answer predicts each row of a request and remembers the prediction for feedback. It keeps nothing
-// of the request but its strings.
-func (s *Server) answer(m *release, req *inferRequest) (*inferReply, error) {
+// of the request but its strings. The caller calls the reply's done.
+func (s *Server) answer(m *release, req *inferRequest) (_ *inferReply, err error) {
 	if req.ModelName != "" && req.ModelName != m.model.Name {
 		return nil, failed(failedModel,
 			fmt.Errorf("model_name is %.100q, but the request is for model %q", req.ModelName, m.model.Name))
@@ -150,7 +152,7 @@ func (s *Server) answer(m *release, req *inferRequest) (*inferReply, error) {
 	if err := m.checkVersion(req.ModelVersion); err != nil {
 		return nil, err
 	}
-	answer, p := &inferReply{release: m, id: req.ID}, prediction{model: m.model, at: s.deps.Now()}
+	answer, p := &inferReply{release: m, id: req.ID}, prediction{model: m.outline, at: s.deps.Now()}
 	chosen, err := req.choose(m.known)
 	if err != nil {
 		return nil, failed(failedOutputs, err)
@@ -160,11 +162,14 @@ func (s *Server) answer(m *release, req *inferRequest) (*inferReply, error) {
 	defer space.free()
 	all := inputs{req.Inputs, req.packed}
 	in := s.forRelease(m, all)
-	done, err := s.images.reserve(m.model.Schema, in)
-	if err != nil {
-		return nil, failed(failedInputs, err)
+	if answer.done, err = s.reserve(m, in); err != nil {
+		return nil, err
 	}
-	defer done()
+	defer func() {
+		if err != nil {
+			answer.done()
+		}
+	}()
 	x, rows, n, err := m.features(in, p.at, &odd, space)
 	if err != nil {
 		return nil, failed(failedInputs, err)

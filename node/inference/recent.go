@@ -20,9 +20,9 @@ const (
 // prediction is one remembered request.
 type prediction struct {
 	id     [16]byte
-	model  *model.Model
-	rows   []data.Row // nil if the request had a tensor "features", which has no columns
-	count  int        // number of rows
+	model  *model.Model // the outline of its release
+	rows   []data.Row   // nil if the request had a tensor "features", which has no columns
+	count  int          // number of rows
 	at     time.Time
 	resent bool // it was forgotten, and its rows came with feedback
 	// if resent: for each row, whether it came without a time

@@ -40,7 +40,7 @@ func (s *Server) takeRows(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	taken := rowsTaken{Table: r.PathValue("table")}
-	err := readBody(w, r, func(body []byte) error {
+	err := s.readBody(w, r, func(body []byte) error {
 		table, err := s.deps.named(taken.Table)
 		if err != nil {
 			return err

@@ -36,18 +36,20 @@ import (
 // another port, over gRPC. It has one release for each model and replaces it atomically, so one
 // release answers a whole request.
 type Server struct {
-	listener net.Listener // nil without a port
-	http     *http.Server
-	grpc     *grpcServer // nil if not configured
-	deps     Deps
-	open     bool     // reachable from other machines
-	origins  []string // of allowed web pages
-	token    token
-	recent   *recentPredictions
-	images   imageRoom
-	servings servings
-	current  atomic.Pointer[map[string]*release] // by model name; maps are replaced, not changed
-	inFlight atomic.Int64                        // running predictions
+	listener        net.Listener // nil without a port
+	http            *http.Server
+	grpc            *grpcServer // nil if not configured
+	deps            Deps
+	open            bool     // reachable from other machines
+	origins         []string // of allowed web pages
+	token           token
+	recent          *recentPredictions
+	images          imageRoom
+	bodies, batches requestRoom
+	servings        servings
+	current         atomic.Pointer[map[string]*release] // by model name; a map is never changed
+	inFlight        atomic.Int64                        // running predictions
+	recommenders    atomic.Int64                        // that share Deps.HistoryRows
 
 	mu      sync.Mutex // guards skipped and changes of current
 	skipped map[string]uint64
@@ -58,11 +60,14 @@ type Server struct {
 
 // release is a released model that the server uses.
 type release struct {
-	model     *model.Model
+	model *model.Model
+	// the model without its parameters, which remembered predictions must not keep in memory
+	outline   *model.Model
 	version   uint64
 	digest    string
 	mark      [audit.MarkSize]byte // begins the ids of its predictions
 	answers   *predictor.Release
+	cost      batchCost
 	replies   Replies
 	histories *histories
 	known     []task.Tensor      // its outputs, without data
@@ -89,6 +94,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	s := &Server{deps: deps, recent: newRecentPredictions(),
 		skipped: map[string]uint64{}}
 	s.recent.room, s.images = deps.RememberedBytes, newImageRoom(data.Room{}.Bytes())
+	s.bodies, s.batches = newRequestRooms(deps.RequestBytes)
 	s.current.Store(&map[string]*release{})
 	if cfg.HTTP == "" {
 		s.token = "in-process" // no secret: only Handler reaches this server
@@ -255,6 +261,15 @@ func (s *Server) Model(name string) (m *model.Model, version uint64) {
 	return r.model, r.version
 }
 
+// Predictor returns a predictor for a model. It is the server's own while the model is in use,
+// which saves a copy of the weights.
+func (s *Server) Predictor(m *model.Model) task.Predictor {
+	if r := s.models()[m.Name]; r != nil && r.model == m {
+		return r.answers.Predictor()
+	}
+	return m.Predictor()
+}
+
 // InUse returns the releases in use, sorted by name.
 func (s *Server) InUse() []ModelInUse {
 	out := []ModelInUse{}
@@ -279,10 +294,12 @@ func (s *Server) SelfTest(m *model.Model) error {
 func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 	release := &release{model: m, version: version, digest: hex.EncodeToString(id[:]),
 		replies: s.deps.Replies, mark: audit.Mark(m.Name, version)}
+	release.outline = &model.Model{Name: m.Name, Variant: m.Variant, Schema: m.Schema}
+	release.cost = costOf(m)
 	release.answers, _ = predictor.New(m) // SelfTest returns its error
 	release.known = s.deps.Replies.add(release.answers.Outputs())
 	// last, because rows that arrive before the release is in use make it read all again
-	release.histories = newHistories(m.Schema, &s.deps, s.feederOf(m.Schema))
+	release.histories = s.newHistories(m)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next := maps.Clone(s.models())

@@ -242,3 +242,17 @@ func (c *Compiled) Export(params []float32, tensors []flat.Int8Tensor) (e onnx.E
 func (c *Compiled) unable(what string) error {
 	return cmp.Or(c.elsewhere, fmt.Errorf("%s %s", c.Part.Name, what))
 }
+
+// PredictorBytes estimates what a predictor copies of the parameters, and the buffers of each
+// prediction that runs.
+func (c *Compiled) PredictorBytes(int8 bool) (copies, workspace int64) {
+	rest := int64(c.Size)
+	if c.Net != nil {
+		rest -= int64(c.Net.Size())
+		copies, workspace = c.Net.PredictorBytes(int8), c.Net.WorkspaceBytes()
+	}
+	if _, forest := c.Family.(fixed); forest || int8 {
+		copies += 4 * rest
+	}
+	return copies, workspace
+}

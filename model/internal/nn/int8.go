@@ -21,7 +21,7 @@ type int8Layer interface {
 
 // NewInt8Predictor returns a predictor for the quantised tensors, which it keeps and only reads.
 func NewInt8Predictor(network *Network, tensors []flat.Int8Tensor) *Predictor {
-	params, replaced := make([]float32, network.Size()), make([]int8Layer, len(network.nodes))
+	params, replaced := make([][]float32, len(network.nodes)), make([]int8Layer, len(network.nodes))
 	for i := range network.nodes {
 		n := &network.nodes[i]
 		own := tensors[:len(n.tensors())]
@@ -32,8 +32,9 @@ func NewInt8Predictor(network *Network, tensors []flat.Int8Tensor) *Predictor {
 		if replaced[i] != nil {
 			continue
 		}
-		for k, t := range n.named() {
-			flat.Dequantise(own[k], t, params)
+		params[i] = make([]float32, n.size())
+		for k, t := range n.tensors() {
+			flat.Dequantise(own[k], t, params[i])
 		}
 	}
 	return newPredictor(network, params, replaced)
@@ -53,9 +54,12 @@ func newInt8Matrix(t flat.Int8Tensor, inputs, outputs int) int8Matrix {
 	m := int8Matrix{inputs: inputs, outputs: outputs, scales: t.Scales}
 	for lo := 0; lo < inputs; lo += maxInt8Depth {
 		k := min(maxInt8Depth, inputs-lo)
-		weights := make([]int8, 0, outputs*k)
-		for o := range outputs {
-			weights = append(weights, t.Weights[o*inputs+lo:][:k]...)
+		weights := t.Weights
+		if k < inputs {
+			weights = make([]int8, 0, outputs*k)
+			for o := range outputs {
+				weights = append(weights, t.Weights[o*inputs+lo:][:k]...)
+			}
 		}
 		packed := make([]int32, kernel.PackedInt8(outputs, k))
 		kernel.PackInt8(packed, weights, outputs, k)

@@ -13,7 +13,7 @@ import (
 // which the garbage collector may free when idle.
 type Predictor struct {
 	network *Network
-	params  []float32
+	params  [][]float32               // of each node; nil for one in int8
 	steps   []forwarder               // for each node its layer, or the layer's int8 form
 	kept    atomic.Pointer[workspace] // nil while it is in use
 	free    sync.Pool                 // of *workspace: the others
@@ -27,7 +27,11 @@ const (
 )
 
 func NewPredictor(network *Network, params []float32) *Predictor {
-	return newPredictor(network, params[:network.Size()], make([]int8Layer, len(network.nodes)))
+	own := make([][]float32, len(network.nodes))
+	for i := range own {
+		own[i] = network.nodes[i].of(params[:network.Size()])
+	}
+	return newPredictor(network, own, make([]int8Layer, len(own)))
 }
 
 // forwarder is the part of a layer that predictions need.
@@ -36,7 +40,7 @@ type forwarder interface {
 	work(batch int) int
 }
 
-func newPredictor(network *Network, params []float32, replaced []int8Layer) *Predictor {
+func newPredictor(network *Network, params [][]float32, replaced []int8Layer) *Predictor {
 	p := &Predictor{network: network, params: params, steps: make([]forwarder, len(network.nodes))}
 	for i := range network.nodes {
 		p.steps[i] = network.nodes[i].layer
@@ -52,22 +56,27 @@ func newPredictor(network *Network, params []float32, replaced []int8Layer) *Pre
 // changes of the parameters. Call it before the first prediction.
 func (p *Predictor) Pack() {
 	for i, step := range p.steps {
-		params := p.network.nodes[i].of(p.params)
+		params := p.params[i]
 		switch l := step.(type) {
 		case *dense:
 			if l.weights() > predictValues {
 				p.steps[i] = &packedDense{l, packed.NewMatrix(params, l.inputs, l.outputs)}
 			}
 		case *conv:
-			shape := packed.Conv{Height: l.height, Width: l.width, Channels: l.channels,
-				Filters: l.filters, Kernel: l.kernel, Padding: l.padding}
-			if l.groups == 1 && l.stride == 1 && shape.Gains() {
+			if shape, gains := l.winograd(); gains {
 				p.steps[i] = winogradConv{l, packed.NewWinograd(shape, params)}
 			} else if l.groups == 1 && l.perRow == 1 {
 				p.steps[i] = &packedConv{l, packed.NewMatrix(params, l.depth(), l.filters)}
 			}
 		}
 	}
+}
+
+// winograd returns the shape of a convolution, and whether Winograd's method makes it faster.
+func (c *conv) winograd() (shape packed.Conv, gains bool) {
+	shape = packed.Conv{Height: c.height, Width: c.width, Channels: c.channels, Filters: c.filters,
+		Kernel: c.kernel, Padding: c.padding}
+	return shape, c.groups == 1 && c.stride == 1 && shape.Gains()
 }
 
 type packedDense struct {
@@ -121,16 +130,20 @@ type workspace struct {
 	input  []*[]float32 // where nodes read the examples
 }
 
+func (n *Network) predictBatch() int {
+	return max(1, min(predictBatch, predictValues/n.widestOutput()))
+}
+
 // workspace allocates buffers for a batch.
 func (p *Predictor) workspace() *workspace {
 	n := p.network
-	batch := max(1, min(predictBatch, predictValues/n.widestOutput()))
+	batch := n.predictBatch()
 	w := &workspace{batch: batch, passes: make([]pass, len(n.nodes))}
 	work, bytes, words := p.buffers(batch)
 	outs := n.outputBuffers(batch)
 	for i := range n.nodes {
 		at, q := &n.nodes[i], &w.passes[i]
-		q.work, q.bytes, q.words, q.params = work, bytes, words, at.of(p.params)
+		q.work, q.bytes, q.words, q.params = work, bytes, words, p.params[i]
 		if at.root == i {
 			q.out = outs[i]
 		} else if at.root >= 0 {

@@ -149,3 +149,6 @@ func (w *Winograd) transformBack(dst, src, strips []float32, row int, act kernel
 		kernel.Activate(dst[(row*step+i)*width:][:width], whole[i*line:][:width], act)
 	}
 }
+
+// WinogradBytes is the size of the transformed filters.
+func (c Conv) WinogradBytes() int64 { return 4 * side * side * int64(c.Channels*c.Filters) }

@@ -62,6 +62,23 @@ func (e *Evaluator) ForgetRefused(model string) {
 	}
 }
 
+// Size is the memory of a release in bytes.
+type Size struct {
+	Served  int64 `json:"served"`
+	Loading int64 `json:"loading"` // at the peak, from the download to the swap
+}
+
+// Largest returns the size of the largest release of each model that the node may be serving, if
+// its protected rows chose among several.
+func (e *Evaluator) Largest() map[string]Size { return e.results.largest() }
+
+// SetLargest sets what Largest returns for a model; the zero Size removes it.
+func (e *Evaluator) SetLargest(model string, size Size) {
+	if e.results.of(model).Largest != size {
+		e.change(model, func(w *savedResult) { w.Largest = size })
+	}
+}
+
 const (
 	compareLook  = 5 * time.Second  // how often to check for a release that was not compared yet
 	compareAgain = 10 * time.Minute // pause after an error
@@ -113,7 +130,7 @@ func (e *Evaluator) measureBoth(old, m *model.Model) (before, now Measured, err 
 	defer rows.Close()
 	oldRows, err := rows.As(old.Schema)
 	if err == nil {
-		before, err = Measure(old, oldRows)
+		before, err = measure(old, e.Server.Predictor(old), oldRows)
 	}
 	if err == nil {
 		now, err = Measure(m, rows)
@@ -193,7 +210,7 @@ func (e *Evaluator) compareAlone(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	federated, err := Measure(m, rows)
+	federated, err := measure(m, e.Server.Predictor(m), rows)
 	rows.Close()
 	if err != nil {
 		return err
@@ -204,11 +221,17 @@ func (e *Evaluator) compareAlone(ctx context.Context, name string) error {
 	if e.results.of(name).Job != nil {
 		err = e.trainAlone(ctx, name)
 	}
+	if errors.Is(err, errYielded) {
+		return nil // the next look begins again
+	}
 	if ctx.Err() == nil && !errors.Is(err, store.ErrErased) {
 		e.change(name, func(w *savedResult) { w.Done = version })
 	}
 	return err
 }
+
+// errYielded ends training alone when a round or a release needs its memory.
+var errYielded = errors.New("other work needs the memory")
 
 // trainAlone trains a model on the node's own rows by the model's job, and measures it. It does so
 // once for the same rows and settings.
@@ -221,6 +244,18 @@ func (e *Evaluator) trainAlone(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	need := footprint.Node(job.Algorithm, 1) + footprint.Evaluation(job.Algorithm)/2 // a predictor
+	short := e.Examples.CheckModel(need, 0)
+	if short != nil {
+		need = 0
+	}
+	ctx, yield := context.WithCancelCause(ctx)
+	defer yield(nil)
+	done, err := e.Examples.Claim(ctx, need, func() { yield(errYielded) })
+	if err != nil {
+		return err
+	}
+	defer done()
 	rows, err := e.rowsFor(job.Schema)
 	if err != nil {
 		return err
@@ -233,11 +268,10 @@ func (e *Evaluator) trainAlone(ctx context.Context, name string) error {
 		return err
 	}
 	var alone *float64
-	need := footprint.Node(job.Algorithm, 1) + footprint.Evaluation(job.Algorithm)/2 // and a release
-	if err = e.Examples.Budget().CheckModel(need, 0); err == nil {
+	if err = short; err == nil {
 		alone, err = Alone(ctx, &job, spec, rows, e.aside(ctx))
 	}
-	if stopped := cmp.Or(rows.Err(), ctx.Err()); stopped != nil {
+	if stopped := cmp.Or(rows.Err(), context.Cause(ctx)); stopped != nil {
 		return stopped
 	}
 	e.change(name, func(w *savedResult) { w.Trained, w.Alone = from, alone })

@@ -41,6 +41,7 @@ type savedResult struct {
 	Job     []byte `json:"job,omitempty"`     // specification of the job that trains the model
 	Trained string `json:"trained,omitempty"` // digest of the rows and settings behind Alone
 	Done    uint64 `json:"done,omitempty"`    // release that was compared with Alone
+	Largest Size   `json:"largest,omitzero"`  // see Evaluator.Largest
 }
 
 // isDone reports whether a release was compared with everything that the node can train.
@@ -99,6 +100,18 @@ func (w *results) all() (all []Result) {
 	}
 	slices.SortStableFunc(all, func(a, b Result) int { return cmp.Compare(a.Model, b.Model) })
 	return all
+}
+
+func (w *results) largest() map[string]Size {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	sizes := map[string]Size{}
+	for model, one := range w.byModel {
+		if one.Largest != (Size{}) {
+			sizes[model] = one.Largest
+		}
+	}
+	return sizes
 }
 
 // FormatMetric returns a metric with three digits, such as .904.

@@ -37,8 +37,13 @@ type Measured struct {
 
 // Measure measures a model on the validation rows of a reader for its schema.
 func Measure(m *model.Model, from *examples.Reader) (Measured, error) {
+	return measure(m, m.Predictor(), from)
+}
+
+// measure is Measure with a predictor of the model.
+func measure(m *model.Model, p task.Predictor, from *examples.Reader) (Measured, error) {
 	judge, _ := task.OfModel(m) // a model in use passed this
-	r, p := Measured{judge, make([]model.Evaluation, groups)}, m.Predictor()
+	r := Measured{judge, make([]model.Evaluation, groups)}
 	group, at := 0, 0
 	err := from.Validation(func(rows []data.Row, has [][]int32, all int) {
 		for len(rows) > 0 {

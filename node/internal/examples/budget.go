@@ -24,6 +24,8 @@ const (
 	LeastMemory = 48 * mib
 	// program is what a node needs without rows and models, with room for its garbage.
 	program = 32 * mib
+	// leastRows is the part of that room which rows keep, however large the models are.
+	leastRows = 20 * mib
 	// outsideGo is the memory of a node that Go's runtime does not count, and a margin.
 	outsideGo = 12 * mib
 	// unknownMachine is the budget where the system does not say how much memory it has. A process
@@ -72,14 +74,9 @@ func parseSize(text string) (int64, error) {
 // SoftLimit is the limit for Go's runtime that keeps the process within the budget.
 func (b Budget) SoftLimit() int64 { return b.Memory - outsideGo }
 
-// forRows is the memory for rows and examples. The rest is for models and for garbage.
+// forRows is the most memory for rows and examples. Rounds, which run one at a time, get three
+// quarters. The node's comparisons, which may run beside a round, get the rest.
 func (b Budget) forRows() int64 { return (b.Memory - program) / 8 * 5 }
-
-// forRounds is the share of rounds, which run one at a time.
-func (b Budget) forRounds() int64 { return b.forRows() / 4 * 3 }
-
-// aside is the share of the node's comparisons, which may run beside a round.
-func (b Budget) aside() int64 { return b.forRows() / 4 }
 
 // ShortError says that something cannot stream, and does not fit into the budget.
 type ShortError struct {
@@ -101,28 +98,46 @@ func (b Budget) short(what string, need, enough int64, otherwise string) *ShortE
 		memory.Size(enough), otherwise)}
 }
 
-// CheckModel refuses work on a model that takes so many bytes, while others are held for masked
-// rounds.
-func (b Budget) CheckModel(bytes, held int64) error {
+// forModels is the memory for all models together: served, loading and in training.
+func (b Budget) forModels() int64 { return (b.Memory - program) / 16 * 11 }
+
+// enoughFor returns the least memory whose share for models is so many bytes.
+func enoughFor(models int64) int64 { return program + (models/11+1)*16 }
+
+// rowsBeside is forRows while models take so many bytes.
+func (b Budget) rowsBeside(models int64) int64 {
+	return min(b.forRows(), leastRows+max(b.forModels()-models, 0))
+}
+
+// checkModel refuses work on a model that takes so many bytes, while others are held for masked
+// rounds or served.
+func (b Budget) checkModel(bytes, held, served int64) error {
 	what := "the model and its update"
-	bytes += held
+	bytes += held + served
 	if held > 0 {
 		what += ", with " + memory.Size(held) + " for updates that wait for their masks"
 	}
-	enough, has := program+(bytes/11+1)*16, b.Memory
+	if served > 0 && bytes-served <= b.forModels() {
+		what += ", with " + memory.Size(served) + " for the models that the node serves"
+	}
+	enough, has := enoughFor(bytes), b.Memory
 	if fits, most := memory.Fits(program + bytes); !fits { // no setting helps
 		b.Named, enough, has = false, program+bytes, most
 		what += " (the node can get " + memory.Size(most) + ")"
-	} else if !b.Named || bytes <= (b.Memory-program)/16*11 {
+	} else if !b.Named || bytes <= b.forModels() {
 		return nil
 	}
 	short := b.short(what, bytes, enough, "train a smaller model")
-	short.Figures = fmt.Sprintf("it needs about %s and has %s", memory.Size(enough), memory.Size(has))
+	short.Figures = figures(enough, has)
 	return short
 }
 
+func figures(enough, has int64) string {
+	return fmt.Sprintf("it needs about %s and has %s", memory.Size(enough), memory.Size(has))
+}
+
 // HistoryRows is the number of a table's newest rows from which predictions know what customers
-// have; 0 means all.
+// have; 0 means all. Several recommenders share it.
 func (b Budget) HistoryRows() int {
 	if !b.Named {
 		return 0
@@ -132,6 +147,15 @@ func (b Budget) HistoryRows() int {
 
 // RememberedBytes is the memory for predictions that wait for feedback; 0 means no limit.
 func (b Budget) RememberedBytes() int64 {
+	if !b.Named {
+		return 0
+	}
+	return b.forRows() / 4
+}
+
+// RequestBytes is the memory for the requests that the prediction server works on; 0 means no
+// limit.
+func (b Budget) RequestBytes() int64 {
 	if !b.Named {
 		return 0
 	}

@@ -22,8 +22,9 @@ func (b Budget) Limit(schema *data.Schema, part store.Part) int {
 	return b.Rows
 }
 
-// Cuts says which rows of a table the node leaves out, and what sets the limit.
-func (b Budget) Cuts(table *store.Store) (cuts []string) {
+// Cuts says which rows of a table the node leaves out, and what sets the limit. Predictions know
+// the histories of so many rows, or with 0 of all.
+func (b Budget) Cuts(table *store.Store, historyRows int) (cuts []string) {
 	sn := table.Snapshot()
 	defer sn.Close()
 	schema := sn.Schema()
@@ -43,8 +44,8 @@ func (b Budget) Cuts(table *store.Store) (cuts []string) {
 	}
 	cut("rounds", b.Limit(schema, store.Validation), sn.Count(store.Validation), "validation rows",
 		why)
-	if most := b.HistoryRows(); most > 0 && data.NewHoldings(schema, nil) != nil {
-		cut("histories in predictions", most, countAll(sn), "rows",
+	if historyRows > 0 && data.NewHoldings(schema, nil) != nil {
+		cut("histories in predictions", historyRows, countAll(sn), "rows",
 			"memory in the node's configuration sets the limit")
 	}
 	return cuts

@@ -9,14 +9,19 @@ import (
 	"choir.example/node/store"
 )
 
-// Pool shares a budget among a node's tables and jobs. It keeps the examples of each table's last
-// round while there is room, and drops them when rows are erased or expire. It is safe for
-// concurrent use, with one Round at a time.
+// Pool shares a budget among a node's tables, jobs and models. It keeps the examples of each
+// table's last round while there is room, and drops them when rows are erased or expire. It is safe
+// for concurrent use, with one Round at a time.
 type Pool struct {
 	budget Budget
 
-	mu   sync.Mutex // guards the map, and the bytes of its values
-	kept map[*store.Store]*kept
+	turn  chan struct{} // holds one element while a claim waits; the others queue for it
+	freed chan struct{} // signals that a claim has ended; buffers one
+
+	mu     sync.Mutex // guards the fields below, and the bytes of kept examples
+	kept   map[*store.Store]*kept
+	served map[string]int64 // bytes, by model
+	claims []*claim
 }
 
 // kept are the examples of a table, for one schema with statistics.
@@ -34,7 +39,10 @@ type kept struct {
 }
 
 // NewPool returns a pool without examples.
-func NewPool(b Budget) *Pool { return &Pool{budget: b, kept: map[*store.Store]*kept{}} }
+func NewPool(b Budget) *Pool {
+	return &Pool{budget: b, kept: map[*store.Store]*kept{}, served: map[string]int64{},
+		turn: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
+}
 
 // Budget returns the pool's budget.
 func (p *Pool) Budget() Budget { return p.budget }
@@ -51,7 +59,7 @@ func (p *Pool) Bytes() (bytes int64) {
 
 // Round returns a reader of the table's present rows, in terms of a job's schema.
 func (p *Pool) Round(table *store.Store, schema *data.Schema) (*Reader, error) {
-	r, err := p.reader(table.Snapshot(), schema, p.budget.forRounds())
+	r, err := p.reader(table.Snapshot(), schema, p.forRows()/4*3)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +84,7 @@ func (p *Pool) Round(table *store.Store, schema *data.Schema) (*Reader, error) {
 // Aside is Round for the node's own comparisons. The reader has a smaller share of the budget, and
 // the pool keeps nothing of it.
 func (p *Pool) Aside(table *store.Store, schema *data.Schema) (*Reader, error) {
-	return p.reader(table.Snapshot(), schema, p.budget.aside())
+	return p.reader(table.Snapshot(), schema, p.forRows()/4)
 }
 
 // reserve records that a round is about to hold so many bytes, of which some stay. It drops the

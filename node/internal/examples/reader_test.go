@@ -363,17 +363,18 @@ func TestBudget(t *testing.T) {
 	}
 	b, _ := NewBudget("48MiB", 100)
 	table := sales(t, 150, 100)
-	if cuts := b.Cuts(table); len(cuts) != 1 ||
+	if cuts := b.Cuts(table, b.HistoryRows()); len(cuts) != 1 ||
 		!strings.Contains(cuts[0], "the newest 100 of the 150 training rows of sales; round_rows") {
 		t.Errorf("cuts: %q", cuts)
 	}
-	if cuts := b.Cuts(purchases(t, 240, 0)); cuts != nil {
+	if cuts := b.Cuts(purchases(t, 240, 0), b.HistoryRows()); cuts != nil {
 		t.Errorf("a recommender's cuts: %q", cuts)
 	}
-	check(t, b.CheckModel(11<<20, 0))
-	nodetest.WantError(t, b.CheckModel(16_200_000, 0), "about 16MiB", "memory of 48MiB",
+	check(t, NewPool(b).CheckModel(11<<20, 0))
+	nodetest.WantError(t, NewPool(b).CheckModel(16_200_000, 0), "about 16MiB", "memory of 48MiB",
 		"set memory: 55MiB")
-	nodetest.WantError(t, b.CheckModel(11<<20, 1<<20), "about 12MiB", "1MiB for updates that wait")
+	nodetest.WantError(t, NewPool(b).CheckModel(11<<20, 1<<20), "about 12MiB",
+		"1MiB for updates that wait")
 	b, _ = NewBudget("55MiB", 0)
-	check(t, b.CheckModel(16_200_000, 0))
+	check(t, NewPool(b).CheckModel(16_200_000, 0))
 }

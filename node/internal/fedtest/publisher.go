@@ -104,7 +104,7 @@ func (s *Publisher) Service() *Service {
 			if body == nil {
 				return status.Error(codes.NotFound, "no such blob")
 			}
-			return stream.Send(&choirv1.BlobChunk{Data: body, Total: uint64(len(body))})
+			return Chunks(uint64(len(body)), slices.Collect(slices.Chunk(body, 1<<20))...)(r, stream)
 		},
 	}
 }
@@ -113,7 +113,7 @@ func (s *Publisher) Service() *Service {
 func (s *Publisher) AddAs(t testing.TB, m *model.Model, variant string) audit.Variant {
 	body, id := nodetest.Encode(t, m)
 	s.Blobs[string(id[:])] = body
-	return audit.Variant{Name: variant, Blob: id, Published: true}
+	return audit.Variant{Name: variant, Blob: id, Bytes: uint64(len(body)), Published: true}
 }
 
 func (s *Publisher) AddFile(body []byte) audit.Variant {

@@ -186,7 +186,7 @@ func TestAKilledNodeMeasuresAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newShop(t, 200, bad)
 		n := s.start(false)
-		if err := n.verify(good, 2, false); err != nil {
+		if err := n.verify(good, 2, false, size{}); err != nil {
 			t.Fatal(err)
 		}
 		_ = n.Close()
@@ -194,7 +194,7 @@ func TestAKilledNodeMeasuresAgain(t *testing.T) {
 		serves(t, n, bad, 1)
 		s.release(t, n, good, 2)
 		serves(t, n, good, 2)
-		if err := n.verify(bad, 3, false); !transport.IsFinal(err) {
+		if err := n.verify(bad, 3, false, size{}); !transport.IsFinal(err) {
 			t.Fatal(err)
 		}
 		_ = n.Close()

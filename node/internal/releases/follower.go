@@ -56,11 +56,14 @@ type Follower struct {
 	// for the goroutine that takes releases
 	complaints map[string]bool   // warnings about releases that were logged
 	fetched    map[string][]byte // by model: a release that could not be installed yet
+	sizes      map[[32]byte]size // of downloaded files, by blob
+	loading    map[string]int64  // by model: Loading of the size that counts for it
 }
 
 // New returns a follower that does not run yet.
 func New(cfg Config, deps Deps) *Follower {
-	f := &Follower{Config: cfg, Deps: deps, fetched: map[string][]byte{}}
+	f := &Follower{Config: cfg, Deps: deps, fetched: map[string][]byte{},
+		sizes: map[[32]byte]size{}, loading: map[string]int64{}}
 	f.offers = newOffers(f.serves)
 	return f
 }
@@ -183,7 +186,7 @@ func (f *Follower) Take(ctx context.Context, ref *choirv1.ReleaseRef) (settled b
 		f.Refusals.Inc()
 		f.complain(ref, "release refused; the old one stays in use", "error", err)
 	}
-	if transport.IsFinal(err) {
+	if transport.IsFinal(err) && !errors.Is(err, errTooLarge) { // that one may fit later
 		f.Server.Skip(ref.Model, ref.Version)
 	}
 	f.offers.settle(ref, err, f.Client.Jitter)

@@ -1,6 +1,7 @@
 package releases
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/hex"
@@ -27,7 +28,8 @@ import (
 // adopt fetches a release and uses it, if the coordinators' log has it. It returns a final error if
 // another try cannot help.
 func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
-	if version, ok := f.Server.Versions()[ref.Model]; ok && ref.Version <= version {
+	again := f.offers.isRepeated(ref)
+	if version, ok := f.Server.Versions()[ref.Model]; ok && ref.Version <= version && !again {
 		return fmt.Errorf("version %d is known here, but a coordinator offers an older one", version)
 	}
 	var rel *audit.Released
@@ -55,22 +57,35 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 		f.complain(ref, "the release was not published in the configured variant", "variant",
 			f.Variant, "instead", v.Name)
 	}
-	disk := f.Cache.Transfers(releasePrefix + hex.EncodeToString([]byte(ref.Model)))
-	body, err := f.fetchRelease(ctx, rel, v, disk)
-	if err != nil {
-		return refusal.Because(err, "it cannot download the release")
-	}
-	disk.KeepOnly()
-	delete(f.fetched, ref.Model)
-	if err = f.install(ctx, ref, body, v.Name, rollback); err != nil && !transport.IsFinal(err) {
-		f.fetched[ref.Model] = body
-	}
-	return err
+	return f.takeFitting(rel, v, func(v *audit.Variant, successor bool) error {
+		if used, _ := f.Server.Model(ref.Model); again && used != nil && used.Variant == v.Name {
+			return nil
+		}
+		body, done, err := f.fetchFitting(ctx, rel, v, successor)
+		if err != nil {
+			return err
+		}
+		defer done()
+		f.transfers(ref.Model).KeepOnly()
+		delete(f.fetched, ref.Model)
+		if !f.pool().Budget().IsLarge(int64(len(body))) {
+			f.fetched[ref.Model] = body
+		}
+		err = f.install(ctx, ref, body, v.Name, rollback || again)
+		if err == nil || transport.IsFinal(err) {
+			delete(f.fetched, ref.Model)
+		}
+		return err
+	})
+}
+
+func (f *Follower) transfers(model string) partial.Dir {
+	return f.Cache.Transfers(releasePrefix + hex.EncodeToString([]byte(model)))
 }
 
 // fetchRelease returns the file of a variant.
 func (f *Follower) fetchRelease(
-	ctx context.Context, rel *audit.Released, v *audit.Variant, disk partial.Dir,
+	ctx context.Context, rel *audit.Released, v *audit.Variant,
 ) ([]byte, error) {
 	if body := f.fetched[rel.Model]; blob.ID(body) == v.Blob {
 		return body, nil
@@ -83,6 +98,7 @@ func (f *Follower) fetchRelease(
 	if body, _ := f.Cache.Find(v.Blob[:]); body != nil {
 		return body, nil
 	}
+	disk := f.transfers(rel.Model)
 	disk.KeepOnly(hex.EncodeToString(v.Blob[:]))
 	return f.Client.Fetch(ctx, &transport.Download{ID: v.Blob[:], Disk: disk,
 		Tail: f.Cache.FrozenTensors(rel.Job)})
@@ -133,8 +149,9 @@ func (f *Follower) install(
 	ctx context.Context, ref *choirv1.ReleaseRef, body []byte, variant string, rollback bool,
 ) error {
 	defer memory.Release(len(body))
+	s, unread := sizeOf(body)
 	m, err := model.DecodeAny(body)
-	switch {
+	switch err = cmp.Or(err, unread); {
 	case err != nil:
 		return transport.Final(refusal.Because(err, "its program cannot read the release"))
 	case m.Schema == nil:
@@ -157,7 +174,8 @@ func (f *Follower) install(
 	}
 	defer os.Remove(path + ".new")
 	f.offers.verify(ref)
-	if err := f.verify(m, ref.Version, rollback); err != nil {
+	hidden := !rollback && f.countCandidate(m.Name, s)
+	if err := f.verify(m, ref.Version, rollback, s); err != nil {
 		return err
 	}
 	if err := f.checkNotRecalled(m.Name, ref.Version, id); err != nil { // verifying takes time
@@ -167,6 +185,9 @@ func (f *Follower) install(
 	if err := osfile.Rename(path+".new", path); err != nil {
 		return err
 	}
+	if !hidden {
+		f.countServed(m.Name, s)
+	}
 	f.swap(m, ref, id)
 	return nil
 }
@@ -174,8 +195,12 @@ func (f *Follower) install(
 // worseReason tells coordinators why a node keeps an older release.
 const worseReason = "it does worse on the node's validation rows than the release in use"
 
-// verify  refuses a model that fails its self-test, or does worse than the one in use.
-func (f *Follower) verify(m *model.Model, version uint64, rollback bool) error {
+// verify refuses a model that fails its self-test, or does worse than the one in use. Each test
+// makes a predictor, in the memory of the file or of the predictor before.
+func (f *Follower) verify(m *model.Model, version uint64, rollback bool, s size) error {
+	collect := func() { f.pool().Budget().Collect(s.Served) }
+	collect()
+	defer collect()
 	if err := f.Server.SelfTest(m); err != nil {
 		return transport.Final(refusal.Because(fmt.Errorf("its self-test: %w", err),
 			"it fails the node's self-test"))
@@ -186,6 +211,7 @@ func (f *Follower) verify(m *model.Model, version uint64, rollback bool) error {
 	if err := f.checkLabel(m); err != nil {
 		return transport.Final(refusal.Because(err, "it predicts another label than the release in use"))
 	}
+	collect()
 	if err := f.Evaluator.CheckWorse(m, version); err != nil {
 		return transport.Final(refusal.Because(err, worseReason))
 	}
@@ -208,11 +234,7 @@ func (f *Follower) checkLabel(m *model.Model) error {
 
 // swap serves a saved model.
 func (f *Follower) swap(m *model.Model, ref *choirv1.ReleaseRef, id [32]byte) {
-	for _, path := range []string{f.releasePath(m.Name), f.replacementPath(m.Name)} {
-		if path != f.savedPath(m.Name, m.Variant) {
-			_ = os.Remove(path) // of an older release; if it stays, the node fetches the newer one again
-		}
-	}
+	f.removeSaved(m.Name, f.savedPath(m.Name, m.Variant))
 	f.Server.Swap(m, ref.Version, id)
 	f.Evaluator.ForgetRefused(m.Name)
 	f.keepVersion(f.savedPath(m.Name, m.Variant))

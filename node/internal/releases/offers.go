@@ -28,15 +28,17 @@ type offers struct {
 	all []*offer   // one for each model, in the order in which to take them
 	// by model: the newest version that the node has proven, downloaded and read
 	verified  map[string]uint64
-	roster    uint64 // version at the last poll
-	interrupt func() // stops the download under way
-	news      func() // ends the poll under way
+	shortages map[string]string // by model: what the node lacks memory for
+	roster    uint64            // version at the last poll
+	interrupt func()            // stops the download under way
+	news      func()            // ends the poll under way
 }
 
 // offer is a release that the node does not serve.
 type offer struct {
 	*choirv1.ReleaseRef
 	queued   bool
+	repeated bool  // the release is in use, and the node looks for a better variant of it
 	err      error // of the last try
 	failures int
 	again    time.Time // when polls ask for it again; zero if they do, or never will
@@ -44,7 +46,7 @@ type offer struct {
 
 func newOffers(wants func(model string) bool) offers {
 	return offers{added: make(chan struct{}, 1), chore: make(chan func(), 1), wants: wants,
-		verified:  map[string]uint64{},
+		verified: map[string]uint64{}, shortages: map[string]string{},
 		interrupt: func() {}, news: func() {}}
 }
 
@@ -76,7 +78,7 @@ func (o *offers) take(named map[string]uint64, reply *choirv1.PollReply, roster 
 	o.all = slices.DeleteFunc(o.all,
 		func(one *offer) bool { return one.isAskedFor() && named[one.Model] < one.Version })
 	for _, one := range o.all {
-		if roster != o.roster {
+		if roster != o.roster && !one.repeated {
 			one.again = time.Time{}
 		}
 	}
@@ -123,6 +125,9 @@ func (o *offers) next(interrupt func()) (_ *choirv1.ReleaseRef, wait time.Durati
 			return one.ReleaseRef, 0
 		case left > 0:
 			wait = min(wait, left)
+		case !one.again.IsZero() && one.repeated: // no coordinator offers it
+			one.again, one.queued = time.Time{}, true
+			return one.ReleaseRef, 0
 		case !one.again.IsZero():
 			one.again = time.Time{}
 			o.news()
@@ -139,6 +144,40 @@ func (o *offers) forget(model string) {
 		func(one *offer) bool { return one.Model == model && !one.queued })
 	delete(o.verified, model)
 	o.news()
+}
+
+// forgetTooLarge lets polls ask again for the releases that did not fit.
+func (o *offers) forgetTooLarge() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.all = slices.DeleteFunc(o.all, func(one *offer) bool { return errors.Is(one.err, errTooLarge) })
+	o.news()
+}
+
+// repeat queues a release that is in use, unless its model has an offer.
+func (o *offers) repeat(ref *choirv1.ReleaseRef) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !slices.ContainsFunc(o.all, func(one *offer) bool { return one.Model == ref.Model }) {
+		o.all = append(o.all, &offer{ReleaseRef: ref, queued: true, repeated: true})
+	}
+}
+
+// isRepeated reports whether repeat has queued a release.
+func (o *offers) isRepeated(ref *choirv1.ReleaseRef) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.ContainsFunc(o.all,
+		func(one *offer) bool { return one.ReleaseRef == ref && one.repeated })
+}
+
+// setShortage records what the node lacks memory for; an empty text removes it.
+func (o *offers) setShortage(model, text string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.shortages[model] = text; text == "" {
+		delete(o.shortages, model)
+	}
 }
 
 // verify records that a release is proven, downloaded and readable.

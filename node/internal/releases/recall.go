@@ -43,6 +43,7 @@ func (f *Follower) ObeyRecall(ctx context.Context, o *audit.Order, _ []byte) (st
 	f.stopServing(o) // predictions must not wait for a download
 	err := f.betweenDownloads(ctx, func() error {
 		f.stopServing(o)
+		f.countRecalled()
 		delete(f.fetched, o.Model)
 		return errors.Join(f.destroyCopies(o), f.destroyOfJob(o.Job))
 	})

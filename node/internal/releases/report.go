@@ -28,7 +28,7 @@ func publicReason(err error) string {
 func (f *Follower) Trouble() *refusal.Error {
 	all, _ := f.offers.list()
 	for _, one := range all {
-		if one.failures > 1 && !transport.IsFinal(one.err) {
+		if one.failures > 1 && !one.repeated && !transport.IsFinal(one.err) {
 			return refusal.New(fmt.Sprintf("release %d of %s: %v", one.Version, one.Model, one.err),
 				publicReason(one.err))
 		}

@@ -1,6 +1,7 @@
 package releases
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"choir.example/internal/canon/blob"
@@ -30,7 +32,8 @@ func (f *Follower) releasePath(model string) string {
 }
 
 // replacementPath is where a variant is saved that replaces the configured one, because the release
-// lacks that. The name has the configured variant: if that changes, the node fetches the new one.
+// lacks that or it does not fit. The name has the configured variant: if that changes, the node
+// fetches the new one.
 func (f *Follower) replacementPath(model string) string {
 	return strings.TrimSuffix(f.releasePath(model),
 		releaseSuffix) + "." + f.Variant + releaseSuffix
@@ -42,6 +45,15 @@ func (f *Follower) savedPath(model, variant string) string {
 		return f.releasePath(model)
 	}
 	return f.replacementPath(model)
+}
+
+// removeSaved removes the saved files of a model, except one.
+func (f *Follower) removeSaved(model, except string) {
+	for _, path := range []string{f.releasePath(model), f.replacementPath(model)} {
+		if path != except {
+			_ = os.Remove(path) // of an older release; if it stays, the node fetches the newer one again
+		}
+	}
 }
 
 // savedModel returns the saved file of a model if it is this variant.
@@ -57,25 +69,54 @@ func (f *Follower) savedModel(model string, v *audit.Variant) (body []byte, ok b
 	return file[40:], true
 }
 
-// LoadSaved uses the saved releases that are valid and have the configured variant. Others are
+// LoadSaved uses the saved releases that are valid, have the configured variant and fit. Others are
 // fetched again.
 func (f *Follower) LoadSaved() {
 	if f.Server == nil {
 		return
 	}
+	f.countHidden()
+	for _, name := range f.savedFiles() {
+		if err := f.loadRelease(filepath.Join(f.Dir, name)); err != nil {
+			f.Log.Warn("saved release not used; fetching it again", "file", name, "error", err)
+		}
+	}
+	f.skipRefused()
+	f.reconsider("")
+}
+
+// savedFiles returns the names of the saved releases. The largest come first, because loading takes
+// more memory than serving.
+func (f *Follower) savedFiles() (names []string) {
 	entries, err := os.ReadDir(f.Dir)
 	if err != nil {
 		f.Log.Warn("saved releases cannot be listed", "error", err)
 	}
 	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), releasePrefix) || !strings.HasSuffix(e.Name(), releaseSuffix) {
-			continue
-		}
-		if err := f.loadRelease(filepath.Join(f.Dir, e.Name())); err != nil {
-			f.Log.Warn("saved release not used; fetching it again", "file", e.Name(), "error", err)
+		if strings.HasPrefix(e.Name(), releasePrefix) && strings.HasSuffix(e.Name(), releaseSuffix) {
+			names = append(names, e.Name())
 		}
 	}
-	f.skipRefused()
+	slices.SortStableFunc(names, func(a, b string) int {
+		return cmp.Compare(fileSize(filepath.Join(f.Dir, b)), fileSize(filepath.Join(f.Dir, a)))
+	})
+	return names
+}
+
+// fileSize returns 0 for a file that cannot be read.
+func fileSize(path string) int64 {
+	info, err := os.Stat(path)
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
+// savedName returns the model that a file is named after.
+func savedName(path string) string {
+	digits, _, _ := strings.Cut(strings.TrimPrefix(filepath.Base(path), releasePrefix), ".")
+	name, _ := hex.DecodeString(digits) // loadRelease compares it with the model in the file
+	return string(name)
 }
 
 // skipRefused skips the releases that did worse here than those in use, unless the owner wants them
@@ -89,6 +130,14 @@ func (f *Follower) skipRefused() {
 }
 
 func (f *Follower) loadRelease(path string) error {
+	name := savedName(path)
+	if !f.serves(name) {
+		return nil // the file stays, in case the owner wants the model again
+	}
+	hidden := f.isHidden(name) // then it is counted already
+	if !hidden && !f.fits(name, leastSize(fileSize(path)), false) {
+		return f.savedTooLarge(name, path, leastSize(fileSize(path)))
+	}
 	file, err := os.ReadFile(path)
 	if err != nil {
 		return err
@@ -96,6 +145,14 @@ func (f *Follower) loadRelease(path string) error {
 	if len(file) < 40 || blob.ID(file[40:]) != [32]byte(file[8:40]) {
 		mend.Note(f.Dir, filepath.Base(path), "fetched again, as soon as a coordinator answers")
 		return errors.New("it is damaged")
+	}
+	s, err := sizeOf(file[40:])
+	if err != nil {
+		return err
+	}
+	defer f.pool().Budget().Collect(s.Served)
+	if !hidden && !f.fits(name, s, false) {
+		return f.savedTooLarge(name, path, s)
 	}
 	m, err := model.Decode(file[40:])
 	if err != nil {
@@ -105,20 +162,32 @@ func (f *Follower) loadRelease(path string) error {
 	if err := f.checkNotRecalled(m.Name, version, id); err != nil {
 		return err
 	}
-	if !f.serves(m.Name) {
-		return nil // the file stays, in case the owner wants the model again
-	}
 	if path != f.savedPath(m.Name, m.Variant) {
 		return fmt.Errorf("it holds variant %s of model %q", m.Variant, m.Name)
 	}
 	if m, err = f.Trainer.Runnable(m, training.ProbeSaved, f.Log); err != nil {
 		return err
 	}
-	if err := f.Server.SelfTest(m); err != nil {
-		return fmt.Errorf("its self-test: %w", err)
+	if err := f.verify(m, version, true, s); err != nil {
+		return err
+	}
+	if !hidden {
+		f.count(m.Name, s)
 	}
 	f.Server.Swap(m, version, id)
 	return nil
+}
+
+// savedTooLarge tells the owner of a saved release that does not fit. The file stays until another
+// release takes its place.
+func (f *Follower) savedTooLarge(name, path string, s size) error {
+	version, _ := releaseHeader(path)
+	likely := likelySize(&audit.Released{}, &audit.Variant{Bytes: uint64(fileSize(path))})
+	s.Loading = max(s.Loading, likely.Loading)
+	short := f.pool().Budget().Short("the saved file", f.need(name, s, false),
+		"wait for the coordinators to offer a smaller variant")
+	f.noteShortage(&audit.Released{Model: name, Version: version}, "does not serve", short)
+	return short
 }
 
 // releaseHeader returns the version and blob id with which a saved release begins.

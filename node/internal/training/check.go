@@ -46,7 +46,7 @@ func (w *Trainer) Check(t Task) (*ParsedJob, error) {
 	if s.Schema == nil && t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
 		return s, fmt.Errorf("job %s has no schema to gather statistics of", t.Job.Name)
 	}
-	return s, refusalOf(w.Examples.Budget().CheckModel(memoryFor(t.Task, s),
+	return s, refusalOf(w.Examples.CheckModel(memoryFor(t.Task, s),
 		w.Sessions.Held(t.Job.Name)))
 }
 
@@ -153,5 +153,5 @@ func (w *Trainer) otherSchema(job *Spec, own, want *data.Schema) error {
 // CheckFile refuses a model's file that does not fit into the node's memory. The job does not tell
 // how large a file's frozen tensors are, and they are copied out of it.
 func (w *Trainer) CheckFile(bytes int64) error {
-	return refusalOf(w.Examples.Budget().CheckModel(2*bytes, 0))
+	return refusalOf(w.Examples.CheckModel(2*bytes, 0))
 }

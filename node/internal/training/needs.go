@@ -20,7 +20,7 @@ type Needs struct {
 // checkExamples explains why the node cannot work for a job with its present data.
 func (w *Trainer) checkExamples(of Needs) error {
 	if err := cmp.Or(w.admit(of.job), w.checkData(of.job, of.schema),
-		refusalOf(w.Examples.Budget().CheckModel(of.memory, 0))); err != nil || of.schema == nil {
+		refusalOf(w.Examples.CheckModel(of.memory, 0))); err != nil || of.schema == nil {
 		return err
 	}
 	return of.job.guard.checkRows(w, of)

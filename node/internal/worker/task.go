@@ -67,6 +67,11 @@ func (w *Worker) perform(ctx context.Context, t training.Task) error {
 		return err
 	}
 	_, inSession := w.Sessions.Find(t.Key)
+	done, err := w.Trainer.Claim(ctx, t)
+	if err != nil {
+		return err
+	}
+	defer done()
 	var payload []byte
 	err = w.Schedule.UntilPause(ctx, func(ctx context.Context) (err error) {
 		payload, err = w.payload(ctx, t, h)

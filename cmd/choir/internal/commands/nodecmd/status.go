@@ -106,6 +106,9 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 		fmt.Fprintf(t.Out, "answers with model %s, release %d, %s, digest %s\n", m.Name, m.Version,
 			m.Variant, m.Digest)
 	}
+	for _, why := range s.TooLarge {
+		fmt.Fprintln(t.Out, why)
+	}
 	printLocalEvaluations(t, s.Worth)
 	for _, x := range s.Serving {
 		fmt.Fprintf(t.Out,

@@ -1,0 +1,45 @@
+package nn
+
+// PredictorBytes estimates the copies of weights that NewInt8Predictor or Pack makes.
+func (n *Network) PredictorBytes(int8 bool) (bytes int64) {
+	for i := range n.nodes {
+		size := int64(n.nodes[i].size())
+		if int8 {
+			bytes += int8Copy(n.nodes[i].layer, size)
+		} else {
+			bytes += packedCopy(n.nodes[i].layer, size)
+		}
+	}
+	return bytes
+}
+
+func int8Copy(l layer, parameters int64) int64 {
+	switch l.(type) {
+	case *dense, *conv, *recurrent:
+		return parameters
+	case *embedding, *embeddingBag:
+		return 0
+	}
+	return 4 * parameters
+}
+
+func packedCopy(l layer, parameters int64) int64 {
+	switch l := l.(type) {
+	case *dense:
+		if l.weights() > predictValues {
+			return 4 * parameters
+		}
+	case *conv:
+		if shape, gains := l.winograd(); gains {
+			return shape.WinogradBytes()
+		}
+		return 4 * parameters
+	}
+	return 0
+}
+
+// WorkspaceBytes estimates the buffers of one prediction: a layer's input, its output, a branch
+// beside them, and temporary values.
+func (n *Network) WorkspaceBytes() int64 {
+	return 4 * 4 * int64(n.predictBatch()) * int64(n.widestOutput())
+}

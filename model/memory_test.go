@@ -1,0 +1,60 @@
+package model_test
+
+import (
+	"runtime"
+	"testing"
+
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+func liveBytes() int64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}
+
+// The estimate covers what a model and its predictor keep, and is at most twice as much: processors
+// without vector instructions copy no weights.
+func TestMemoryOfIsCloseToTheHeap(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	schema, err := data.ParseSchema([]byte(`{"name":"toy","unit":"row","label":"y","columns":[
+		{"name":"x","kind":"numeric","min":0,"max":1},{"name":"y","kind":"boolean","required":true}]}`))
+	check(err)
+	whole := model.Model{Name: "toy", Variant: model.VariantFloat32, Schema: schema}
+	sums := data.Collect(schema, []data.Row{{0, 0}, {1, 1}})
+	whole.Statistics, err = data.NewStatistics(schema, sums)
+	check(err)
+	whole.Network, err = model.MLP(schema.Features(), 1500, 1500).Compile()
+	check(err)
+	whole.Params = whole.Network.Initial(1)
+	small := whole
+	small.Variant, small.Params = model.VariantInt8, nil
+	small.Quantised, err = model.Quantise(whole.Network, whole.Params)
+	check(err)
+	for _, m := range []*model.Model{&whole, &small} {
+		file, err := m.Encode()
+		check(err)
+		need, err := model.MemoryOf(file)
+		check(err)
+		before := liveBytes()
+		read, err := model.Decode(file)
+		check(err)
+		p := read.Predictor()
+		p.Predict(make([]float32, schema.Features()), make([]float32, read.Network.Outputs()))
+		took, said := liveBytes()-before, need.Model+need.Predictor+need.Workspace
+		runtime.KeepAlive([]any{file, read, p, m})
+		if took > said || took < said/2 {
+			t.Errorf("%s takes %d bytes, and the estimate is %+v", m.Variant, took, need)
+		}
+	}
+	if _, err := model.MemoryOf([]byte("no model")); err == nil {
+		t.Error("an estimate for what is no model")
+	}
+}

@@ -1,0 +1,196 @@
+package releases
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"choir.example/internal/platform/memory"
+	"choir.example/model"
+	"choir.example/node/internal/examples"
+	"choir.example/node/internal/fedtest"
+	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/storetest"
+	"choir.example/node/store"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// wide returns a toy model of about width² parameters. That of 1,000 takes 4 MB as a file, and
+// 9 MB in use.
+func wide(t *testing.T, name string, width int) *model.Model {
+	m := nodetest.Model(t, name, 1)
+	m.Network = fedtest.Must(model.MLP(m.Schema.Features(), width, width).Compile())
+	m.Params = m.Network.Initial(1)
+	return m
+}
+
+// startWith is start for a node with so much memory. 48MiB leave 11 MiB for models.
+func (s *shop) startWith(size string, epsilon float64) *testNode {
+	n := s.p.follower(s.Publisher, s.dir, "c1")
+	n.Evaluator.Examples = examples.NewPool(fedtest.Must(examples.NewBudget(size, 0)))
+	n.Trainer.Policy.Epsilon = epsilon
+	n.LoadSaved()
+	return n
+}
+
+// poll offers the node what it does not name, and lets it take all that it has queued.
+func (s *shop) poll(t *testing.T, n *testNode) {
+	reply := &choirv1.PollReply{}
+	for name, rel := range s.Releases {
+		reply.Releases = append(reply.Releases, fedtest.Ref(name, rel.Version))
+	}
+	n.Hear(n.Versions(), reply)
+	for n.HasQueued() {
+		n.followNext(t.Context())
+	}
+}
+
+// cure returns the memory that the node's only shortage names, which must begin with a text.
+func cure(t *testing.T, n *testNode, begins string) string {
+	t.Helper()
+	all := n.Shortages()
+	if len(all) != 1 || !strings.HasPrefix(all[0], begins) {
+		t.Fatalf("the status says %q, want %q", all, begins)
+	}
+	_, size, _ := strings.Cut(all[0], "set memory: ")
+	size, _, _ = strings.Cut(size, " ")
+	fedtest.Must(memory.ParseSize(size))
+	return size
+}
+
+func TestAReleaseThatDoesNotFitLeavesTheOldOne(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		first, large := nodetest.Model(t, "toy", 1), wide(t, "toy", 1300)
+		s := newShop(t, 0, first)
+		n := s.startWith("48MiB", 0)
+		id := s.Add(t, large, 2).Variants[0].Blob
+		file := s.Blobs[string(id[:])]
+		clear(s.Blobs) // it must not even try to download it
+		s.poll(t, n)
+		r := n.ModelReports()[0]
+		if r.Version != 1 || r.Offered != 2 || n.Trouble() != nil || n.Versions()["toy"] != 2 ||
+			!strings.Contains(r.Reason, "does not fit into the node's memory: it needs about") {
+			t.Errorf("reports %v, trouble %v, names %v", r, n.Trouble(), n.Versions())
+		}
+		enough := cure(t, n, "does not serve release 2 of toy")
+		_ = n.Close()
+
+		s.Blobs[string(id[:])] = file
+		n = s.startWith(enough, 0)
+		s.poll(t, n)
+		serves(t, n, large, 2)
+		_ = n.Close()
+
+		n = s.startWith("48MiB", 0)
+		enough = cure(t, n, "does not serve release 2 of toy: the saved file")
+		if used := n.Server.InUse(); len(used) > 0 {
+			t.Errorf("after a restart with less memory it serves %v", used)
+		}
+		_ = n.Close()
+		serves(t, s.startWith(enough, 0), large, 2)
+	})
+}
+
+// The float32 variant would fit once, but leave no room for the next release.
+func TestANodeTakesTheLargestVariantThatFits(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 0, nodetest.Model(t, "toy", 1))
+		whole, student, tiny := wide(t, "toy", 900), wide(t, "toy", 30), fedtest.Quantised(t)
+		student.Variant, tiny.Variant = model.VariantStudent, model.VariantStudentInt8
+		rel := s.Add(t, whole, 2)
+		rel.Variants = append(rel.Variants, s.AddAs(t, tiny, tiny.Variant),
+			s.AddAs(t, student, student.Variant))
+		enough := ""
+		for range 2 { // at once, and after a restart
+			n := s.startWith("48MiB", 0)
+			s.poll(t, n)
+			serves(t, n, student, 2)
+			enough = cure(t, n, "serves variant student of release 2 of toy: variant float32")
+			_ = n.Close()
+		}
+		n := s.startWith(enough, 0)
+		serves(t, n, student, 2) // without coordinators, too
+		s.poll(t, n)
+		serves(t, n, whole, 2)
+		if all := n.Shortages(); all != nil {
+			t.Errorf("the status still says %q", all)
+		}
+	})
+}
+
+func TestModelsShareTheMemory(t *testing.T) {
+	t.Parallel()
+	small, a, b := nodetest.Model(t, "toy", 1), wide(t, "toy", 900), wide(t, "other", 900)
+	for name, free := range map[string]func(*testing.T, *shop, *testNode){
+		"a smaller release": func(t *testing.T, s *shop, n *testNode) { s.release(t, n, small, 3) },
+		"a recall": func(t *testing.T, s *shop, n *testNode) {
+			delete(s.Releases, "toy")
+			defer n.Start(t.Context())()
+			fedtest.Must(n.ObeyRecall(t.Context(),
+				&audit.Order{Action: audit.OrderRecall, Model: "toy", Version: 2}, nil))
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newShop(t, 0, small)
+			n := s.startWith("48MiB", 0)
+			s.release(t, n, a, 2)
+			s.Add(t, b, 1)
+			s.poll(t, n)
+			cure(t, n, "does not serve release 1 of other")
+			nodetest.WantError(t, n.pool().CheckModel(6<<20, 0), "for the models that the node serves")
+			free(t, s, n)
+			s.poll(t, n)
+			serves(t, n, b, 1)
+			if all := n.Shortages(); all != nil {
+				t.Errorf("after %s the status still says %q", name, all)
+			}
+		})
+	}
+}
+
+// Rows make one node keep a small release, while another takes the large one. Nothing that follows
+// from their memory may tell them apart.
+func TestMemoryHidesProtectedRows(t *testing.T) {
+	t.Parallel()
+	good, _ := fedtest.GoodAndBadModel(t)
+	large, other := wide(t, "toy", 900), wide(t, "other", 900)
+	clear(large.Params)
+	told := map[int][]proto.Message{}
+	for rows, keeps := range map[int]uint64{0: 2, 200: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newShop(t, 0, good)
+			n := s.startWith("50MiB", 8)
+			if rows > 0 {
+				storetest.Import(t, n.Store(), store.Validation, fedtest.Members(rows))
+			}
+			s.release(t, n, large, 2)
+			if v, _ := n.Server.Version("toy"); v != keeps {
+				t.Fatalf("with %d rows it serves release %d", rows, v)
+			}
+			s.Add(t, other, 1)
+			tell := func() {
+				s.poll(t, n)
+				report := &choirv1.NodeReport{Models: n.ModelReports()}
+				if err := n.pool().CheckModel(6<<20, 0); err != nil {
+					report.Trouble = err.Error()
+				}
+				told[rows] = append(told[rows], report, &choirv1.PollRequest{Versions: n.Versions()})
+			}
+			tell()
+			for _, size := range []string{"50MiB", "48MiB"} {
+				_ = n.Close()
+				n = s.startWith(size, 8)
+				tell()
+			}
+		})
+	}
+	if !slices.EqualFunc(told[0], told[200], proto.Equal) {
+		t.Errorf("without rows it tells\n%v\nand with rows\n%v", told[0], told[200])
+	}
+}
