@@ -1,7 +1,11 @@
 package store
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 
 	"choir.example/internal/errkind"
 	"choir.example/internal/mend"
@@ -38,5 +42,15 @@ func (t *Tables) mendExpiry() {
 	if f.saveExpiry(&expiryState{Clock: oldest}) == nil { // otherwise the next sweep saves it
 		mend.Note(f.dir, expiryFileName, "set back to the oldest import; expired rows stay hidden "+
 			"until running time or choir data expire --yes confirms the clock")
+	}
+}
+
+// noteMissingFirst tells the owner if the first table is about to start empty, although its keys
+// show that there was one.
+func noteMissingFirst(dir string) {
+	_, rows := os.Lstat(filepath.Join(dir, FileName))
+	_, keys := os.Lstat(filepath.Join(dir, KeysFileName))
+	if errors.Is(rows, fs.ErrNotExist) && keys == nil {
+		mend.Note(dir, FileName, "was missing, so its table is gone; restore a backup, or import again")
 	}
 }

@@ -86,6 +86,7 @@ func (t *Tables) openAll() error {
 	if err := finishDrop(t.dir); err != nil {
 		return err
 	}
+	noteMissingFirst(t.dir)
 	first := t.openSlot(t.dir)
 	t.first.Store(first.store)
 	t.replace(nil, first)

@@ -27,7 +27,7 @@ func TestLostOrdersComeBackOnlyFromAWholeLog(t *testing.T) {
 			}
 			f.CaughtUp = func(context.Context) {}
 			f.Roster = func() (audit.Roster, bool) {
-				return audit.Roster{Version: audit.NumbersAfter(restore) + 1}, true
+				return audit.Roster{Version: audit.EntryOf(restore) + 1}, true
 			}
 			if err := f.Open(c.dir, c.box); err != nil || !f.LacksRecalls() {
 				t.Fatal("the loss went unnoticed:", err)
