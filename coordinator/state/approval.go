@@ -90,7 +90,7 @@ func concerns(record audit.Record, job string) bool {
 	case *audit.Decision:
 		return r.Job == job
 	case *audit.JobControlled:
-		return r.Job == job && r.Action == ActionContinue
+		return r.Job == job && (r.Action == ActionContinue || r.Action == ActionRegroup)
 	}
 	return record != nil
 }
@@ -106,6 +106,9 @@ func (s *State) replayTerms(job string) (added uint64, j *Job) {
 		case *audit.JobControlled:
 			added += r.Rounds
 			j.outgrow(r.Rounds)
+			if r.Action == ActionRegroup {
+				j.dropApproval()
+			}
 		case *audit.Restored:
 			j.dropApproval()
 		}

@@ -92,7 +92,7 @@ func (m masked) lacksNodes() bool {
 }
 
 // regroup dissolves a job's sets for an operator, as soon as the job has no open round. Sums over
-// the new sets can be subtracted from those over the old ones.
+// the new sets can be subtracted from those over the old ones, so an officer's approval ends.
 func (t *transition) regroup(j *Job) error {
 	switch {
 	case j.Regroups > 0:
@@ -102,6 +102,7 @@ func (t *transition) regroup(j *Job) error {
 	}
 	t.record(&audit.JobControlled{Job: j.Name, Action: ActionRegroup, Spec: sha256.Sum256(j.Spec)})
 	j.Regroups = t.Log.Size() - 1
+	j.dropApproval()
 	j.regroupIfAsked()
 	return nil
 }

@@ -81,3 +81,15 @@ func TestGuardOnlyARegroupingDissolvesSets(t *testing.T) {
 		t.Errorf("sets %v after %v, grouping %d", j.Fixed, j.Former, j.Grouping)
 	}
 }
+
+func TestGuardARegroupingEndsAnApproval(t *testing.T) {
+	f := trainedBeforeSets(t)
+	f.tell(`require_officer { coordinator: "ada" }`)
+	f.tell(`decide { record: $decide(olga 1 approve j) }`)
+	f.must(f.inSets("abc", "7"))
+	f.must(f.abandon(""))
+	f.must(f.control("regroup", 0))
+	f.refuses(f.open("abc"), "no officer has approved it")
+	f.tell(`decide { record: $decide(olga 2 approve j) }`)
+	f.must(f.inSets("abc", "7"))
+}

@@ -106,7 +106,6 @@ var examples = []example{
 	{&SharersFixed{"j", 1, 2, dig(0xaa), []uint64{7, 0}}, "01 25 016a 01 02 <aa> 020700"},
 	{&GroupsConfirmed{"j", 1, 2, dig(0xaa), []uint64{7, 0}}, "01 26 016a 01 02 <aa> 020700"},
 	{&GroupsCounted{"j", 1, 2, []uint32{2}, []string{"n"}, nil}, "01 27 016a 01 02 0102 01016e"},
-	{&GroupsCounted{"j", 1, 2, []uint32{2}, nil, [][]uint64{{7}}}, "01 27 016a 01 02 0102 00 010107"},
 	{&RoundVoid{"j", 1, 2, true}, "01 28 016a 01 02 01"},
 	{&RoundSteps{"j", 1, 2, []int64{-3, 1}}, "01 29 016a 01 02 02 05 02"},
 	{&Succeeded{Succession{"n", "o", "b"}, 64, dig(0xaa), []byte{9}},

@@ -527,7 +527,7 @@ func (h *history) control(r *JobControlled) error {
 	case "keep": // only the number of models that coordinators keep changes
 	case ActionRegroup:
 		lawful = lawful && j.last != nil && j.last.masks != nil
-		j.regroups = true
+		j.regroups, j.approved = true, false
 	case "delete":
 		lawful = lawful && j.ended != ""
 	default:

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 )
@@ -67,6 +68,21 @@ func TestForgedSets(t *testing.T) {
 		_, err := replay(encoded(s.records))
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
+		}
+	}
+}
+
+// The sets follow the fields that older records have.
+func TestSetsAreEncodedAtTheEnd(t *testing.T) {
+	for _, e := range []example{
+		{&GroupsFixed{Job: "j", Keys: dig(0xaa), InSets: true, Sets: [][]uint64{{7, 56}}},
+			"01 24 016a 00 00 <aa> 00 00 00 01 00 01020738"},
+		{&GroupsCounted{Job: "j", Sets: [][]uint64{{7}}}, "01 27 016a 00 00 00 00 010107"},
+	} {
+		want := e.bytes(t)
+		got, err := decoded(e.value, want)
+		if !bytes.Equal(encoding(e.value), want) || err != nil || !bytes.Equal(encoding(got), want) {
+			t.Errorf("%s is encoded as %x, want %x: %v", e.name(), encoding(e.value), want, err)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 // A new field of a task must enter the digest, or be listed here.
 func TestWorkDigestCoversTheTask(t *testing.T) {
 	ignored := []protoreflect.Name{"keys", "signatures", "remaining_ms", "protocol", "grouped",
-		"next", "shadowed"}
+		"next", "shadowed", "grouping", "regrouping"} // older nodes share groups, and know no sets
 	fields := (&choirv1.Task{}).ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {
 		f, task := fields.Get(i), &choirv1.Task{}

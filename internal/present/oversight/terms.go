@@ -93,6 +93,9 @@ func (jobs Jobs) Read(record audit.Record) {
 		if r.Action == "continue" {
 			of(r.Job).Added += r.Rounds
 		}
+		if r.Action == audit.ActionRegroup { // it drops the approval
+			of(r.Job).Decide(&audit.Decision{})
+		}
 	case *audit.Decision:
 		of(r.Job).Decide(r)
 	case *audit.Restored: // it drops all approvals
