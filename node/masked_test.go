@@ -61,11 +61,11 @@ func TestMaskedRound(t *testing.T) {
 	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		a := c.open(c.task(1, 1, 1), stepUnmask, all...)
-		if sum := a.unmask(); sum.Weight != 8+9+10 || sum.Evaluations[0].Examples != 12 {
+		if sum := a.unmask(); sum.Weight != 3*16 || sum.Evaluations[0].Examples != 12 {
 			t.Errorf("weight %d, evaluations %v", sum.Weight, sum.Evaluations)
 		}
 		s := fedtest.Must(all[0].Status())
-		want := MaskedRound{Job: "job", Round: 1, Attempt: 1, Step: "unmask", Among: 3, Threshold: 3}
+		want := MaskedRound{Job: "job", Round: 1, Attempt: 1, Step: "unmask", Among: 3, Threshold: 3, Share: .5}
 		if x := s.Sent[0]; x.Policy != "masked" || x.Among != 3 || x.Threshold != 3 ||
 			x.Outcome != OutcomeReceived || s.Jobs[0].Counted != 0 ||
 			!slices.Equal(s.Masking, []MaskedRound{want}) {
@@ -202,9 +202,10 @@ func TestGuardPinnedNodeAnswersNoCountingQuery(t *testing.T) {
 			c.offer(task, victim, open)
 			return task
 		}
+		storetest.Import(t, open.Store(), store.Train, nodetest.CSV(100))
 		few := asking(1, 20)
-		if w := c.announcement(open, few).Weight; w != 3 {
-			t.Errorf("a node without pins announces %d, want its 3 incomes below 20", w)
+		if w := c.announcement(open, few).Weight; w != 16 {
+			t.Errorf("a node without pins announces %d, want the weight of its few incomes below 20", w)
 		}
 		c.wantDecline(victim, few, stepKeys, "the job's is narrower")
 		c.wantDecline(victim, asking(2, .25), stepKeys, "the job's is narrower") // as with no such row
@@ -212,8 +213,8 @@ func TestGuardPinnedNodeAnswersNoCountingQuery(t *testing.T) {
 		grown := nodetest.Schema(t)
 		grown.Columns[1].Max *= 2
 		c.ok(victim.Store().SetSchema(grown))
-		if w := c.announcement(victim, asking(3, 1e6)).Weight; w != 8 {
-			t.Errorf("in the schema of its import it announces %d, want 8", w)
+		if w := c.announcement(victim, asking(3, 1e6)).Weight; w != 16 {
+			t.Errorf("in the schema of its import it announces %d, want 16", w)
 		}
 	})
 }

@@ -66,7 +66,7 @@ func TestGuardPreparedSetupServesOnce(t *testing.T) {
 		c.offer(second.Task, all...)
 		second.step(stepConfirm)
 		second.step(stepUnmask)
-		if sum := second.unmask(); sum.Weight != 8+9+10 || second.all(stepKeys).Senders() != 0 {
+		if sum := second.unmask(); sum.Weight != 3*16 || second.all(stepKeys).Senders() != 0 {
 			t.Errorf("weight %d, keys of %b", sum.Weight, second.all(stepKeys).Senders())
 		}
 		seen := map[string]bool{}
