@@ -13,6 +13,7 @@ type Command struct {
 	Pause    pauseCommand    `cmd:"" help:"Pause a job after the current round."`
 	Resume   resumeCommand   `cmd:"" help:"Resume a paused job."`
 	Continue continueCommand `cmd:"" help:"Continue a job that has ended or failed, or train more rounds."`
+	Regroup  regroupCommand  `cmd:"" help:"Give the nodes of a masked job new fixed sets. This can reveal single nodes."`
 	Approve  approveCommand  `cmd:"" help:"Approve a job, as an officer."`
 	Halt     haltCommand     `cmd:"" help:"Halt a job, as an officer."`
 	Keep     keepCommand     `cmd:"" help:"Set how many past models a job keeps."`

@@ -1,0 +1,40 @@
+package jobcmd
+
+import (
+	"context"
+	"fmt"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/coordinator/state"
+)
+
+// regroupReveals is the price of a regrouping. The command prints it, also with --yes.
+const regroupReveals = `Sums over the old sets and the new ones can be subtracted. Coordinators can then work out the
+label totals, evaluations and statistics of a node that has left or joined a set, exactly. Readers
+of the audit log can work out some of them. This cannot be undone.`
+
+// regroupCommand is `choir job regroup`.
+type regroupCommand struct {
+	jobName
+	Yes bool `help:"Do not ask for confirmation."`
+}
+
+// Help is the text of --help.
+func (regroupCommand) Help() string {
+	return `A masked job sums evaluations and statistics only over fixed sets of nodes. A set counts only while
+all its members take part. Regroup the job if a member is gone for good. From the next round on, the
+nodes of incomplete sets and nodes without a set get new ones, or join a set that is whole.
+
+` + regroupReveals + `
+
+Example: choir job regroup purchase --yes`
+}
+
+// Run regroups the job.
+func (c *regroupCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	fmt.Fprintln(t.Err, regroupReveals)
+	if err := cli.Confirm(t, c.Yes, "regroup job "+c.Name+"?"); err != nil {
+		return err
+	}
+	return c.control(ctx, t, state.ActionRegroup, 0, "forms new sets in its next round")
+}
