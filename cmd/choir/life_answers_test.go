@@ -70,6 +70,10 @@ func TestPartialErasuresAreCured(t *testing.T) {
 		l.choir("data import --config ./n1.yaml --schema ./old.yaml ./late.csv")
 		l.refuses("data erase --config ./n1.yaml --owner u9 --yes", "a table has no owner column")
 		l.choir("data schema --config ./n1.yaml ./new.yaml")
+		_, talk, ok := l.command("data erase --config ./n1.yaml --owner u9 --yes")
+		if !ok || !strings.Contains(talk, "warning: the erasure is partial") {
+			l.failf(rulePrinted, "beside rows without an owner: %s", talk)
+		}
 		l.write("n2.yaml", "%s\ntrainer: {command: [train]}\n", config)
 		l.expect(l.choir("data show --config ./n2.yaml --owner u7"), "trainer may read data of its own")
 		l.switchOn(late)

@@ -100,7 +100,7 @@ func (l *life) owned(s *lifeShop, command string, customer int64) (rows int) {
 		out, talk, ok := l.command(fmt.Sprintf("data %s --config ./%s.yaml --owner %s -o json", command,
 			s.name, id))
 		err = json.Unmarshal([]byte(out), owned)
-		if err != nil || ok != (command == "show" || len(owned.Gaps()) == 0) {
+		if err != nil || ok != (command == "show" || len(owned.Unowned) == 0) {
 			l.failf(ruleWorks, "choir data %s: %s%s", command, out, talk)
 		}
 	case command == "show":

@@ -27,7 +27,7 @@ type eraseCommand struct {
 func (eraseCommand) Help() string {
 	return `Destroys what choir data show shows, with the keys to it, and keeps the customer's earlier
 rows out of later imports and restores. If the node is killed meanwhile, its next start finishes the
-erasure. If rows may be out of reach, it erases the others, names the cure, and exits 1. Older
+erasure. It warns if rows may be out of reach, and exits 1 if a table cannot be searched. Older
 backups still hold the rows, and no trained model changes. See docs/how-to/retention.md.
 
 Example: choir data erase --owner u247 --yes`
@@ -63,8 +63,14 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if len(whys) == 0 || c.Ownerless {
 		return nil
 	}
-	return cli.WithHint(fmt.Errorf("the erasure is partial, and rows of the customer may remain: %s",
-		strings.Join(whys, "; ")), cures[0])
+	partial := "the erasure is partial, and rows of the customer may remain: " +
+		strings.Join(whys, "; ")
+	if len(o.Unowned)+len(o.Colliding) > 0 {
+		return cli.WithHint(errors.New(partial), cures[0])
+	}
+	// The other gaps are everyday ones, such as a guest's row, and scripts must go on beside them.
+	fmt.Fprintln(t.Err, "warning: "+partial)
+	return nil
 }
 
 func (c *eraseCommand) print(w io.Writer, node string, o *store.Owned) {
