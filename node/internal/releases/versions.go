@@ -17,7 +17,7 @@ import (
 // spare: its eight bytes, the first eight of the id, and a CRC-32 of both.
 
 func (f *Follower) spareVersionPath(path string) string {
-	return filepath.Join(f.Dir, mend.SpareDir, filepath.Base(path))
+	return filepath.Join(f.Dir, mend.SpareDir, filepath.Base(path)+".version")
 }
 
 func spareVersion(version uint64, id [32]byte) []byte {
