@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"reflect"
 	"strconv"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -183,6 +184,8 @@ func textOf(name string, v reflect.Value) (text string, code bool) {
 		return orNone(strings.ReplaceAll(strings.Trim(fmt.Sprint(x), "[]"), " ", ", "), "none"), false
 	case []uint64: // sets of the groups' members
 		return plural(sizeOf(x), "node", "nodes"), false
+	case [][]uint64: // the fixed sets within each group
+		return plural(len(slices.Concat(x...)), "set", "sets"), false
 	case int64:
 		if name == "Until" {
 			return orNone(audit.Limits{Until: x}.LastDay(), "none"), false
@@ -262,6 +265,8 @@ func about(rec audit.Record) string {
 		return said
 	case *audit.OrdersConfirmed:
 		return "answers of nodes to orders"
+	case *audit.Weights:
+		return "digests of " + plural(len(rec.Files), "model file", "model files")
 	case *audit.Acted:
 		return oversight.Person(rec) + ", " + text("TimeMS")
 	case *audit.Succeeded:
