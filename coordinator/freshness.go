@@ -76,7 +76,8 @@ func (u *upToDate) require(ctx context.Context, want freshness) error {
 // replayed returns why this coordinator may be behind. After a start it waits for the first check:
 // a log that is being replayed lacks members and tokens, and is full of rounds that ended long ago.
 func (u *upToDate) replayed(ctx context.Context) error {
-	if turned, _ := u.look(); !u.known() {
+	turned, _ := u.look()
+	if !u.known() {
 		select {
 		case <-turned:
 		case <-ctx.Done():

@@ -36,7 +36,8 @@ func (s *Server) readBody(
 	if err != nil {
 		return err
 	}
-	if _, err = body.ReadFrom(io.LimitReader(plain, smallBody)); body.Len() == smallBody {
+	_, err = body.ReadFrom(io.LimitReader(plain, smallBody))
+	if body.Len() == smallBody {
 		defer s.bodies.take(expectedCost(r))()
 		body.Grow(int(min(max(r.ContentLength-smallBody, 0), 1<<20)) + bytes.MinRead)
 		_, err = body.ReadFrom(io.LimitReader(plain, s.bodies.largestBody()))

@@ -250,7 +250,8 @@ func (b *rebuilding) copyTo(ctx context.Context, next *Store) error {
 	taken := map[uint64]bool{}
 	for e := range st.entries() {
 		body := e.content()
-		if st.lastBlob = max(st.lastBlob, body.id); body.id == 0 {
+		st.lastBlob = max(st.lastBlob, body.id)
+		if body.id == 0 {
 			continue
 		}
 		sealed := b.sealed(body)

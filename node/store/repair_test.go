@@ -155,7 +155,8 @@ func TestRepairFinishesAnErasure(t *testing.T) {
 func spoil(t *testing.T, s *Store, suffix string, how func([]byte)) {
 	t.Helper()
 	for _, v := range s.state.Load().values {
-		if b := (&block{body: v.body}); strings.HasSuffix(v.name, suffix) && v.body.id != 0 {
+		b := &block{body: v.body}
+		if strings.HasSuffix(v.name, suffix) && v.body.id != 0 {
 			sealed := sealedBlock(t, s, b)
 			how(sealed)
 			must(t, s.update(func(tx *bbolt.Tx) error { return blobOf(tx, b).Put(blobKey, sealed) }))

@@ -87,7 +87,8 @@ func Advice(orders ...Order) (lines []string) {
 		}
 	}
 	for _, name := range audit.Gaps() {
-		if g := GapOf(name); gaps[name] {
+		g := GapOf(name)
+		if gaps[name] {
 			lines = append(lines, "Where "+g.Why+", ask the node's owner to "+g.Cure+".")
 		}
 	}

@@ -175,7 +175,8 @@ func (o *offers) isRepeated(ref *choirv1.ReleaseRef) bool {
 func (o *offers) setShortage(model, text string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.shortages[model] = text; text == "" {
+	o.shortages[model] = text
+	if text == "" {
 		delete(o.shortages, model)
 	}
 }

@@ -142,7 +142,8 @@ func nameSets(out map[string]any, sets [][]uint64, members func(group int) []str
 			names = append(names, groups.Names(members(i), set))
 		}
 	}
-	if out["sets"] = names; names == nil {
+	out["sets"] = names
+	if names == nil {
 		delete(out, "sets")
 	}
 }
