@@ -67,7 +67,7 @@ func (s *Store) openJournal() error {
 	if err != nil {
 		return err
 	}
-	blank := make([]byte, pageBytes)
+	blank := blankPage()
 	for page := 0; page < journalPages && err == nil; page++ {
 		// Linux caches a large write in large pieces, and writes a piece whole when it changes.
 		_, err = f.Write(blank)
@@ -77,6 +77,21 @@ func (s *Store) openJournal() error {
 	}
 	s.journal.file = f
 	return nil
+}
+
+// blankPage is a page that was never used. So no page of a sound journal is ever wiped, and a write
+// that is cut leaves only earlier bytes.
+func blankPage() []byte { return bytes.Repeat([]byte("unused \n"), pageBytes/8) }
+
+// hasWipedPage reports whether one of the first two pages of some bytes has only one value, as the
+// zeros of a lost extent or the ones of erased flash. Wiping may begin in the middle of the first.
+func hasWipedPage(b []byte) bool {
+	for page := range slices.Chunk(b[:min(len(b), 2*pageBytes)], pageBytes) {
+		if bytes.Count(page, page[:1]) == pageBytes {
+			return true
+		}
+	}
+	return false
 }
 
 // closeJournal closes the journal's file. The caller holds writes.
@@ -274,7 +289,7 @@ type journalContents struct {
 }
 
 // readJournal reads the journal that follows a sealed root. It ends at the first page that does not
-// open, as after a write that was cut. Only a later delta shows that such a page is damaged.
+// open, as after a write that was cut. A later delta or a wiped page shows that it is damaged.
 func (s *Store) readJournal(path string, root []byte) (found journalContents, err error) {
 	all, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -291,10 +306,11 @@ func (s *Store) readJournal(path string, root []byte) (found journalContents, er
 	for page := range uint64(len(all) / pageBytes) {
 		sealed := all[page*pageBytes:][:pageBytes]
 		plain, err := box.Open(numberKey(page), sealed)
-		if err != nil && !cut {
+		if err != nil && !cut && !bytes.HasPrefix(sealed, blankPage()[:16]) {
 			plain, _ = openFlipped(box, numberKey(page), sealed)
 		}
 		if plain == nil {
+			found.damaged = found.damaged || !cut && hasWipedPage(all[page*pageBytes:])
 			cut = true
 			continue
 		}

@@ -207,3 +207,30 @@ func TestJournalIsForgottenLikeOtherRows(t *testing.T) {
 		t.Error("the key of the journal still exists")
 	}
 }
+
+// No later page tells of the rows in a wiped end. A cut write leaves earlier bytes, and no damage.
+func TestWipedEndOfTheJournalIsDamage(t *testing.T) {
+	dir, box, before := busyShop(t, 1) // with seven pages
+	for name, c := range map[string]struct {
+		how     func(b []byte)
+		lost    int
+		damaged bool
+	}{
+		"all":         {func(b []byte) { clear(b) }, 7, true},
+		"last page":   {func(b []byte) { clear(b[6*pageBytes:][:pageBytes]) }, 1, true},
+		"from within": {func(b []byte) { clear(b[5*pageBytes+512:]) }, 2, true},
+		"erased":      {func(b []byte) { copy(b, bytes.Repeat([]byte{0xff}, 8*pageBytes)) }, 7, true},
+		"unused":      {func(b []byte) { clear(b[20*pageBytes:]) }, 0, false},
+		"cut":         {func(b []byte) { copy(b[6*pageBytes:], b[9*pageBytes:][:512]) }, 1, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := damagedCopy(t, dir, box, FileName+journalSuffix, c.how)
+			told, r := f.Damage() != "", f.repaired()[0]
+			warns := strings.Contains(fmt.Sprint(r.Warnings), "send them again")
+			if told != c.damaged || warns != c.damaged || r.Sound() == c.damaged {
+				t.Errorf("damage is told: %v; %+v", told, r)
+			}
+			wantAmong(t, f.Main(), before, c.lost)
+		})
+	}
+}
