@@ -75,6 +75,7 @@ func (b *arrivals) admit(c *change) {
 	for i, row := range b.rows {
 		if gate.Admit(row, b.timings[i]) {
 			b.rows[kept], b.lines[kept], kept = row, b.lines[i], kept+1
+			b.numbers = append(b.numbers, i+1)
 		}
 	}
 	b.rows, b.lines, b.Expired, b.Blocked = b.rows[:kept], b.lines[:kept], gate.Expired, gate.Blocked

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"choir.example/internal/errkind"
@@ -52,8 +53,8 @@ const (
 // in memory, so it may have 10,000 rows, or 2^20 values if that is less.
 //
 // A caller may repeat itself. Keys work as in Import, except that rows from before the key are not
-// recognised. A batch is skipped if its token was used in the last seven days. In a table without a
-// key, the digest of the batch takes the place of an empty token.
+// recognised. A batch is skipped if its token was used in the last seven days, except for rows that
+// Repair has dropped. In a table without a key, the batch's digest stands for an empty token.
 func (s *Store) Append(
 	ctx context.Context, r io.Reader, src Source, token string,
 ) (Appended, error) {
@@ -84,6 +85,8 @@ type arrivals struct {
 	lines  []int
 
 	timings []forget.Timing // of the rows as they were read
+	numbers []int           // of the admitted rows among those, from 1
+	first   int64           // when the batch was stored, if Already
 }
 
 // read reads the rows before the change starts, so that a slow sender holds up nobody.
@@ -136,8 +139,11 @@ func (b *arrivals) store(ctx context.Context, s *Store) error {
 	}
 	b.From, b.To = c.base.state.revision, c.base.state.revision
 	seen, err := b.openTokens(c)
-	if err != nil || b.Already {
+	if err != nil {
 		return err
+	}
+	if b.Already {
+		return b.refill(ctx, c)
 	}
 	b.admit(c)
 	if len(b.rows) == 0 {
@@ -180,7 +186,8 @@ func (b *arrivals) openTokens(c *change) (*keyindex.Index, error) {
 	seen.Since = c.s.now().Add(-tokenLife).Unix()
 	own := b.entry(c)
 	old, found, err := seen.Find(own.Key)
-	if b.Already = found && old.First >= seen.Since; b.Already && old.Place != own.Place {
+	b.Already, b.first = found && old.First >= seen.Since, old.First
+	if b.Already && old.Place != own.Place {
 		return nil, ErrTokenReused
 	}
 	return seen, err
@@ -190,15 +197,23 @@ func (b *arrivals) openTokens(c *change) (*keyindex.Index, error) {
 // of a deleted one can be sent again.
 func (b *arrivals) entry(c *change) keyindex.Entry {
 	id := ""
-	for _, r := range c.allImports() {
-		if r.Open && r.File == b.importName() {
-			id = r.ID
-		}
+	if r := b.ownImport(c); r != nil {
+		id = r.ID
 	}
 	key := sha256.Sum256([]byte(id + "|" + cmp.Or(b.token, b.digest)))
 	digest, _ := hex.DecodeString(b.digest)
 	return keyindex.Entry{Key: keyindex.KeyOf(key[:]), Place: binary.BigEndian.Uint64(digest) >> 16,
 		First: c.s.now().Unix()}
+}
+
+// ownImport returns the import of the batch, nil if there is none yet.
+func (b *arrivals) ownImport(c *change) *record {
+	for _, r := range slices.Backward(c.allImports()) {
+		if r.Open && r.File == b.importName() {
+			return r
+		}
+	}
+	return nil
 }
 
 // addAll adds rows without a key. Their parts are dealt like those of a file.
@@ -209,7 +224,7 @@ func (b *arrivals) addAll(c *change) error {
 	}
 	a.record.ByKey = false
 	for n, row := range b.rows {
-		if _, err := a.add(row, Meta{Part: b.shares.part(b.digest+b.token, n+1)}); err != nil {
+		if _, err := a.add(row, Meta{Part: b.part(n)}); err != nil {
 			return err
 		}
 	}
@@ -217,10 +232,14 @@ func (b *arrivals) addAll(c *change) error {
 	return nil
 }
 
+// part returns the part of an admitted row without a key.
+func (b *arrivals) part(n int) Part { return b.shares.part(b.digest+b.token, b.numbers[n]) }
+
 // merge adds and replaces rows by their keys.
 func (b *arrivals) merge(ctx context.Context, c *change) error {
 	u := c.newUpsert(b.src.Name)
 	defer u.close()
+	u.onlyAdds = b.Already // later batches may have replaced its rows
 	u.row = func(n int) (data.Row, error) { return b.rows[n], nil }
 	u.replaced = func(before, after data.Row, wasHidden bool) {
 		b.After = append(b.After, after)

@@ -148,25 +148,19 @@ func (a *appender) settle() {
 	}
 }
 
-// deal gives each row without a part the part that the record's shares and digest say.
-func (a *appender) deal(ctx context.Context) error {
+// deal gives the rows the parts that the record's shares and digest say, unless they all have one.
+// number gives each in turn its number in the file.
+func (a *appender) deal(ctx context.Context, number func() int) error {
 	var rows Batch
-	n := 0
 	for _, b := range a.c.blocks() {
-		if b.owner != a.record.ID {
-			continue
-		}
-		n += b.rows()
-		if b.visible()+int(b.hidden) == b.rows() {
+		if b.owner != a.record.ID || b.visible()+int(b.hidden) == b.rows() {
 			continue
 		}
 		if err := cmp.Or(ctx.Err(), a.c.read(b.place, &rows)); err != nil {
 			return err
 		}
 		for i := range rows.Meta {
-			if m := &rows.Meta[i]; m.Part == "" {
-				m.Part = a.record.part(n - b.rows() + i + 1)
-			}
+			rows.Meta[i].Part = a.record.part(number())
 		}
 		if err := a.c.rewrite(&rows); err != nil {
 			return err

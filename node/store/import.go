@@ -246,7 +246,9 @@ func (f *importWriter) close() {
 
 // add adds one row.
 func (f *importWriter) add(line int, row data.Row) error {
-	if !f.gate.Admit(row, f.src.timing()) {
+	admitted := f.gate.Admit(row, f.src.timing())
+	f.file.count(admitted)
+	if !admitted {
 		return nil
 	}
 	if f.keyed == nil {
@@ -265,7 +267,7 @@ func (f *importWriter) commit(
 ) (Imported, error) {
 	r, done := f.file.to.record, Imported{Added: f.file.rows, Skipped: skipped}
 	r.Digest, r.Skipped = digest, skipped.Rows
-	err := f.file.to.deal(ctx)
+	err := f.file.to.deal(ctx, f.file.numbers())
 	if err == nil {
 		err = f.c.lock(ctx)
 	}

@@ -35,7 +35,9 @@ type record struct {
 	Open     bool   `json:"open,omitempty"`     // it takes rows as they happen
 	Hidden   int    `json:"hidden,omitempty"`   // rows, besides Rows
 	ByKey    bool   `json:"by_key,omitempty"`   // the part of each row follows from its key alone
-	Lost     int    `json:"lost,omitempty"`     // rows that damage took; its file brings them back
+	// Rows that damage took. The record stays even without rows: it gives those that come back their
+	// first day, and so keeps them from a second privacy budget.
+	Lost int `json:"lost,omitempty"`
 }
 
 func (r *record) slot() string  { return string(slotImport) + r.ID }

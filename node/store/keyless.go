@@ -45,7 +45,7 @@ type arriving func(each func(n int, row data.Row) error) error
 
 // compareRows compares a file with those rows of some blocks that count. The result must be closed.
 func (c *change) compareRows(
-	ctx context.Context, h *content, file arriving, blocks []*block, counts func(data.Row) bool,
+	ctx context.Context, h *content, file arriving, blocks []*block, counts choice,
 ) (*comparison, error) {
 	m, numbers := &comparison{imports: c.base.state.imports}, map[string]int{}
 	for i, r := range m.imports {
@@ -55,7 +55,7 @@ func (c *change) compareRows(
 	err := file(func(n int, row data.Row) error { return m.Add(overlap.File, h.hash(row), uint64(n)) })
 	if err == nil {
 		err = c.eachRow(ctx, blocks, func(b *block, rows *Batch, i int) error {
-			if !counts(rows.Row(i)) {
+			if !counts(rows.Row(i), &rows.Meta[i]) {
 				return nil
 			}
 			return m.Add(numbers[b.owner], h.hash(rows.Row(i)), b.place<<16|uint64(i))
@@ -80,7 +80,7 @@ func (c *change) checkOverlap(ctx context.Context, file *stagedRows, src *Source
 	}
 	grown := slices.ContainsFunc(blocks, func(b *block) bool { return b.shape != c.shape.id })
 	h := newContent(c.schema, func(column *data.Column) bool { return !column.Owner || !grown })
-	m, err := c.compareRows(ctx, h, file.each, blocks, func(data.Row) bool { return true })
+	m, err := c.compareRows(ctx, h, file.each, blocks, everyRow)
 	if err != nil {
 		return "", err
 	}
@@ -131,7 +131,7 @@ func (u *upsert) recognise(ctx context.Context) (copies int, err error) {
 			break
 		}
 		var n int
-		n, err = u.adopt(ctx, blocks, names, func(row data.Row) bool {
+		n, err = u.adopt(ctx, blocks, names, func(row data.Row, _ *Meta) bool {
 			own, keyless := lacks(row)
 			return keyless && string(own) == names
 		})
@@ -171,7 +171,7 @@ func lacking(schema *data.Schema) func(data.Row) (names []byte, keyless bool) {
 // adopt is recognise for the stored rows that lack the named columns. It leaves imports alone whose
 // rows may equal the arriving ones by chance.
 func (u *upsert) adopt(
-	ctx context.Context, blocks []*block, names string, counts func(data.Row) bool,
+	ctx context.Context, blocks []*block, names string, counts choice,
 ) (copies int, err error) {
 	h := newContent(u.c.schema,
 		func(c *data.Column) bool { return !strings.Contains(names, "\n"+c.Name+"\n") })

@@ -114,7 +114,7 @@ func (n *naming) run(ctx context.Context) (recognised int, err error) {
 		return 0, err
 	}
 	for _, names := range slices.SortedFunc(maps.Keys(kinds), fewerNames) {
-		pairs, err := n.pair(ctx, blocks, names, func(row data.Row) bool {
+		pairs, err := n.pair(ctx, blocks, names, func(row data.Row, _ *Meta) bool {
 			own, _ := lacks(row)
 			return string(own) == names
 		})
@@ -129,7 +129,7 @@ func (n *naming) run(ctx context.Context) (recognised int, err error) {
 // pair is run for the stored rows that lack the named columns. It leaves imports alone whose rows
 // may equal those of the file by chance, and recognises nothing unless some row gains an owner.
 func (n *naming) pair(
-	ctx context.Context, blocks []*block, names string, counts func(data.Row) bool,
+	ctx context.Context, blocks []*block, names string, counts choice,
 ) (int, error) {
 	h := newContent(n.c.schema,
 		func(c *data.Column) bool { return !strings.Contains(names, "\n"+c.Name+"\n") })

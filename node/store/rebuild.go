@@ -218,7 +218,7 @@ func (b *rebuilding) recount() {
 		}
 		st.byID(one.owner).addRows(one, 1)
 	}
-	st.imports = slices.DeleteFunc(st.imports, func(r *record) bool {
+	for _, r := range st.imports {
 		before, known := had[r.ID]
 		if !known { // private jobs ask only which parts an import has
 			r.Shares = Shares{min(r.Train, 1), 0, min(r.Held, 1)}
@@ -228,8 +228,7 @@ func (b *rebuilding) recount() {
 			r.Lost += lost
 			b.lose(r, lost)
 		}
-		return before > 0 && r.Rows+r.Hidden == 0
-	})
+	}
 }
 
 // copyTo writes the state and its blobs to the empty file of a store.

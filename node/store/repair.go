@@ -128,12 +128,6 @@ func (s *Store) repair(ctx context.Context, r *Repair, dryRun bool) error {
 		r.Rows -= b.rows()
 	}
 	r.Rows += int(c.base.rows())
-	left := c.blocks()
-	for _, b := range damaged { // an import goes with its last row
-		if !slices.ContainsFunc(left, func(other *block) bool { return other.owner == b.owner }) {
-			c.imports[b.owner] = nil
-		}
-	}
 	if err := c.mendValues(ctx, r); err != nil || dryRun {
 		return err
 	}

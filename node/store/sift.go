@@ -20,6 +20,8 @@ const (
 // choice selects rows.
 type choice func(row data.Row, m *Meta) bool
 
+func everyRow(data.Row, *Meta) bool { return true }
+
 // sieve passes over the rows of a change, hidden ones too. It goes on behind a damaged block, so
 // that damage keeps no other row from being forgotten.
 type sieve struct {
@@ -133,7 +135,7 @@ func (v *sieve) hideOnly(bit uint8, hidden choice) error {
 }
 
 // removeRows takes rows out of their blocks and out of histories, and returns their number. An
-// import goes with its last row.
+// import goes with its last row, unless lost ones may come back.
 func (v *sieve) removeRows(gone choice) (removed int, err error) {
 	histories, err := v.historiesWith(gone)
 	if err != nil {
@@ -157,7 +159,8 @@ func (v *sieve) removeRows(gone choice) (removed int, err error) {
 	}
 	left := v.blocks()
 	for _, id := range touched {
-		if !slices.ContainsFunc(left, func(b *block) bool { return b.owner == id }) {
+		hasRows := slices.ContainsFunc(left, func(b *block) bool { return b.owner == id })
+		if !hasRows && v.ownImport(id).Lost == 0 {
 			v.dropImport(id)
 		}
 	}

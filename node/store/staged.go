@@ -18,6 +18,33 @@ type stagedRows struct {
 	places []uint64 // of the blocks
 	starts []int    // number of each block's first row, from 0
 	batch  Batch
+
+	read     int      // rows of the file, with those that the gate has refused
+	admitted []uint64 // a bit for each of them
+}
+
+// count notes the next row of the file.
+func (f *stagedRows) count(admitted bool) {
+	if f.read%64 == 0 {
+		f.admitted = append(f.admitted, 0)
+	}
+	if admitted {
+		f.admitted[f.read/64] |= 1 << (f.read % 64)
+	}
+	f.read++
+}
+
+// numbers returns a function that gives each staged row in turn its number in the file, from 1.
+// Refused rows count, so that an erasure or expiry does not change the part of any other row.
+func (f *stagedRows) numbers() func() int {
+	n := 0
+	return func() int {
+		for f.admitted[n/64]>>(n%64)&1 == 0 {
+			n++
+		}
+		n++
+		return n
+	}
 }
 
 func (f *stagedRows) add(row data.Row, part Part) error {

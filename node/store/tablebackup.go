@@ -102,9 +102,7 @@ func (sn *Snapshot) skipDamaged(ctx context.Context) ([]Loss, error) {
 				r.lose(old, b.rows())
 			}
 		}
-		if own.Rows+own.Hidden > 0 {
-			sound.imports = append(sound.imports, &own)
-		}
+		sound.imports = append(sound.imports, &own)
 	}
 	sn.s.pins.Lock()
 	defer sn.s.pins.Unlock()

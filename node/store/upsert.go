@@ -39,6 +39,7 @@ type upsert struct {
 	// rising numbers.
 	row      func(n int) (data.Row, error)
 	replaced func(before, after data.Row, wasHidden bool) // may be nil
+	onlyAdds bool                                         // stored rows count as unchanged
 
 	byKey     *sorter.Sorter // key and number, hash of the content, line
 	had       []uint64       // a bit for each arriving row that the table has
@@ -159,7 +160,7 @@ func (u *upsert) compare(group []sorter.Record, rows *Batch) error {
 				continue
 			}
 			u.mark(n)
-			if u.content.hash(rows.Row(i))[0] == group[at][3] && !u.revives(rows, i) {
+			if u.onlyAdds || u.content.hash(rows.Row(i))[0] == group[at][3] && !u.revives(rows, i) {
 				u.counts.unchanged++
 			} else {
 				u.counts.replaced++
