@@ -139,7 +139,8 @@ func (t *trial) compareRound(ctx context.Context, round int, params []float32) (
 	if v == nil {
 		return false, nil
 	}
-	if n := len(v.Curve); v.Blind { // an absence is no lack of gain
+	n := len(v.Curve)
+	if v.Blind { // an absence is no lack of gain
 		v.Curve = v.Curve[:n-1]
 	} else if n > 0 && v.Curve[n-1].Examples > 0 {
 		switch better, comparable := t.stop.Compare(t.task(), v.Curve[n-1], v.Best); {

@@ -57,7 +57,8 @@ func withhold(
 		blind = blind && slices.ContainsFunc(set, absent)
 		whole := !slices.ContainsFunc(set, func(name string) bool { return given[name].Examples == 0 })
 		for _, name := range set {
-			if e, sum := given[name], losses[set[0]]; whole {
+			e, sum := given[name], losses[set[0]]
+			if whole {
 				losses[set[0]] = stopping.SetLoss{Examples: sum.Examples + e.Examples, Loss: sum.Loss + e.Loss}
 			} else {
 				delete(given, name)

@@ -258,7 +258,8 @@ func usedBytes(t *testing.T, path string) (places []int) {
 	for page, used := range c.seen {
 		p := b[page*int(c.size):][:c.size]
 		for i := range len(bytes.TrimRight(p, "\x00")) {
-			if weight := max(1, 10-i/16); used {
+			weight := max(1, 10-i/16)
+			if used {
 				places = append(places, slices.Repeat([]int{page*int(c.size) + i}, weight)...)
 			}
 		}

@@ -245,7 +245,8 @@ func (s *scanner) take(key []byte, value span, flipped bool) bool {
 	case bytes.Equal(key, blobKey):
 		return true
 	case len(key) == len(metaLayout) && value.n < seal.Overhead:
-		if text := string(s.read(value)); bytes.Equal(key, metaLayout) || flipped {
+		text := string(s.read(value))
+		if bytes.Equal(key, metaLayout) || flipped {
 			s.layout = cmp.Or(s.layout, text)
 			return isLayout(text)
 		}

@@ -12,7 +12,8 @@ func inSets(s *tale) {
 	nth[*JobTerms](s, 0).FixedGroups = false
 	for i := range 3 {
 		g := nth[*GroupsFixed](s, i)
-		if g.InSets, g.Whole = true, i == 0; i > 0 {
+		g.InSets, g.Whole = true, i == 0
+		if i > 0 {
 			g.Sets = [][]uint64{{7}, {7}}
 		}
 	}

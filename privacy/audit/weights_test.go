@@ -132,7 +132,8 @@ func TestLineageOfCopies(t *testing.T) {
 			} else if o != nil {
 				text += fmt.Sprintf(": round %d of %s", o.Round, o.Job)
 			}
-			if got = append(got, text); x.Doubtful {
+			got = append(got, text)
+			if x.Doubtful {
 				t.Errorf("%s is in doubt", text)
 			}
 		}

@@ -49,7 +49,8 @@ func TestGuardOnlyAWholeSetOpens(t *testing.T) {
 
 func TestGuardANodeChecksItsSet(t *testing.T) {
 	r := newRound(t, 7, Terms{2, 4}, func(i int, c *Config) {
-		if c.Job = usual; i == 0 {
+		c.Job = usual
+		if i == 0 {
 			c.Owner = Demand{usual, pins(1, 2, 3)}
 		}
 	})

@@ -124,7 +124,8 @@ func between(nodes []*candidate, from, end int) int {
 func (d *draft) sets(r *Roster, loose map[string]*candidate) (all []Set) {
 	setOf := func(members []*candidate) (s Set) {
 		for _, c := range members {
-			if _, i, _ := r.Find(c.Name); slices.Contains(d.members, c) {
+			_, i, _ := r.Find(c.Name)
+			if slices.Contains(d.members, c) {
 				s = s.With(i)
 			}
 		}

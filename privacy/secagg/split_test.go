@@ -12,7 +12,8 @@ func (f fleet) sets(t *testing.T, s Sets, job Terms, absent ...int) (all [][]str
 	t.Helper()
 	var nodes []*Announcement
 	for i, a := range f.announce() {
-		if a.Validates = true; !slices.Contains(absent, i) {
+		a.Validates = true
+		if !slices.Contains(absent, i) {
 			nodes = append(nodes, a)
 		}
 	}
