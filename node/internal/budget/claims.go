@@ -124,6 +124,9 @@ func (k *Succession) hear(
 		if r.Basis != audit.BasisUnspent && r.From != k.Node && !known && !stranger {
 			e.Lifted = append(slices.Clip(e.Lifted), h)
 		}
+		if stranger && !h.Quiet {
+			e.Foreign = append(without(e.Foreign, h.Key), h)
+		}
 		return nil
 	})
 }

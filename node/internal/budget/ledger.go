@@ -31,6 +31,7 @@ type Ledger struct {
 	SentPlain func() []string
 
 	file     mend.File
+	estate   mend.File // see estateFile
 	write    func(state any) error
 	changing sync.Mutex // held from reading the state until the next one is saved
 	mu       sync.Mutex // guards state
@@ -160,7 +161,10 @@ func (l *Ledger) Change(edit func(*Portable) error) error {
 		err := edit(&p)
 		next := old.with(totals{p.Alone, p.Honest})
 		next.Jobs, next.Unprotected, next.Estate = p.Jobs, p.Unprotected, p.Estate
-		return next, err
+		if err != nil {
+			return next, err
+		}
+		return next, l.saveEstate(next)
 	})
 }
 

@@ -13,19 +13,43 @@ import (
 	"choir.example/privacy/seal"
 )
 
+// estateFile has the ledger as the last restore, claim or retirement left it. The audit log may
+// know nothing of those, so it could not replace them if the ledger were lost.
+const estateFile = "estate"
+
 // OpenLedger reads the ledger, or its spare. If both are lost, the ledger pays for nothing: a new
 // one would give the budget back. Call HoldIfLost next.
 func OpenLedger(dir string, box *seal.Box) (*Ledger, error) {
-	l := &Ledger{file: mend.In(dir, ledgerFile, box)}
+	l := &Ledger{file: mend.In(dir, ledgerFile, box), estate: mend.In(dir, estateFile, box)}
 	l.write = l.file.WriteJSON
 	err := l.file.ReadJSON(&l.state)
-	if errors.Is(err, mend.ErrLost) {
+	if errors.Is(err, mend.ErrLost) || !l.file.Exists() && l.estate.Exists() {
 		l.state.Estate.Holds, err = []Hold{{Lost: true}}, nil
+	} else if err == nil {
+		l.mendEstate()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("privacy ledger: %w", err)
 	}
 	return l, nil
+}
+
+// mendEstate makes a missing or damaged estate file again from a sound ledger.
+func (l *Ledger) mendEstate() {
+	_, sound, err := l.estate.Read()
+	if !sound && l.saveEstate(l.state) == nil && err != nil {
+		mend.Note(l.estate.Dir, estateFile, "made again from the ledger")
+	}
+}
+
+// saveEstate writes the estate file, unless the node has never restored rows or retired.
+func (l *Ledger) saveEstate(s ledgerState) error {
+	e := s.Estate
+	if e.Successor == "" && len(e.Lifted)+len(e.Foreign) == 0 && !l.estate.Exists() &&
+		!slices.ContainsFunc(e.Holds, func(h Hold) bool { return !h.Lost }) {
+		return nil
+	}
+	return l.estate.WriteJSON(s)
 }
 
 // KeepNoSpare halves the writes of a node that has no rows of its own, as in a simulation.
@@ -34,14 +58,25 @@ func (l *Ledger) KeepNoSpare() error {
 	return l.file.RemoveSpare()
 }
 
-// HoldIfLost turns a lost ledger into one with a hold in the node's own name, which TrustLog can
-// lift. hasPaid says that the node is known to have had a ledger, so that a missing one is lost.
+// HoldIfLost turns a lost ledger into what the estate file knows, with a hold in the node's own
+// name, which TrustLog can lift. hasPaid says that the node is known to have had a ledger, so that
+// a missing one is lost.
 func (l *Ledger) HoldIfLost(node string, key ed25519.PublicKey, today dp.Day, hasPaid bool) {
 	unnamed := func(h Hold) bool { return h.Lost && h.Key == nil }
 	if !slices.ContainsFunc(l.state.Estate.Holds, unnamed) && (!hasPaid || l.file.Exists()) {
 		return
 	}
-	l.state.Estate.Holds = []Hold{{Node: node, Key: key, Until: today, Lost: true}}
+	var s ledgerState
+	e := &s.Estate
+	if l.estate.ReadJSON(&s) != nil { // the rows came from some node
+		e.Holds = []Hold{{Until: today}}
+	}
+	for _, h := range e.Foreign { // the log's account lacks theirs, so the larger is too small
+		e.put(Hold{Node: h.Node, Key: h.Key, Until: h.Until, Refused: "these rows came from another " +
+			"federation, and the audit log does not show what they spent there"})
+	}
+	e.put(Hold{Node: node, Key: key, Until: today, Lost: true})
+	l.state = s
 	_ = l.write(l.state) // after a failure, the next start finds the same loss
 }
 
@@ -54,5 +89,6 @@ func (e Estate) loss() *refusal.Error {
 	}
 	return refusal.New("the file ledger and its spare were lost, so the node does not know what it "+
 		"has spent, and takes part in no private job; to charge what the audit log shows, run "+
-		"choir node succeed --trust-log", "it has lost its privacy ledger")
+		"choir node succeed --trust-log. The log does not show tasks that a coordinator has left "+
+		"out, or what the rows spent in another federation", "it has lost its privacy ledger")
 }

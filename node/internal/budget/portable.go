@@ -37,6 +37,8 @@ type Estate struct {
 	Serial uint64 `json:"serial,omitempty"` // counts the ledger's changes, to tell an older copy
 	Holds  []Hold `json:"holds,omitempty"`
 	Lifted []Hold `json:"lifted,omitempty"` // those whose node can spend no more
+	// those that were lifted although the log does not know their node
+	Foreign []Hold `json:"foreign,omitempty"`
 	// jobs that the log says the rows have entered; only the old machine had their noised count
 	Entered []string `json:"entered,omitempty"`
 	// by the name of each job: what the log says the rows have paid in it

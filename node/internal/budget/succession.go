@@ -124,6 +124,9 @@ func (k *Succession) Inherit(exported []byte) (err error) {
 // takeOver raises the ledger to another node's, and takes over its open holds.
 func (k *Succession) takeOver(b *Portable, theirs Portable) {
 	b.raise(theirs)
+	for _, h := range theirs.Estate.Foreign {
+		b.Estate.Foreign = append(without(b.Estate.Foreign, h.Key), h)
+	}
 	for _, h := range theirs.Estate.Holds {
 		if !bytes.Equal(h.Key, k.public()) {
 			b.Estate.hold(Hold{Node: h.Node, Key: h.Key, Until: h.Until, Quiet: h.Quiet && !k.Policy})

@@ -90,7 +90,8 @@ var (
 	// The ledger and the journal say what the rows have spent, so they stay as long as the rows.
 	rowKeys = []string{"keys/data.key", "keys/unseal.key", "keys/*.key.former", "store.keys*",
 		"tables/*/store.keys*"}
-	rowFiles = []string{"store.db*", "store.erased", "store.expiry", "tables", "ledger", "sent.log"}
+	rowFiles = []string{"store.db*", "store.erased", "store.expiry", "tables", "ledger", "estate",
+		"sent.log"}
 )
 
 // FinishLeaving destroys the node's files, and returns the note; nil if no node has left the
