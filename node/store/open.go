@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"choir.example/internal/errkind"
+	"choir.example/internal/platform/lockdir"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/platform/shred"
 	"choir.example/node/store/internal/keyindex"
@@ -109,18 +110,25 @@ func (s *Store) verify() error {
 	case info.Size() > math.MaxInt: // bbolt keeps the size in an int
 		return fmt.Errorf("%w: it has %d MiB", ErrTooLarge, info.Size()>>20)
 	}
-	if err := s.open(true); err != nil {
+	file, err := s.openFile(true)
+	if err != nil {
 		if isOutside(err) {
 			return err
 		}
 		return fmt.Errorf("%w: %w", errDamaged, err)
 	}
-	return errors.Join(checkPages(s.path), s.db.Load().Close())
+	err = checkPages(s.path)
+	lockdir.Release(file) // bbolt only closes a file that it has opened for reading
+	return errors.Join(err, s.db.Load().Close())
 }
 
 func (s *Store) open(readOnly bool) error {
-	return s.catchDamage(func() error {
-		var file *os.File
+	_, err := s.openFile(readOnly)
+	return err
+}
+
+func (s *Store) openFile(readOnly bool) (file *os.File, err error) {
+	err = s.catchDamage(func() error {
 		db, err := bbolt.Open(s.path, 0o600, &bbolt.Options{Timeout: time.Second, ReadOnly: readOnly,
 			OpenFile: func(name string, flag int, _ os.FileMode) (_ *os.File, err error) {
 				file, err = osfile.OpenFile(name, flag)
@@ -135,6 +143,7 @@ func (s *Store) open(readOnly bool) error {
 		s.db.Store(db)
 		return nil
 	})
+	return file, err
 }
 
 // isAt reports whether path still names the open file.

@@ -32,7 +32,7 @@ func lock(path string, flock func(fd, how int) error) (unlock func(), err error)
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return func() { _ = f.Close() }, nil
+	return unlocker(f), nil
 }
 
 // Itself is Lock for a directory, and needs no file. If the file system has no locks, it succeeds.
@@ -44,5 +44,16 @@ func Itself(dir string) (unlock func(), err error) {
 	if errors.Is(syscall.Flock(int(d.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
 		return nil, errors.Join(ErrTaken, d.Close())
 	}
-	return func() { _ = d.Close() }, nil
+	return unlocker(d), nil
+}
+
+// Release gives up the lock on a file that is about to be closed. Closing is not enough: a child
+// process shares the lock from its fork until its exec.
+func Release(f *os.File) { _ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) }
+
+func unlocker(f *os.File) func() {
+	return func() {
+		Release(f)
+		_ = f.Close()
+	}
 }

@@ -49,3 +49,6 @@ func Itself(dir string) (unlock func(), err error) {
 	}
 	return unlock, err
 }
+
+// Release does nothing: only on Unix does a child process share a lock.
+func Release(*os.File) {}
