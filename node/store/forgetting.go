@@ -30,7 +30,8 @@ type forgetting struct {
 	expiry atomic.Pointer[expiryState]
 	swept  atomic.Pointer[[]Expiry] // result of the last sweep; nil before the first
 	// the owners of Tables.Suspend, as unfinished erasures that are never saved
-	suspended atomic.Pointer[forget.Tombstones]
+	suspended     atomic.Pointer[forget.Tombstones]
+	keepSuspended atomic.Bool // there may be further owners; see Tables.SuspendAlso
 
 	lostStones error // see Tables.LostTombstones
 	lostExpiry bool  // load found no sound copy of expiryFileName

@@ -14,6 +14,15 @@ import (
 // that an earlier call hid come back if their owner is not named. Nothing is lost. The tables
 // remember the owners only while they are open, so call it after OpenTables, too.
 func (t *Tables) Suspend(ctx context.Context, ids []string) error {
+	return t.suspend(ctx, ids, false)
+}
+
+// SuspendAlso is Suspend for a caller that may not know all owners: no suspended row comes back.
+func (t *Tables) SuspendAlso(ctx context.Context, ids []string) error {
+	return t.suspend(ctx, ids, true)
+}
+
+func (t *Tables) suspend(ctx context.Context, ids []string, keep bool) error {
 	owners, key := forget.Tombstones{}, t.forgetting.box.NewKey()
 	for _, id := range ids {
 		who, err := forget.Named(id)
@@ -24,6 +33,7 @@ func (t *Tables) Suspend(ctx context.Context, ids []string) error {
 	}
 	t.mu.Lock() // a restore under way may bring further tables
 	defer t.mu.Unlock()
+	t.forgetting.keepSuspended.Store(keep)
 	t.forgetting.suspended.Store(&owners)
 	tables, _ := t.All() // nothing uses a table that could not be opened
 	var failed error
@@ -43,8 +53,18 @@ func (s *Store) hideOwners(ctx context.Context, bit uint8, owners forget.Tombsto
 			return nil
 		}
 		v.whole = true
-		return v.hideOnly(bit, erasedBy(v.schema, owners))
+		return v.hideOnly(bit, s.withKept(bit, erasedBy(v.schema, owners)))
 	})
+}
+
+// withKept adds to a choice the rows that must stay suspended after Tables.SuspendAlso.
+func (s *Store) withKept(bit uint8, hidden choice) choice {
+	if !s.forgetting.keepSuspended.Load() {
+		return hidden
+	}
+	return func(row data.Row, m *Meta) bool {
+		return m.Hidden&bit&hiddenSuspended != 0 || hidden(row, m)
+	}
 }
 
 // Suspended returns a test for the rows of a schema whose owners Tables.Suspend hides now.
@@ -65,7 +85,7 @@ func (c *change) hideSuspended() error {
 	if len(owners) == 0 && !c.restore || c.schema == nil {
 		return nil
 	}
-	suspended := erasedBy(c.schema, owners)
+	suspended := c.s.withKept(hiddenSuspended, erasedBy(c.schema, owners))
 	own := slices.DeleteFunc(c.blocks(), func(b *block) bool {
 		return !c.staged[b.body.id] || len(owners) == 0 && !b.hasHidden()
 	})

@@ -50,3 +50,16 @@ func TestARestoreHidesWhoIsSuspendedNow(t *testing.T) {
 		f.want("a", want)
 	}
 }
+
+func TestSuspendAlsoShowsNoRow(t *testing.T) {
+	f := threeTables(t)
+	f.ok(f.Suspend(t.Context(), []string{"77"}))
+	f.restart()
+	f.ok(f.SuspendAlso(t.Context(), []string{"9"}))
+	f.add("a", "9@0=5 5@0=6 8@0=7")
+	f.want("a", "2 4 6 7")
+	f.ok(f.SuspendAlso(t.Context(), []string{"8"}))
+	f.want("a", "2 4 6")
+	f.ok(f.Suspend(t.Context(), nil))
+	f.want("a", "1 2 3 4 5 6 7")
+}

@@ -106,10 +106,15 @@ func (r *Eraser) erase(
 
 // Suspend hides the rows of exactly these owners. It forgets the remembered predictions of those
 // that are fresh.
-func (r *Eraser) Suspend(ctx context.Context, ids, fresh []string) error {
+// With keep, no hidden row comes back.
+func (r *Eraser) Suspend(ctx context.Context, ids, fresh []string, keep bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	failed := r.change(nil, func() error { return r.Tables.Suspend(ctx, ids) })
+	suspend := r.Tables.Suspend
+	if keep {
+		suspend = r.Tables.SuspendAlso
+	}
+	failed := r.change(nil, func() error { return suspend(ctx, ids) })
 	if r.Server == nil {
 		return failed
 	}

@@ -17,6 +17,15 @@ const ordersFile = "erasures"
 type pendingOrders struct {
 	Ran     time.Duration
 	Entries []entry // by arrival
+	// Answers keep an order from being carried out again if the node loses its verified orders. A
+	// copy of the directory from before an order lacks its answer, and so does carry it out.
+	Answers []signed `json:",omitempty"`
+}
+
+// signed is the answer to an order that was carried out or cancelled.
+type signed struct {
+	Number        uint64
+	Outcome, Gaps string
 }
 
 // entry is an order that waits, that is not answered yet, or that counts for the daily limit.

@@ -48,7 +48,7 @@ func (c Config) Check() error {
 
 // rows is what holds a customer's rows. See Eraser.
 type rows interface {
-	Suspend(ctx context.Context, ids, fresh []string) error
+	Suspend(ctx context.Context, ids, fresh []string, keep bool) error
 	Erase(ctx context.Context, id string) (*store.Owned, error)
 }
 
@@ -96,7 +96,12 @@ func (q *Queue) Has(number uint64) bool {
 
 // Complete says that the queue has all its orders again, and hides their rows.
 func (q *Queue) Complete(ctx context.Context) {
+	q.hiding.Lock()
 	q.Incomplete.Store(false)
+	q.mu.Lock()
+	q.stale = true
+	q.mu.Unlock()
+	q.hiding.Unlock()
 	q.complain(ctx, q.hide(ctx))
 }
 
@@ -113,7 +118,7 @@ func (q *Queue) now() time.Duration {
 func (q *Queue) change(edit func(b *pendingOrders) error) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	next := pendingOrders{q.now(), slices.Clone(q.state.Entries)}
+	next := pendingOrders{q.now(), slices.Clone(q.state.Entries), slices.Clip(q.state.Answers)}
 	if err := edit(&next); err != nil {
 		return err
 	}
@@ -135,8 +140,13 @@ func (q *Queue) change(edit func(b *pendingOrders) error) error {
 func (q *Queue) Take(_ context.Context, o *audit.Order, secret []byte) (outcome string, _ error) {
 	id, unreadable := ownerid.Unpack(secret)
 	err := q.change(func(b *pendingOrders) error {
-		switch {
-		case b.find(o.Number) != nil:
+		i := slices.IndexFunc(b.Answers, func(a signed) bool { return a.Number == o.Number })
+		switch e := b.find(o.Number); {
+		case i >= 0:
+			return q.Confirm(o.Number, b.Answers[i].Outcome, b.Answers[i].Gaps)
+		case e != nil && !e.waits() && e.Outcome == "": // an older program has answered it
+			outcome = audit.OutcomeLost
+		case e != nil:
 		case unreadable != nil:
 			q.Log.Warn("an erasure cannot be done; the officer must order it again", "order", o.Number,
 				"error", unreadable)
@@ -199,13 +209,11 @@ func (q *Queue) complain(ctx context.Context, err error) {
 	}
 }
 
-// hide makes the tables hide the rows of exactly the waiting orders.
+// hide makes the tables hide the rows of exactly the waiting orders. While the queue is incomplete,
+// other hidden rows stay so.
 func (q *Queue) hide(ctx context.Context) error {
 	q.hiding.Lock()
 	defer q.hiding.Unlock()
-	if q.Incomplete.Load() {
-		return nil
-	}
 	q.mu.Lock()
 	var ids []string
 	for _, e := range q.state.Entries {
@@ -219,7 +227,7 @@ func (q *Queue) hide(ctx context.Context) error {
 	if !stale {
 		return nil
 	}
-	err := q.Rows.Suspend(ctx, ids, fresh)
+	err := q.Rows.Suspend(ctx, ids, fresh, q.Incomplete.Load())
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if err != nil { // the next try forgets their predictions
@@ -236,6 +244,7 @@ func (q *Queue) answer() (failed error) {
 				if err := q.Confirm(e.Number, e.Outcome, e.Gaps); err != nil {
 					failed = cmp.Or(failed, err)
 				} else {
+					b.Answers = append(b.Answers, signed{e.Number, e.Outcome, e.Gaps})
 					e.Outcome = ""
 				}
 			}

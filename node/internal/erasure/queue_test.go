@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -69,9 +70,12 @@ func (s *shop) tell(what string) error {
 	return nil
 }
 
-func (s *shop) Suspend(_ context.Context, ids, fresh []string) error {
+func (s *shop) Suspend(_ context.Context, ids, fresh []string, keep bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if keep {
+		ids = slices.Compact(slices.Sorted(slices.Values(slices.Concat(ids, s.hidden))))
+	}
 	s.hidden = ids
 	if s.cannotHide != nil {
 		return s.cannotHide
@@ -234,4 +238,40 @@ func TestTheAnswerIsPartialWhereRowsMayBeOutOfReach(t *testing.T) {
 			s.after(time.Hour, "", "partial for "+gaps+" 1 at 10m0s")
 		})
 	}
+}
+
+// A node that has lost its verified orders gets them all again.
+func TestAnAnsweredOrderIsNotCarriedOutAgain(t *testing.T) {
+	t.Parallel()
+	inShop(t, Config{Delay: time.Hour}, func(s *shop) {
+		s.order(1, "anna")
+		s.order(2, "bert")
+		if err := s.Cancel(t.Context(), []uint64{2}); err != nil {
+			t.Fatal(err)
+		}
+		s.after(48*time.Hour, "", "cancelled 2 at 0s, erase anna at 1h0m0s, done 1 at 1h5m0s")
+		s.stop()
+		s.start()
+		s.order(1, "anna")
+		s.order(2, "bert")
+		s.after(2*time.Hour, "", "done 1 at 48h0m0s, cancelled 2 at 48h0m0s")
+
+		s.stop()
+		s.dir = s.t.TempDir() // as a copy from before the orders
+		s.start()
+		s.order(1, "anna")
+		s.after(2*time.Hour, "", "erase anna at 51h0m0s, done 1 at 51h5m0s")
+	})
+}
+
+func TestAnIncompleteQueueHidesMoreAndShowsNothing(t *testing.T) {
+	t.Parallel()
+	inShop(t, Config{}, func(s *shop) {
+		s.Incomplete.Store(true)
+		s.hidden = []string{"anna"} // by a lost order
+		s.order(2, "bert")
+		s.after(0, "anna bert", "")
+		s.Complete(s.t.Context())
+		s.after(0, "bert", "")
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -43,4 +44,46 @@ func TestLostOrdersComeBackOnlyFromAWholeLog(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Coordinators keep a secret while any node has not answered.
+func TestLostOrdersDoNotReviveAnsweredErasures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCentre(t)
+		c.give(seal.RoleOfficer, erasure("n1"), customer)
+		f := c.follow()
+		c.give(seal.RoleOfficer, erasure("n1"), customer)
+		c.unanswered = []uint64{2}
+		var withSecret []uint64
+		f.Obey[audit.OrderErase] = func(_ context.Context, o *audit.Order, s []byte) (string, error) {
+			if s != nil {
+				withSecret = append(withSecret, o.Number)
+			}
+			return audit.OutcomeDone, nil
+		}
+		f.CaughtUp = func(context.Context) {}
+		f.Roster = func() (audit.Roster, bool) { return audit.Roster{Version: 1}, true }
+		run := func(want ...uint64) {
+			t.Helper()
+			if err := f.Open(c.dir, c.box); err != nil {
+				t.Fatal(err)
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			withSecret = nil
+			f.Hear(c.news())
+			f.Run(ctx)
+			if !slices.Equal(withSecret, want) {
+				t.Errorf("it can carry out %v, want %v", withSecret, want)
+			}
+		}
+		for _, name := range []string{File, "spare/" + File} {
+			if err := os.Truncate(filepath.Join(c.dir, name), 9); err != nil {
+				t.Fatal(err)
+			}
+		}
+		run(2)
+		c.dir = t.TempDir() // as a copy from before the orders
+		run(1, 2)
+	})
 }

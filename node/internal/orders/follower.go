@@ -28,7 +28,7 @@ const (
 
 // Handler carries out a verified order. It returns the outcome, or "" if it will call Confirm
 // later. After an error or a crash it gets the same order again. secret is nil if the order has
-// none, or if coordinators say that they have dropped it.
+// none, if coordinators say that they have dropped it, or if the node has lost its answer.
 type Handler func(ctx context.Context, o *audit.Order, secret []byte) (outcome string, err error)
 
 // Follower fetches a node's orders. Fill in the exported fields, then call Open and Run. It is safe
@@ -320,6 +320,9 @@ func (f *Follower) obey(ctx context.Context, d delivery) error {
 		f.Log.Warn("order refused: this node cannot verify it or carry it out", "order", d.Number,
 			"error", err)
 		return nil
+	}
+	if f.hasForgottenAnswer(d.Number) {
+		d.secret = nil
 	}
 	e := f.verified.add(d.Order)
 	_ = f.verified.save() // on a full disk the handler makes room; the save below reports the rest

@@ -28,13 +28,14 @@ type centre struct {
 	dir  string
 	box  *seal.Box
 
-	mu        sync.Mutex // guards the fields below
-	orders    []*choirv1.ProvenOrder
-	speaks    uint32
-	unproven  bool  // no majority has signed the log
-	failure   error // of the handlers
-	obeyed    []uint64
-	confirmed []audit.Confirmation
+	mu         sync.Mutex // guards the fields below
+	orders     []*choirv1.ProvenOrder
+	speaks     uint32
+	unproven   bool  // no majority has signed the log
+	failure    error // of the handlers
+	obeyed     []uint64
+	unanswered []uint64
+	confirmed  []audit.Confirmation
 }
 
 func newCentre(t *testing.T) *centre {
@@ -69,7 +70,7 @@ func erasure(node string) audit.Order {
 
 func (c *centre) news() *choirv1.OrderNews {
 	return &choirv1.OrderNews{Count: uint64(len(c.orders)), Last: uint64(len(c.orders)),
-		Protocol: c.speaks}
+		Protocol: c.speaks, Unanswered: c.unanswered}
 }
 
 func (c *centre) sync(
