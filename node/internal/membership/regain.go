@@ -12,8 +12,11 @@ var errNotPinned = errors.New("no coordinator shows the root and the roster that
 	"names; check that they run, or make a new token")
 
 // regainTrust gives a node that has lost its roster or its roots those that its token pins. The
-// token must still be valid: an old one may pin coordinators that were removed since.
-func (d *discovery) regainTrust(ctx context.Context) error {
+// token must be new and valid: an old one may pin coordinators that were removed since.
+func (d *discovery) regainTrust(ctx context.Context, isNew bool) error {
+	if !isNew {
+		return errors.New("the node has had this token before; make a new token")
+	}
 	now := d.id.Clock.Now()
 	if err := d.token.Check(now); err != nil {
 		return err

@@ -25,19 +25,20 @@ func (e *enrolment) takeToken(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if d.token.ID != e.token.ID {
-		if !d.isOwnFederation(ctx, e.token) {
-			return foreignToken(e.id, e.token)
-		}
-		if err := identity.SaveToken(e.deps.Dir, e.deps.Box, e.token); err != nil {
-			return err
-		}
+	isNew := d.token.ID != e.token.ID
+	if isNew && !d.isOwnFederation(ctx, e.token) {
+		return foreignToken(e.id, e.token)
 	}
 	d.token = e.token
 	if e.id.LostTrust() != nil {
-		if err := d.regainTrust(ctx); err != nil { // the node can still answer predictions
+		if err := d.regainTrust(ctx, isNew); err != nil { // the node can still answer predictions
 			e.deps.Log.Warn("the token does not restore the node's trust", "error", err)
 			return nil
+		}
+	}
+	if isNew { // only now, so that a token that could not restore the trust yet stays new
+		if err := identity.SaveToken(e.deps.Dir, e.deps.Box, e.token); err != nil {
+			return err
 		}
 	}
 	if !d.needsEnrolment(ctx) {
