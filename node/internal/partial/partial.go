@@ -37,10 +37,11 @@ func segmentLabel(name string, offset int) []byte {
 	return fmt.Appendf(nil, "transfer|%s|%d", name, offset)
 }
 
-// Write adds the bytes at an offset to a file that ends there. At offset 0 it replaces the file.
-func (p Dir) Write(name string, offset int, b []byte) {
+// Write adds the bytes at an offset to a file that ends there. At offset 0 it replaces the file. It
+// reports whether the bytes are kept.
+func (p Dir) Write(name string, offset int, b []byte) bool {
 	if p.dir == "" || os.MkdirAll(p.dir, 0o700) != nil {
-		return
+		return false
 	}
 	flags := os.O_WRONLY | os.O_APPEND
 	if offset == 0 {
@@ -48,7 +49,7 @@ func (p Dir) Write(name string, offset int, b []byte) {
 	}
 	f, err := os.OpenFile(filepath.Join(p.dir, name), flags, 0o600)
 	if err != nil {
-		return
+		return false
 	}
 	defer f.Close()
 	segment := make([]byte, 4, 4+min(len(b), segmentBytes)+seal.Overhead)
@@ -57,10 +58,11 @@ func (p Dir) Write(name string, offset int, b []byte) {
 		binary.BigEndian.PutUint32(segment, uint32(len(segment)-4))
 		if _, err := f.Write(segment); err != nil {
 			_, _ = f.Close(), os.Remove(f.Name()) // a full disk has better uses
-			return
+			return false
 		}
 		offset += len(part)
 	}
+	return true
 }
 
 // Take makes a file hold body. If another directory has that file already, both share it.

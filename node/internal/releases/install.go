@@ -83,26 +83,56 @@ func (f *Follower) transfers(model string) partial.Dir {
 	return f.Cache.Transfers(releasePrefix + hex.EncodeToString([]byte(model)))
 }
 
-// fetchRelease returns the file of a variant.
-func (f *Follower) fetchRelease(
-	ctx context.Context, rel *audit.Released, v *audit.Variant,
-) ([]byte, error) {
+// ownCopy returns the file of a variant if it needs no download, otherwise nil.
+func (f *Follower) ownCopy(rel *audit.Released, v *audit.Variant) []byte {
 	if body := f.fetched[rel.Model]; blob.ID(body) == v.Blob {
-		return body, nil
+		return body
 	}
 	// A rollback may bring back what the node serves. Not to fetch it would tell that its rows made
 	// it refuse the release in between.
 	if body, ok := f.savedModel(rel.Model, v); ok && !f.Trainer.HidesRows() {
-		return body, nil
+		return body
 	}
-	if body, _ := f.Cache.Find(v.Blob[:]); body != nil {
-		return body, nil
-	}
-	disk := f.transfers(rel.Model)
-	disk.KeepOnly(hex.EncodeToString(v.Blob[:]))
-	return f.Client.Fetch(ctx, &transport.Download{ID: v.Blob[:], Disk: disk,
-		Tail: f.Cache.FrozenTensors(rel.Job)})
+	body, _ := f.Cache.Find(v.Blob[:])
+	return body
 }
+
+// fetchRelease returns the file of a variant, and claims so many bytes until done is called. Tasks
+// wait for that claim, so it is given up while the file goes to the disk.
+func (f *Follower) fetchRelease(
+	ctx context.Context, rel *audit.Released, v *audit.Variant, bytes int64,
+) (body []byte, done func(), err error) {
+	if done, err = f.claim(ctx, bytes); err != nil {
+		return nil, nil, err
+	}
+	if body = f.ownCopy(rel, v); body != nil {
+		return body, done, nil
+	}
+	disk, name := f.transfers(rel.Model), hex.EncodeToString(v.Blob[:])
+	disk.KeepOnly(name)
+	if f.pool().Budget().Named { // otherwise nobody waits for a claim
+		p := &transport.Prefetch{ID: v.Blob[:], Disk: disk, Size: int(v.Bytes),
+			Has: len(disk.Read(name)), Omit: len(f.Cache.FrozenTensors(rel.Job))}
+		done()
+		if !p.IsDone() {
+			if err := f.Client.Prefetch(ctx, p); err != nil {
+				return nil, nil, refusal.Because(err, cannotDownload)
+			}
+		}
+		if done, err = f.claim(ctx, bytes); err != nil {
+			return nil, nil, err
+		}
+	}
+	body, err = f.Client.Fetch(ctx, &transport.Download{ID: v.Blob[:], Disk: disk,
+		Tail: f.Cache.FrozenTensors(rel.Job)})
+	if err != nil {
+		done()
+		return nil, nil, refusal.Because(err, cannotDownload)
+	}
+	return body, done, nil
+}
+
+const cannotDownload = "it cannot download the release"
 
 // variantOf returns the configured variant of a release, or if that was not published, int8 or
 // float32.

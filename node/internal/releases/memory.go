@@ -142,12 +142,8 @@ func (f *Follower) fetchFitting(
 	if !f.fits(rel.Model, s, successor) {
 		return nil, nil, errTooLarge
 	}
-	if done, err = f.claim(ctx, claimed); err != nil {
+	if body, done, err = f.fetchRelease(ctx, rel, v, claimed); err != nil {
 		return nil, nil, err
-	}
-	if body, err = f.fetchRelease(ctx, rel, v); err != nil {
-		done()
-		return nil, nil, refusal.Because(err, "it cannot download the release")
 	}
 	if s, err = sizeOf(body); err != nil {
 		return body, done, nil // install says what is wrong with the file

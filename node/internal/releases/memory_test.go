@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"choir.example/internal/platform/memory"
 	"choir.example/model"
@@ -193,4 +194,36 @@ func TestMemoryHidesProtectedRows(t *testing.T) {
 	if !slices.EqualFunc(told[0], told[200], proto.Equal) {
 		t.Errorf("without rows it tells\n%v\nand with rows\n%v", told[0], told[200])
 	}
+}
+
+func TestASlowDownloadHoldsUpNoTask(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p, s, m := newTestFederation(t, "test"), fedtest.NewPublisher(), wide(t, "toy", 900)
+		id := s.Add(t, m, 1).Variants[0].Blob
+		file, service, requests := s.Blobs[string(id[:])], s.Service(), 0
+		service.OnBlob = func(r *choirv1.BlobRequest, to choirv1.Nodes_GetBlobServer) (err error) {
+			requests++
+			for part := range slices.Chunk(file[r.Offset:min(len(file), int(r.Offset)+2<<20)], 64<<10) {
+				time.Sleep(time.Second)
+				err = to.Send(&choirv1.BlobChunk{Total: uint64(len(file)), Offset: r.Offset, Data: part})
+			}
+			return err // the first stream ends early
+		}
+		s.Coordinators["c1"] = p.Coordinator("c1", service)
+		n := p.follower(s, t.TempDir(), "c1")
+		n.Evaluator.Examples = examples.NewPool(fedtest.Must(examples.NewBudget("48MiB", 0)))
+		taken := make(chan bool)
+		go func() { taken <- n.Take(t.Context(), fedtest.Ref("toy", 1)) }()
+		time.Sleep(10 * time.Second)
+		began := time.Now()
+		fedtest.Must(n.pool().Claim(t.Context(), 8<<20, nil))()
+		if waited := time.Since(began); waited > 0 {
+			t.Errorf("a task waits %v", waited)
+		}
+		if !<-taken || requests != 2 {
+			t.Fatalf("after %d requests: %s", requests, p.Log)
+		}
+		serves(t, n, m, 1)
+	})
 }

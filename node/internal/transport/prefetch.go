@@ -1,0 +1,76 @@
+package transport
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"time"
+
+	"choir.example/node/internal/partial"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// Prefetch is a part of a blob on its way to the disk, one chunk at a time. Fetch finds it there,
+// verifies it, and fetches whatever is missing or wrong.
+type Prefetch struct {
+	ID   []byte
+	Disk partial.Dir
+	Size int // of the blob
+	Has  int // bytes that are on the disk
+	Omit int // bytes at the end that are not needed
+
+	route  route
+	giveUp *time.Timer
+}
+
+// Prefetch writes a blob to the disk. It ends early, without an error, if the disk keeps nothing.
+func (c *Client) Prefetch(ctx context.Context, p *Prefetch) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	p.giveUp = time.AfterFunc(FetchTimeout, cancel)
+	defer p.giveUp.Stop()
+	err := c.try(ctx, &p.route, func(ctx context.Context, l *link) error {
+		return l.call(ctx, stallTimeout, always, p.receive)
+	})
+	if err != nil {
+		return fmt.Errorf("fetch blob %x: %w", p.ID, err)
+	}
+	return nil
+}
+
+// IsDone reports whether the disk has all that is needed.
+func (p *Prefetch) IsDone() bool { return p.Has+p.Omit >= p.Size }
+
+func (p *Prefetch) receive(ctx context.Context, w *watchdog) error {
+	stream, err := w.link.GetBlob(ctx,
+		&choirv1.BlobRequest{Id: p.ID, Offset: uint64(p.Has), Omit: uint64(p.Omit)})
+	if err != nil {
+		return err
+	}
+	for first, most := true, p.Has; !p.IsDone(); first = false {
+		m, err := stream.Recv()
+		switch {
+		case status.Code(err) == codes.OutOfRange:
+			return nil
+		case err != nil:
+			return err
+		case len(m.Data) == 0 || first && m.Total != uint64(p.Size):
+			return errors.New("the coordinator sent another blob than requested")
+		case first && m.Offset == 0: // older coordinators ignore the offset
+			p.Has = 0
+		}
+		if !p.Disk.Write(hex.EncodeToString(p.ID), p.Has, m.Data) {
+			return nil
+		}
+		if p.Has += len(m.Data); p.Has > most {
+			p.route.advanced = true
+			p.giveUp.Reset(FetchTimeout)
+		}
+		w.expect(stallTimeout, "the coordinator stopped sending")
+	}
+	return nil
+}
