@@ -12,6 +12,9 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/coordinator/web"
 	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // consoleGrace is how long pages under way may take to end when the coordinator stops.
@@ -47,10 +50,13 @@ func (c *Coordinator) console() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id, err := c.identify(*r.TLS)
 		if err == nil {
-			err = c.admit(id)
+			err = c.admitReplayed(r.Context(), id)
 		}
-		if err != nil {
-			http.Error(w, "certificate: "+err.Error(), http.StatusUnauthorized)
+		if why := status.Convert(err); why.Code() == codes.Unavailable {
+			http.Error(w, why.Message(), http.StatusServiceUnavailable)
+			return
+		} else if err != nil {
+			http.Error(w, "certificate: "+why.Message(), http.StatusUnauthorized)
 			return
 		}
 		if !allowed(cluster.ProtoHTTP, id.Role) {

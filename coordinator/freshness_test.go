@@ -313,3 +313,30 @@ func TestStartingCoordinatorHeedsRevocations(t *testing.T) {
 		}
 	})
 }
+
+func TestStartingCoordinatorDeniesNoCertificate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 2)
+		node, olga := f.enrol("a")[0], f.certify(seal.RoleOfficer, "olga")
+		want := func(code codes.Code) {
+			t.Helper()
+			_, listed := choirv1.NewOrdersClient(f.connect("c1", olga)).List(f.ctx(),
+				&choirv1.ListOrdersRequest{})
+			_, synced := choirv1.NewOrdersClient(f.connect("c1", node.cred)).Sync(f.ctx(),
+				&choirv1.SyncOrdersRequest{})
+			for _, err := range []error{listed, synced} { // a failed handshake is Unavailable, too
+				if status.Code(err) != code || err != nil && !strings.Contains(err.Error(), "up to date") &&
+					!strings.Contains(err.Error(), errNoLeader.Error()) {
+					t.Errorf("%v, want %v", err, code)
+				}
+			}
+		}
+		c2 := f.kill("c2")
+		f.restart(f.kill("c1"))
+		want(codes.Unavailable)
+		f.restart(c2)
+		f.eventually("c1 is ready", func() bool { return f.member("c1").ready() == nil })
+		want(codes.OK)
+	})
+}

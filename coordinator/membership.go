@@ -81,8 +81,12 @@ var errRetired = fmt.Errorf("its certificate was signed by a root that was retir
 // of them may lead. While it hears of no leader that it knows, it accepts every coordinator that
 // the root has certified and that it does not know to be removed. Such a peer may use raft and
 // gossip only, from which the replica learns who belongs; every RPC calls admit. A removed
-// coordinator is accepted until raft has dropped its vote.
+// coordinator is accepted until raft has dropped its vote. Until the log is replayed, nodes and
+// officers are judged only when they call.
 func (c *Coordinator) greet(id seal.Identity) error {
+	if c.mayLack(id) {
+		return nil
+	}
 	err := c.admit(id)
 	if err == nil || id.Role != seal.RoleCoordinator {
 		return err

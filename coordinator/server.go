@@ -71,8 +71,8 @@ func (c *Coordinator) authorise(ctx context.Context, method string) (context.Con
 			if id, err = c.identify(info.State); err != nil {
 				return nil, status.Errorf(codes.Unauthenticated, "verify certificate: %v", err)
 			}
-			if err := c.admit(id); err != nil {
-				return nil, status.Errorf(codes.Unauthenticated, "%v", err)
+			if err := c.admitReplayed(ctx, id); err != nil {
+				return nil, err
 			}
 		}
 	}
@@ -84,6 +84,28 @@ func (c *Coordinator) authorise(ctx context.Context, method string) (context.Con
 		ctx = cluster.For(ctx, id)
 	}
 	return context.WithValue(ctx, identityKey{}, id), nil
+}
+
+// admitReplayed is admit with a gRPC code. A log that is being replayed lacks nodes and officers, so
+// before it refuses one it waits for the replay, and sends the caller elsewhere if that fails.
+func (c *Coordinator) admitReplayed(ctx context.Context, id seal.Identity) error {
+	early := c.mayLack(id)
+	err := c.admit(id)
+	if err != nil && early {
+		if doubt := c.upToDate.replayed(ctx); doubt != nil && c.mayLack(id) {
+			return status.Errorf(codes.Unavailable, "%v", doubt)
+		}
+		err = c.admit(id)
+	}
+	if err != nil {
+		return status.Errorf(codes.Unauthenticated, "%v", err)
+	}
+	return nil
+}
+
+// mayLack reports whether the entry that admits a node or an officer may not be applied yet.
+func (c *Coordinator) mayLack(id seal.Identity) bool {
+	return (id.Role == seal.RoleNode || id.Role == seal.RoleOfficer) && c.upToDate.start() == nil
 }
 
 func (c *Coordinator) authoriseUnary(
