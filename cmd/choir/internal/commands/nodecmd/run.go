@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"os"
-	"path/filepath"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
@@ -13,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/mend"
 	"choir.example/internal/rpc/tunnel"
 	"choir.example/node"
 )
@@ -110,8 +110,7 @@ func (c *runCommand) notEnrolled(err error) error {
 func (c *runCommand) Enrol(ctx context.Context, cfg node.Config, deps node.Deps) error {
 	token, err := daemon.ReadToken(c.Join)
 	if err != nil {
-		if _, gone := os.Stat(filepath.Join(cfg.Dir, "identity")); gone == nil &&
-			errors.Is(err, os.ErrNotExist) {
+		if errors.Is(err, os.ErrNotExist) && mend.In(cfg.Dir, "identity", nil).Exists() {
 			return nil
 		}
 		return err
