@@ -15,6 +15,9 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // ErrRemoved is what Run returns when the federation has removed this coordinator.
@@ -81,10 +84,10 @@ var errRetired = fmt.Errorf("its certificate was signed by a root that was retir
 // of them may lead. While it hears of no leader that it knows, it accepts every coordinator that
 // the root has certified and that it does not know to be removed. Such a peer may use raft and
 // gossip only, from which the replica learns who belongs; every RPC calls admit. A removed
-// coordinator is accepted until raft has dropped its vote. Until the log is replayed, nodes and
-// officers are judged only when they call.
+// coordinator is accepted until raft has dropped its vote. A node or officer that cannot be judged
+// before the log is replayed is accepted too, so that its call learns why it is refused.
 func (c *Coordinator) greet(id seal.Identity) error {
-	if c.mayLack(id) {
+	if c.mayLack(id) && status.Code(c.admitReplayed(context.Background(), id)) == codes.Unavailable {
 		return nil
 	}
 	err := c.admit(id)

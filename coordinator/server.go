@@ -86,8 +86,8 @@ func (c *Coordinator) authorise(ctx context.Context, method string) (context.Con
 	return context.WithValue(ctx, identityKey{}, id), nil
 }
 
-// admitReplayed is admit with a gRPC code. A log that is being replayed lacks nodes and officers, so
-// before it refuses one it waits for the replay, and sends the caller elsewhere if that fails.
+// admitReplayed is admit with a gRPC code. A log that is being replayed lacks nodes and officers,
+// so it waits for the replay before it refuses one, and sends the caller elsewhere if that fails.
 func (c *Coordinator) admitReplayed(ctx context.Context, id seal.Identity) error {
 	early := c.mayLack(id)
 	err := c.admit(id)

@@ -53,9 +53,9 @@ func (f *Follower) LacksRecalls() bool {
 	return f.verified.lost != nil
 }
 
-// hasForgottenAnswer reports whether the log has an answer that was in the node's lost file. Such an
-// erasure must not run again: the owner may have cancelled it, or the customer come back. f.mu must
-// be held.
+// hasForgottenAnswer reports whether the log has an answer that was in the node's lost file. Such
+// an erasure must not run again: the owner may have cancelled it, or the customer come back. f.mu
+// must be held.
 func (f *Follower) hasForgottenAnswer(number uint64) bool {
 	open := f.news.GetUnanswered()
 	at, listed := slices.BinarySearch(open, number)
