@@ -17,6 +17,7 @@ import (
 	"choir.example/internal/canon/blob"
 	"choir.example/internal/format"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/protocol"
 	"choir.example/internal/rpc/ownerid"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -43,8 +44,8 @@ destroys them after a delay in which its owner can cancel, 72 hours unless the o
 Then it signs "done", whether or not it held anything, or "partial" if rows may be out of its reach.
 --wait lists the answers, and exits 1 if one is not "done". choir privacy erasures lists them later.
 
-The audit log never holds the id. But it has each node's weight in jobs without differential
-privacy, and that can show which node had the customer. The command says so before it orders.
+The audit log never holds the id. But it has each node's weight in plain jobs without
+differential privacy, and that can show which node had the customer. The command says so first.
 
 --again repeats an order, such as for a node that has succeeded a named one. Give the id again: the
 coordinators no longer have it, and nothing can check that it is the same.
@@ -104,15 +105,9 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 
 // warnOfWeights says what an erasure can reveal. It asks no question, because scripts give orders.
 func warnOfWeights(ctx context.Context, t *cli.Terminal, f *client.Federation) error {
-	jobs, err := f.Jobs(ctx)
+	plain, err := exactlyWeighed(ctx, f)
 	if err != nil {
 		return client.Explain(err)
-	}
-	var plain []string
-	for _, j := range jobs {
-		if j.Epsilon == 0 && (j.Round > 0 || j.Release > 0 || len(j.Rounds) > 0) {
-			plain = append(plain, j.Name)
-		}
 	}
 	if len(plain) > 0 {
 		fmt.Fprintf(t.Err, "warning: the audit log has each node's weight in %s without differential "+
@@ -123,6 +118,30 @@ func warnOfWeights(ctx context.Context, t *cli.Terminal, f *client.Federation) e
 	fmt.Fprintln(t.Err, "without differential privacy, also in deleted jobs, sums and weights from "+
 		"before and after reveal the erased rows")
 	return nil
+}
+
+// exactlyWeighed returns the jobs that have logged exact numbers of rows, or may do so again. A
+// masked job's weights are coarse, except those of older nodes.
+func exactlyWeighed(ctx context.Context, f *client.Federation) (names []string, _ error) {
+	jobs, err := f.Jobs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s, err := f.Operators().Status(ctx, &choirv1.StatusRequest{OlderNodes: true})
+	if err != nil {
+		return nil, err
+	}
+	coarse := s.Protocol >= protocol.V4 && s.OlderCount == 0
+	for _, j := range jobs {
+		if j.Epsilon != 0 || j.Round == 0 && j.Release == 0 {
+			continue
+		}
+		last, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: j.Name, Last: 1})
+		if err != nil || len(last.Rounds) > 0 && (!coarse || last.Rounds[0].Masking == nil) {
+			names = append(names, j.Name) // in doubt, it warns
+		}
+	}
+	return names, nil
 }
 
 // secret returns the id as it travels to the nodes.
