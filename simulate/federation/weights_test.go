@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/weight"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"
@@ -84,6 +85,15 @@ func TestOwnerBoundsAHeavyNodesShare(t *testing.T) {
 		s.submitMasked("open", 2, nil)
 		wantShare("open", 512./544)
 
+		s.submitMasked("uncapped", 1, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
+			asTrees(a, spec)
+			spec.WeightCap = 48
+		})
+		share := s.finishIn("uncapped", "3/3 t3").Rounds[1].Masking.Groups[0].Share
+		if share.GetNode() != far || share.Ppm != weight.UnknownPPM {
+			s.t.Errorf("the cap does not limit trees, and coordinators show %v", share)
+		}
+
 		s.nodes[far].config.Policy.MaxShare = .6
 		s.restart(far, false, 0)
 		sent := len(s.status(far).Sent)
@@ -106,4 +116,15 @@ func TestOwnerBoundsAHeavyNodesShare(t *testing.T) {
 			}
 		}
 	}, withRows(500))
+}
+
+// In a group of nine the shop of 100 rows hides among four others, but in its set behind one.
+func TestSharesCoverSets(t *testing.T) {
+	withShops(t, 1, 1, 9, func(s *shops) {
+		s.submitMasked("job", 1, nil)
+		share := s.ended("job", "finished").Rounds[1].Masking.Groups[0].Share
+		if share.GetNode() != far || share.Ppm != 777778 { // 112 / (112 + 32)
+			s.t.Errorf("coordinators show %v", share)
+		}
+	}, withRows(100))
 }

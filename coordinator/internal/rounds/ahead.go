@@ -130,7 +130,7 @@ func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
 		return // the blob is deleted, or the job was changed
 	}
 	open.Adopt = groupsOf(last, k)
-	addShares(open.Adopt, s, j.Name, k.roster)
+	addShares(open.Adopt, s, j.Name, k)
 	open.Adopt.Key, open.Adopt.Term, open.Adopt.Blob = open.Key, open.Term, last.Masks.Ahead[:]
 	if rs.wouldOpen(s, open) != nil {
 		open.Adopt = nil

@@ -113,7 +113,7 @@ func (m masked) fixGroups(ctx context.Context, r *state.Round) error {
 		return err
 	}
 	c := groupsOf(r, k)
-	addShares(c, m.Replica.State(), m.job, k.roster)
+	addShares(c, m.Replica.State(), m.job, k)
 	c.Key, c.Term, c.Blob = m.key(), r.Term, id[:]
 	return m.commit(ctx, &choirv1.Command{Body: &choirv1.Command_FixGroups{FixGroups: c}})
 }

@@ -6,23 +6,48 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/weight"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// addShares tells the log how much of each group's sum its heaviest member can be.
-func addShares(c *choirv1.FixGroups, s *state.State, job string, roster *secagg.Roster) {
+// addShares tells the log the largest part that a member can be of each group's sum, or of the sum
+// of a set within it.
+func addShares(c *choirv1.FixGroups, s *state.State, job string, k fixedKeys) {
 	j := s.Jobs[job]
 	if j == nil || s.Speaks() < protocol.V4 {
 		return
 	}
 	weightCap := j.MustSpec().WeightCap
-	for i, g := range roster.Groups {
-		heaviest := slices.MaxFunc(g.Members,
-			func(a, b secagg.Member) int { return cmp.Compare(a.Weight, b.Weight) })
-		share := encoding.SumOf(g, ^secagg.Set(0), heaviest.Weight, weightCap).Share()
-		c.Groups[i].Share = &choirv1.Share{Node: heaviest.Name, Ppm: uint32(math.Ceil(share * 1e6))}
+	for i, g := range k.roster.Groups {
+		most := shareOf(g.Members, g.Threshold()-1-g.Colluders, weightCap)
+		for n := 0; i < len(k.sets) && n < len(k.sets[i]); n++ {
+			var members []secagg.Member
+			for m := range k.sets[i][n].All() {
+				members = append(members, g.Members[m])
+			}
+			share := shareOf(members, len(members)-1-j.Declared().Masks.Colluders, weightCap)
+			if share.Ppm > most.Ppm {
+				most = share
+			}
+		}
+		c.Groups[i].Share = most
 	}
+}
+
+// shareOf returns the share of the heaviest member of a sum that has so many honest others. Only
+// a tally announces more than the cap, and that tells nothing about its rows.
+func shareOf(members []secagg.Member, honest int, weightCap int64) *choirv1.Share {
+	members = slices.SortedStableFunc(slices.Values(members),
+		func(a, b secagg.Member) int { return cmp.Compare(b.Weight, a.Weight) })
+	sum := weight.Sum{Own: members[0].Weight, Honest: honest}
+	for _, m := range members[1:] {
+		sum.Peers = append(sum.Peers, m.Weight)
+	}
+	ppm := min(uint32(math.Ceil(sum.Share()*1e6)), weight.UnknownPPM-1)
+	if sum.Own > uint64(weightCap) {
+		ppm = weight.UnknownPPM
+	}
+	return &choirv1.Share{Node: members[0].Name, Ppm: ppm}
 }

@@ -9,6 +9,9 @@ import (
 // Dominant is the share above which status warns that masks hide little.
 const Dominant = 0.75
 
+// UnknownPPM is the share, in millionths, of a node whose rows in a sum have no public bound.
+const UnknownPPM = 1_000_000
+
 // Sum is a masked sum as one of its nodes sees it, before it knows who drops out.
 type Sum struct {
 	Own   uint64   // the node's weight

@@ -12,6 +12,8 @@ type shareView struct {
 	Node  string  `json:"node"`
 	Share float64 `json:"share"`
 	Round uint64  `json:"round"` // the last with that share
+	// the node's rows reach weight_cap, which did not limit that sum; Share is then 1
+	Unknown bool `json:"unknown,omitempty"`
 }
 
 // newShareView returns nil if no round has groups with shares.
@@ -20,7 +22,7 @@ func newShareView(s *choirv1.JobStatus) (v *shareView) {
 		for _, g := range r.Masking.GetGroups() {
 			share := float64(g.Share.GetPpm()) / 1e6
 			if share > 0 && (v == nil || share >= v.Share) {
-				v = &shareView{g.Share.Node, share, r.Round}
+				v = &shareView{g.Share.Node, share, r.Round, g.Share.Ppm == weight.UnknownPPM}
 			}
 		}
 	}
@@ -31,10 +33,18 @@ func (v *shareView) text() []string {
 	if v == nil {
 		return nil
 	}
+	const uncapped = "weight_cap limits evaluations, statistics, counts and trees only on nodes " +
+		"with policy.max_share"
 	percent := weight.Percent(v.Share)
-	if v.Share <= weight.Dominant {
-		return []string{fmt.Sprintf("a node can be at most %d %% of a masked sum", percent)}
+	switch {
+	case v.Unknown:
+		return []string{fmt.Sprintf("%s reaches weight_cap, so its share of the masked sum of round %d "+
+			"is unknown; raise the cap to see it, or bound it on the node", v.Node, v.Round), uncapped}
+	case v.Share <= weight.Dominant:
+		return []string{fmt.Sprintf("a node with at most weight_cap rows can be at most %d %% of a "+
+			"masked sum", percent), uncapped}
 	}
-	return []string{fmt.Sprintf("%s can be %d %% of the masked sum of round %d, so masks hide little "+
-		"of it; set weight_cap near the number of rows of its peers", v.Node, percent, v.Round)}
+	return []string{fmt.Sprintf("%s can be %d %% of a masked sum of round %d, so masks hide little "+
+		"of it; set weight_cap near the number of rows of its peers, and policy.max_share on %[1]s",
+		v.Node, percent, v.Round), uncapped}
 }

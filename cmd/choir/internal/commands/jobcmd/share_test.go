@@ -1,0 +1,25 @@
+package jobcmd
+
+import (
+	"strings"
+	"testing"
+
+	"choir.example/internal/job/weight"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+func TestSharesSayWhatTheCapDoesNotLimit(t *testing.T) {
+	for ppm, want := range map[uint32]string{
+		500_000:           "a node with at most weight_cap rows can be at most 50 %",
+		980_000:           "of its peers, and policy.max_share on n1",
+		weight.UnknownPPM: "its share of the masked sum of round 3 is unknown",
+	} {
+		masking := &choirv1.MaskingStatus{
+			Groups: []*choirv1.GroupStatus{{Share: &choirv1.Share{Node: "n1", Ppm: ppm}}}}
+		s := &choirv1.JobStatus{Rounds: []*choirv1.RoundStatus{{Round: 3, Masking: masking}}}
+		got := strings.Join(newShareView(s).text(), "\n")
+		if !strings.Contains(got, want) || !strings.Contains(got, "only on nodes with policy.max_share") {
+			t.Errorf("%d millionths: %s", ppm, got)
+		}
+	}
+}
