@@ -211,6 +211,7 @@ func (c *Coordinator) statuses(
 			all := c.presence.Survey(ctx, s, j.Name, rounds.SeenWindow(spec))
 			status.LeftOut = rounds.LeftOut(c.rounds.Today(s), spec, all)
 			c.rounds.Describe(ctx, s, j, status)
+			status.Notes = append(status.Notes, rounds.WithoutSet(s, j, all, status.LeftOut)...)
 			if rounds.WaitsForNodes(j) {
 				status.Reason = rounds.WaitReason(c.rounds.Today(s), j, all)
 			}

@@ -68,6 +68,8 @@ type maskedNode struct {
 	line   slowline.Line
 	// it says that it has validation rows
 	validates bool
+	// it announces an evaluation for its set, and sends none
+	withholds bool
 	// its probes are wrong
 	miscomputes bool
 	// before gets each message, which it may change. If it returns an error, the node gives up the
@@ -372,7 +374,8 @@ func (s *maskedSession) send(
 	for _, k := range s.task.Keys {
 		to = append(to, k.Recipient)
 	}
-	req := &choirv1.ExchangeRequest{Key: s.task.Key, Step: step, Message: msg, WaitMs: 20_000}
+	req := &choirv1.ExchangeRequest{Validates: s.validates || s.withholds,
+		Key: s.task.Key, Step: step, Message: msg, WaitMs: 20_000}
 	switch step {
 	case inputStep:
 		req.Message, err = nil, s.upload(ctx, msg, to)

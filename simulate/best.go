@@ -45,7 +45,7 @@ type comparison struct {
 	Models struct {
 		Best, Last []float32
 	} `json:"models"`
-	// of a masked experiment: each set lacked a node for the last point of Curve
+	// of a masked experiment: no set gave an evaluation for the last point of Curve
 	Blind bool `json:"blind,omitempty"`
 }
 
@@ -140,7 +140,7 @@ func (t *trial) compareRound(ctx context.Context, round int, params []float32) (
 		return false, nil
 	}
 	n := len(v.Curve)
-	if v.Blind { // an absence is no lack of gain
+	if v.Blind { // silence is no lack of gain
 		v.Curve = v.Curve[:n-1]
 	} else if n > 0 && v.Curve[n-1].Examples > 0 {
 		switch better, comparable := t.stop.Compare(t.task(), v.Curve[n-1], v.Best); {

@@ -73,7 +73,7 @@ func TestMaskedExperimentsWithholdEvaluations(t *testing.T) {
 		nodes, each, err = nodes[c.absent:], each[c.absent:], errors.Join(err, unfixed)
 		_, blind := withhold(sets, nodes, each)
 		left := slices.DeleteFunc(each, func(e model.Evaluation) bool { return e.Examples == 0 })
-		if err != nil || len(left) != c.want || blind != (c.absent > 0 && c.want == 0) {
+		if err != nil || len(left) != c.want || blind != (c.want == 0) {
 			t.Errorf("%+v: %d evaluations count: %v", c, len(left), err)
 		}
 	}

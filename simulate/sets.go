@@ -40,7 +40,7 @@ func (c *maskedCarrier) fixSets(validates map[string]bool) (sets [][]string, _ e
 func (plainCarrier) fixSets(map[string]bool) ([][]string, error) { return nil, nil }
 
 // withhold clears the evaluations of nodes whose sets are not whole, and returns the losses of the
-// other sets. blind reports that each set lacks a node. Without sets it changes nothing.
+// other sets. blind reports that there is no other. Without sets it changes nothing.
 func withhold(
 	sets [][]string, nodes []participant, each []model.Evaluation,
 ) (losses map[string]stopping.SetLoss, blind bool) {
@@ -51,10 +51,8 @@ func withhold(
 	for i, p := range nodes {
 		given[p.name] = each[i]
 	}
-	absent := func(name string) bool { _, ok := given[name]; return !ok }
-	losses, blind = map[string]stopping.SetLoss{}, true
+	losses = map[string]stopping.SetLoss{}
 	for _, set := range sets {
-		blind = blind && slices.ContainsFunc(set, absent)
 		whole := !slices.ContainsFunc(set, func(name string) bool { return given[name].Examples == 0 })
 		for _, name := range set {
 			e, sum := given[name], losses[set[0]]
@@ -68,7 +66,7 @@ func withhold(
 	for i, p := range nodes {
 		each[i] = given[p.name]
 	}
-	return losses, blind
+	return losses, len(losses) == 0
 }
 
 // drawSets draws n nodes as a job with fixed sets does. Where a job would invite a further set, it

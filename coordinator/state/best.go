@@ -55,7 +55,7 @@ func (j *Job) curve(judge task.Task) (points []stopping.Point) {
 			r.Number <= j.Best.Since {
 			continue
 		}
-		if made > 0 && (r.Masks == nil || !r.Masks.Blind) { // an absence is no lack of gain
+		if made > 0 && (r.Masks == nil || !r.Masks.Blind) { // silence is no lack of gain
 			points = append(points, r.Evaluation[0].point(judge, made))
 		}
 		made = r.Number

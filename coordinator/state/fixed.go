@@ -77,6 +77,27 @@ func (j *Job) Missing(present func(node string) bool) []string {
 	return slices.Sorted(slices.Values(slices.DeleteFunc(slices.Concat(j.Fixed...), present)))
 }
 
+// Successors returns the nodes without a set that have the rows of a set's member, by any chain of
+// successions. A set of theirs could be subtracted from that one, so they wait for a regrouping.
+func (s *State) Successors(j *Job) map[string]bool {
+	if j == nil || len(s.Ledger.Successions) == 0 {
+		return nil
+	}
+	linked := map[string][]string{}
+	for _, x := range s.Ledger.Successions {
+		linked[x.From], linked[x.Node] = append(linked[x.From], x.Node), append(linked[x.Node], x.From)
+	}
+	sets, found, nodes := j.setsByNode(), map[string]bool{}, slices.Concat(j.Fixed...)
+	for i := 0; i < len(nodes); i++ {
+		for _, node := range linked[nodes[i]] {
+			if sets[node] == nil && !found[node] {
+				found[node], nodes = true, append(nodes, node)
+			}
+		}
+	}
+	return found
+}
+
 // drawWhole draws the cohort of a job with fixed groups from the sorted free nodes. It invites
 // whole groups, in an order drawn from the seed, and then newcomers if they can form a group.
 func (j *Job) drawWhole(spec *choirv1.JobSpec, seed uint64, free []string) ([]string, error) {

@@ -23,7 +23,7 @@ type Masks struct {
 	// otherwise holds Sets.
 	Grouping uint64 `json:",omitempty"`
 	Whole    bool   `json:",omitempty"`
-	// it closed without an evaluation because each of the job's sets lacked a node
+	// it closed without an evaluation because too few of the job's sets gave one
 	Blind bool `json:",omitempty"`
 
 	// another round would sum the same numbers, so this one cannot be void

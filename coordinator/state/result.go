@@ -28,7 +28,11 @@ func (j *Job) Notes() (notes []string) {
 	}
 	notes = j.voidNotes()
 	judge := j.task()
-	trend, evidence := stopping.TrendOf(judge, j.curve(judge))
+	curve := j.curve(judge)
+	trend, evidence := stopping.TrendOf(judge, curve)
+	if r := j.Closed(j.Trained); len(curve) == 0 && r != nil && r.Masks != nil && r.Masks.Blind {
+		trend = stopping.Unmeasured
+	}
 	longer := fmt.Sprintf("train on with choir job continue %s --rounds %d", j.Name,
 		max(j.Trained-j.Best.Since, 10))
 	early := stops && j.Early > 0 && trend != stopping.Unmeasured

@@ -62,7 +62,8 @@ func (m masked) countSets(c *choirv1.CloseRound, record *audit.GroupsCounted) er
 		func(e *choirv1.EvaluationSum) bool { return e.Nodes > nodes || nodes == 0 && e.Examples != 0 }) {
 		return fmt.Errorf("%w: an evaluation has more nodes than its whole sets", ErrFormat)
 	}
-	own.Blind = own.Apart() && nodes == 0 && m.lacksNodes()
+	measured := func(e *choirv1.EvaluationSum) bool { return e.Examples > 0 }
+	own.Blind = own.Apart() && len(m.j.Fixed) > 0 && !slices.ContainsFunc(c.Evaluations, measured)
 	return nil
 }
 
@@ -73,22 +74,6 @@ func (m *Masks) wholeSets(group int) []uint64 {
 		return []uint64{g.Survivors}
 	}
 	return setsWithin(g.Sets, g.Survivors)
-}
-
-// lacksNodes reports whether the job has sets, and too few nodes of whole ones count in the round.
-func (m masked) lacksNodes() bool {
-	counted, nodes := map[string]bool{}, 0
-	for _, g := range m.r.Masks.Groups {
-		for _, node := range g.Names(g.Survivors) {
-			counted[node] = g.Counted
-		}
-	}
-	for _, set := range m.j.Fixed {
-		if !slices.ContainsFunc(set, func(node string) bool { return !counted[node] }) {
-			nodes += len(set)
-		}
-	}
-	return len(m.j.Fixed) > 0 && nodes < int(m.spec.MinimumCohort)
 }
 
 // regroup dissolves a job's sets for an operator, as soon as the job has no open round. Sums over

@@ -93,3 +93,20 @@ func TestGuardARegroupingEndsAnApproval(t *testing.T) {
 	f.tell(`decide { record: $decide(olga 2 approve j) }`)
 	f.must(f.inSets("abc", "7"))
 }
+
+func TestGuardSuccessorsBelongToTheirPredecessorsSets(t *testing.T) {
+	f := trainedBeforeSets(t)
+	f.must(f.inSets("abc", "7"))
+	f.must(f.share("abc"))
+	f.must(f.abandon(""))
+	for _, pair := range []string{"d a", "e d", "g f"} {
+		f.tell(`succeed_node { record: $succeed(%s unspent) time_ms: 5000 }`, pair)
+	}
+	if got := fmt.Sprint(f.before.Successors(f.job())); got != "map[d:true e:true]" {
+		t.Errorf("the successors are %s", got)
+	}
+	f.must(f.control("regroup", 0))
+	if got := f.before.Successors(f.job()); len(got) > 0 {
+		t.Errorf("after a regrouping: %v", got)
+	}
+}

@@ -13,6 +13,8 @@ type Sets struct {
 	// Former has the sets before a regrouping. Those that are complete form again, because each
 	// set that changes gives a difference of sums.
 	Former [][]string
+	// Barred has the nodes that may enter no new set, because a fixed one has summed their rows.
+	Barred map[string]bool
 	// Whole makes each group a set. Otherwise groups are as large as ever, and hold sets for their
 	// second inputs.
 	Whole bool
@@ -31,7 +33,12 @@ func (s Sets) Arrange(
 		}
 	}
 	if s.Whole {
-		free = a.keepFixed(free, s.Fixed)
+		free = slices.DeleteFunc(a.keepFixed(free, s.Fixed), func(c *candidate) bool {
+			if s.Barred[c.Name] {
+				a.leave(c, "it has the rows of a fixed set's member")
+			}
+			return s.Barred[c.Name]
+		})
 		fixed := len(a.groups)
 		a.place(free)
 		formed := slices.Clone(a.groups[fixed:])
@@ -42,6 +49,7 @@ func (s Sets) Arrange(
 		return a.roster(work), nil, a.left
 	}
 	loose := tie(free, s.Fixed)
+	maps.DeleteFunc(loose, func(name string, _ *candidate) bool { return s.Barred[name] })
 	a.place(free)
 	roster := a.roster(work)
 	for _, d := range a.groups {
@@ -157,9 +165,12 @@ func (d *draft) divide() []*draft {
 
 // split forms the smallest sets that meet the terms, and adds the remaining nodes to them if it
 // can. One node that does not validate costs a set its evaluations, so such nodes come last.
+// Strict nodes come first, while there are enough others for them.
 func split(t Terms, nodes []*candidate) (sets []*draft, rest []*candidate) {
-	nodes = slices.SortedStableFunc(slices.Values(nodes),
-		func(x, y *candidate) int { return int(flag(y.Validates)) - int(flag(x.Validates)) })
+	nodes = slices.SortedStableFunc(slices.Values(nodes), func(x, y *candidate) int {
+		return cmp.Or(cmp.Compare(flag(y.Validates), flag(x.Validates)),
+			cmp.Compare(t.join(y.demand).least(), t.join(x.demand).least()))
+	})
 	sets, nodes = formAgain(t, nodes)
 	for len(nodes) > 0 {
 		d, others := grow(t, nodes)

@@ -116,3 +116,25 @@ func TestRegroupingKeepsWholeSets(t *testing.T) {
 		}
 	}
 }
+
+// A set of the three successors, subtracted from the old one, would leave the fourth member.
+func TestGuardBarredNodesFormNoSet(t *testing.T) {
+	s := Sets{Fixed: make(fleet, 4).sets(t, Sets{}, usual),
+		Barred: map[string]bool{name(4): true, name(5): true, name(6): true}}
+	for _, s.Whole = range []bool{true, false} {
+		if got := make(fleet, 7).sets(t, s, usual, 0, 1, 2); len(got) > 0 {
+			t.Errorf("whole %v: the sets %v", s.Whole, got)
+		}
+	}
+}
+
+func TestAStrictNodeEnlargesOnlyItsSet(t *testing.T) {
+	for strict := range 14 {
+		f := make(fleet, 14).with(strict, Demand{Terms: Terms{4, 1}})
+		for _, whole := range []bool{true, false} {
+			if got := sizesOf(f.sets(t, Sets{Whole: whole}, usual)); got != "[3 3 3 5]" {
+				t.Errorf("node %d is strict, whole %v: sets of %s", strict, whole, got)
+			}
+		}
+	}
+}

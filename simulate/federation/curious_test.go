@@ -19,7 +19,7 @@ import (
 )
 
 var curiousSeeds = flag.Uint64("curious-seeds", 0,
-	"let TestCuriousCoordinator play all its stories, with so many seeds")
+	"let TestCuriousCoordinator play its stories with so many seeds")
 
 // The fleet of a curious coordinator: some nodes are there from the start, and the rest come after
 // the first run.
@@ -171,9 +171,6 @@ func (c *curious) control(action string) {
 // Within one masked job on unchanged rows, no sums give away a node's evaluations or statistics.
 func TestCuriousCoordinator(t *testing.T) {
 	stories := maskedStories()
-	if *curiousSeeds == 0 {
-		stories = stories[:3]
-	}
 	for seed := range max(*curiousSeeds, 1) {
 		for i, story := range stories {
 			t.Run(fmt.Sprintf("%s, seed %d", story.name, seed), func(t *testing.T) {

@@ -205,6 +205,9 @@ func (f *Federation) fill(s *node.Store, parts data.Parts, name string) error {
 		part node.Part
 		rows []data.Row
 	}{{node.Train, parts.Train}, {node.Validation, parts.Validation}, {node.Held, parts.Held}} {
+		if len(p.rows) == 0 && p.part == node.Validation {
+			continue
+		}
 		file, label := &bytes.Buffer{}, fmt.Sprintf("%s-%s.csv", name, p.part)
 		if err := write(file, p.rows); err != nil {
 			return fmt.Errorf("%s: %w", label, err)

@@ -46,9 +46,7 @@ func TestGuardADropOutCostsOnlyItsSetsEvaluation(t *testing.T) {
 func TestGuardAJobNeverRegroupsItself(t *testing.T) {
 	withShops(t, 1, 1, 4, func(s *shops) {
 		s.stopAt(moment{far, "job", 2, "input"}, false)
-		s.submitMasked("job", 5, func(_ *fedavg.Settings, spec *choirv1.JobSpec) {
-			spec.Publish, spec.Patience, spec.MinGainPpm = "", 1, 1000
-		})
+		s.submitMasked("job", 5, stoppingEarly)
 		s.until("the job waits", 10*time.Minute,
 			func() bool { return strings.Contains(s.job("job").Reason, "choir job regroup job") })
 		time.Sleep(time.Minute)
@@ -94,4 +92,74 @@ func TestSampledCohortsEvaluate(t *testing.T) {
 			}
 		}
 	})
+}
+
+func (s *shops) wantNote(want string) {
+	s.t.Helper()
+	if got := strings.Join(s.job("job").Notes, "\n"); !strings.Contains(got, want) {
+		s.t.Errorf("the notes say %q, want %q", got, want)
+	}
+}
+
+func stoppingEarly(_ *fedavg.Settings, spec *choirv1.JobSpec) {
+	spec.Publish, spec.Patience, spec.MinGainPpm = "", 1, 1000
+}
+
+// One of five nodes has no validation rows, so no training round has an evaluation.
+func TestGuardASilencedSetEndsNoTraining(t *testing.T) {
+	withShops(t, 1, 1, 5, func(s *shops) {
+		s.submitMasked("job", 5, stoppingEarly)
+		s.ended("job", "finished")
+		if got, want := s.evaluated(), "5:0 5:0 5:0 5:0 5:0 5:0 5:80"; got != want {
+			s.t.Errorf("updates and rows %s, want %s", got, want)
+		}
+		s.wantNote(far + " had none; import validation rows there")
+		s.wantNote("no round was evaluated")
+	}, func(_ *shops, cfg *FederationConfig) { cfg.Parts[0].Validation = nil })
+}
+
+// Among three equal nodes each is half of the sum. So a bound of 0.3 needs a set of five.
+func TestAShareBoundEnlargesItsSet(t *testing.T) {
+	slow.Proof(t)
+	withShops(t, 1, 1, 10, func(s *shops) {
+		s.nodes[far].config.Policy.MaxShare = .3
+		s.restart(far, false, 0)
+		s.submitMasked("job", 2, publishing)
+		s.ended("job", "finished")
+		if got, want := s.evaluated(), "10:0 10:200 10:200 10:200"; got != want {
+			s.t.Errorf("updates and rows %s, want %s", got, want)
+		}
+	})
+}
+
+// Two of five nodes miss the statistics, and are too few for a set of their own.
+func TestStatusNamesNodesWithoutASet(t *testing.T) {
+	slow.Proof(t)
+	withShops(t, 1, 1, 5, func(s *shops) {
+		s.StopNode(NodeName(3))
+		s.StopNode(NodeName(4))
+		s.submitMasked("job", 1, publishing)
+		s.ended("job", "finished")
+		s.restart(NodeName(3), false, 0)
+		s.restart(NodeName(4), false, 0)
+		time.Sleep(10 * time.Second)
+		s.wantNote("no fixed set has node-04, node-05")
+		s.trainOn(state.ActionRegroup, state.ActionContinue)
+		job := s.ended("job", "finished")
+		if got := s.evaluated(); !strings.HasSuffix(got, " 5:100 5:100") || len(job.Notes) > 0 {
+			s.t.Errorf("after the cure: %s, %q", got, job.Notes)
+		}
+	})
+}
+
+func (s *shops) trainOn(actions ...string) {
+	s.t.Helper()
+	for _, action := range actions {
+		req := &choirv1.ControlJobRequest{Name: "job", Action: action}
+		if action == state.ActionContinue {
+			req.Rounds = 1
+		}
+		_, err := s.Operator().ControlJob(s.t.Context(), req)
+		s.must(err)
+	}
 }

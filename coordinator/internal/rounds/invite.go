@@ -50,7 +50,8 @@ func (rs *Rounds) selection(
 	waited time.Duration,
 ) selection {
 	out := selection{need: int(job.MinimumCohort)}
-	eligible := rs.eligible(s, job, key)
+	barred := barredNext(s, j)
+	eligible := slices.DeleteFunc(rs.eligible(s, job, key), func(n string) bool { return barred[n] })
 	last, tried := lastClosed(j), triedBefore(j, key.Round)
 	var again []string // can be invited, but sent no update in an earlier attempt
 	for _, name := range eligible {

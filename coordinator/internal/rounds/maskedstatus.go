@@ -23,7 +23,9 @@ type maskingReports struct {
 
 type stepReport struct {
 	*choirv1.MaskingReport
-	began time.Time // of the step
+	began     time.Time       // of the step
+	validates map[string]bool // as each node announced with its latest keys
+	silenced  bool            // Evaluations is about present nodes, and holds until the next training round
 }
 
 // edit changes a job's report. Lists are replaced, never changed in place.
@@ -95,7 +97,11 @@ func (m masked) explainZeros(ctx context.Context, r *state.Round) {
 				"that have some", blind, len(k.roster.Groups), g.Threshold(), g.HideAmong+g.Colluders)
 		}
 	}
-	m.reports.edit(m.job, func(r *stepReport) { r.Evaluations = text })
+	m.reports.edit(m.job, func(r *stepReport) {
+		if text != "" || !r.silenced {
+			r.Evaluations, r.silenced = text, false
+		}
+	})
 }
 
 // MaskingStatus describes the groups of a round. It is nil for a plain round.

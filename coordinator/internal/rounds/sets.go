@@ -1,7 +1,6 @@
 package rounds
 
 import (
-	"fmt"
 	"slices"
 
 	"choir.example/coordinator/internal/presence"
@@ -14,7 +13,7 @@ import (
 )
 
 // A masked job sums its evaluations and statistics over fixed sets of nodes. The state has the
-// rules. The leader forms the sets, and tells people whom they lack.
+// rules. The leader forms the sets.
 
 // planSets reports whether a job's next round begins its fixed sets, and returns the free nodes
 // that it may invite. Older nodes give no evaluations for a set. So if they are too few for a set
@@ -51,18 +50,33 @@ func nextWhole(j *state.Job) [][]string {
 	return j.WholeIn(kind, key.GetRound())
 }
 
+// barredNext returns the successors of members, if the job's next round takes only whole sets.
+func barredNext(s *state.State, j *state.Job) map[string]bool {
+	if len(nextWhole(j)) == 0 {
+		return nil
+	}
+	return s.Successors(j)
+}
+
 // arrange forms the groups and sets of the round, or of the next one, which is of the same kind.
 func (m masked) arrange(work [32]byte, nodes []*secagg.Announcement) (k fixedKeys) {
-	terms, own := encoding.Terms(m.declared.Masks), m.found.Masks
+	s := m.Replica.State()
+	j, terms, own := s.Jobs[m.job], encoding.Terms(m.declared.Masks), m.found.Masks
 	if own.Grouping == 0 {
 		k.roster, k.leftOut = secagg.Arrange(m.job, work, terms, nodes, m.fixed())
 		return k
 	}
-	sets := secagg.Sets{Whole: own.Whole}
-	if j := m.Replica.State().Jobs[m.job]; j != nil {
+	sets := secagg.Sets{Whole: own.Whole, Barred: s.Successors(j)}
+	if j != nil {
 		sets.Fixed, sets.Former = j.Fixed, j.Former
 	}
 	k.roster, k.sets, k.leftOut = sets.Arrange(m.job, work, terms, nodes)
+	m.reports.edit(m.job, func(r *stepReport) {
+		r.validates = map[string]bool{}
+		for _, n := range nodes {
+			r.validates[n.Name] = n.Validates
+		}
+	})
 	return k
 }
 
@@ -116,39 +130,4 @@ func (u *unmasking) noteSets(group int, sum *fedavg.Sum, whole []encoding.SetSum
 				Members: uint64(set.Members), Examples: e.Examples, Loss: e.Loss})
 		}
 	}
-}
-
-// explainSets records why a round whose evaluations are apart has none, if so.
-func (u *unmasking) explainSets() {
-	j, text := u.Replica.State().Jobs[u.job], ""
-	if j != nil && len(j.Fixed) > 0 && u.all.sum.Evaluated[0] < u.declared.LeastEvaluated {
-		text = whyUnevaluated(j, u.round, u.all.counted)
-	}
-	u.reports.edit(u.job, func(r *stepReport) { r.Evaluations = text })
-}
-
-// whyUnevaluated names the nodes that the sets of a round's cohort lacked.
-func whyUnevaluated(j *state.Job, r *state.Round, counted []bool) string {
-	var missing []string
-	for _, set := range j.Fixed {
-		if slices.ContainsFunc(set, r.Invites) {
-			missing = append(missing, set...)
-		}
-	}
-	missing = slices.DeleteFunc(missing, func(node string) bool {
-		group, _, placed := r.Masks.Place(node)
-		return placed && accepted(r, node) && counted[group]
-	})
-	if len(missing) == 0 {
-		return fmt.Sprintf("round %d has no evaluation, as too few fixed sets gave one: each of "+
-			"their nodes needs validation rows and a present program, and logs it if it refuses its set",
-			r.Number)
-	}
-	slices.Sort(missing)
-	return fmt.Sprintf("round %d has no evaluation, as the job's fixed sets lack %s; %s", r.Number,
-		some(missing), regroupCure(j))
-}
-
-func regroupCure(j *state.Job) string {
-	return "start these nodes, or if they are gone for good, see choir job regroup " + j.Name
 }

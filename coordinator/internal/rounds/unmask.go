@@ -39,6 +39,8 @@ type unmasking struct {
 	all   roundUpdates
 	more  bool  // a wrong share has raised a group's need
 	cause error // why a group failed
+
+	withheld []string // survivors that gave their set no evaluation
 }
 
 // unmask gathers the survivors' shares and returns the sum of the groups that they unmask. If these
@@ -236,6 +238,10 @@ func (u *unmasking) open(
 	}
 	sets := adder.Evaluations(ctx, group, sum)
 	encoding.ReplaceEvaluations(total, sets)
+	g := &u.round.Masks.Groups[group]
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.withheld = append(u.withheld, g.Names(g.Survivors&uint64(adder.Withheld(group, sum)))...)
 	return total, sets, faults, nil
 }
 

@@ -182,8 +182,9 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) string {
 	if a.leftOut > 0 {
 		there += fmt.Sprintf(", %d more cannot take part", a.leftOut)
 	}
+	barred := barredNext(s, j)
 	able := func(node string) bool {
-		return all.Present(node) && !s.Nodes[node].Revoked &&
+		return all.Present(node) && !s.Nodes[node].Revoked && !barred[node] &&
 			exclusionReason(spec, all[node])+overBudget(s, spec, node) == ""
 	}
 	switch {

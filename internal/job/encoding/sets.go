@@ -178,6 +178,18 @@ func (m *Masked) Evaluations(ctx context.Context, group int, s Sum) (whole []Set
 	return whole
 }
 
+// Withheld returns the members of a group's sets of whom s holds no second input.
+func (m *Masked) Withheld(group int, s Sum) (members secagg.Set) {
+	masked, ok := s.(*maskedSum)
+	if !ok || masked.group != group {
+		return 0
+	}
+	for i, set := range m.groups[group].sets {
+		members |= set.members &^ masked.ofSet(i).Members()
+	}
+	return members
+}
+
 // ReplaceEvaluations gives a group's sum the evaluations of its whole sets. Those that it had are
 // of older nodes, and of no fixed set.
 func ReplaceEvaluations(group *fedavg.Sum, whole []SetSum) {

@@ -122,8 +122,16 @@ func (s *session) ownSet(j joined, w *Work) secagg.Set {
 	}
 	if err != nil {
 		s.all.deps.Log.Warn("evaluation withheld from its set", "job", s.key.Job, "round", s.key.Round,
-			"error", err, "cure", "an operator can run choir job regroup "+s.key.Job)
+			"error", withCure(err, s.key.Job))
 		return 0
 	}
 	return j.set
+}
+
+// withCure advises a regrouping if that gives the node another set. It does not change weights.
+func withCure(err error, job string) error {
+	if errors.Is(err, errOtherSet) || errors.Is(err, secagg.ErrDemand) {
+		return fmt.Errorf("%w; an operator can run choir job regroup %s", err, job)
+	}
+	return err
 }

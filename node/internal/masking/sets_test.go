@@ -4,10 +4,13 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"strings"
 	"testing"
 
+	"choir.example/internal/job/weight"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
+	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -74,6 +77,15 @@ func TestGuardOnlyALoggedRegroupingFreesANode(t *testing.T) {
 			Grouping: c.grouping, Regrouping: proof.Encode()})
 		if got != c.want || (err != nil) != (c.want == 0) {
 			t.Errorf("%s: grouping %d, %v", name, got, err)
+		}
+	}
+}
+
+func TestOnlyAnotherSetNeedsARegrouping(t *testing.T) {
+	heavy := checkShare(weight.Sum{Own: 512, Peers: []uint64{32, 32}, Honest: 1}, .6)
+	for err, want := range map[error]bool{errOtherSet: true, secagg.ErrDemand: true, heavy: false} {
+		if got := withCure(err, "j").Error(); strings.Contains(got, "job regroup j") != want {
+			t.Errorf("the log says %q", got)
 		}
 	}
 }

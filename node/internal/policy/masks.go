@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 
 	"choir.example/fedavg"
@@ -90,6 +91,9 @@ func (p Rules) Demand(job fedavg.Privacy, key ed25519.PublicKey) (d secagg.Deman
 		m = mechanism.MasksOf(job) // pinned peers must bring the whole noise
 	}
 	d.HideAmong, d.Colluders = m.HideAmong, m.Colluders
+	if p.MaxShare > 0 { // among fewer, even equal weights pass the bound
+		d.HideAmong = max(d.HideAmong, min(int(math.Ceil(1/p.MaxShare)), secagg.MaxGroup-d.Colluders))
+	}
 	if !p.pinned() {
 		return d, nil
 	}

@@ -9,9 +9,11 @@ import (
 )
 
 // regroupReveals is the price of a regrouping. The command prints it, also with --yes.
-const regroupReveals = `Sums over the old sets and the new ones can be subtracted. Coordinators can then work out the
-label totals, evaluations and statistics of a node that has left or joined a set, exactly. Readers
-of the audit log can work out some of them. This cannot be undone.`
+const regroupReveals = `Sums over the old sets and the new ones can be subtracted. Coordinators can then work out, exactly,
+the label totals, evaluations and statistics of a node that has left or joined a set. The same holds
+for its histograms of trees and a recommender's item counts, which can show single rows. Readers of
+the audit log can work out some of this. It cannot be undone.
+A regrouping also ends an officer's approval: a job that needs one waits for a new one.`
 
 // regroupCommand is `choir job regroup`.
 type regroupCommand struct {
@@ -22,8 +24,8 @@ type regroupCommand struct {
 // Help is the text of --help.
 func (regroupCommand) Help() string {
 	return `A masked job sums evaluations and statistics only over fixed sets of nodes. A set counts only while
-all its members take part. Regroup the job if a member is gone for good. From the next round on, the
-nodes of incomplete sets and nodes without a set get new ones, or join a set that is whole.
+all its members take part. Regroup the job if a member has moved, or is gone for good. From the next
+round on, the nodes of incomplete sets and nodes without a set get new ones, or join a whole set.
 
 ` + regroupReveals + `
 

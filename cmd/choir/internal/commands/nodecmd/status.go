@@ -148,8 +148,8 @@ func printShares(out io.Writer, sent []node.Sent) {
 	}
 	for _, job := range slices.Sorted(maps.Keys(last)) {
 		if last[job] > weight.Dominant {
-			fmt.Fprintf(out, "can be %d %% of a masked sum of job %s, so masks hide little; weight_cap "+
-				"in the job lowers that, and policy.max_share enforces it\n", weight.Percent(last[job]), job)
+			fmt.Fprintf(out, "can be %d %% of a masked sum of job %s, so masks may hide little; "+
+				"policy.max_share bounds that, with a weight_cap in the job\n", weight.Percent(last[job]), job)
 		}
 	}
 }
