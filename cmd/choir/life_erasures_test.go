@@ -258,10 +258,12 @@ func TestNodesLeave(t *testing.T) {
 		l.choir("node leave --config ./n4.yaml --receipt ./n4.receipt --yes") // it waits for the node
 		l.choir("node leave --config ./n3.yaml --receipt ./n3.receipt --keep-rows --yes")
 		for name, want := range map[string]string{"n4": "left",
-			"n3": "keys ledger left sent.log spare store.db store.erased store.expiry store.keys tables"} {
+			"n3": "estate keys ledger left sent.log spare store.db store.erased store.expiry store.keys " +
+				"tables"} {
 			files, _ := fs.Glob(os.DirFS(l.path(name)), "*")
 			if got := strings.Join(files, " "); got != want {
-				t.Errorf("%s has left %s behind, want %s", name, got, want)
+				spares, _ := fs.Glob(os.DirFS(l.path(name)), "spare/*")
+				t.Errorf("%s has left %s behind, with %s; want %s", name, got, spares, want)
 			}
 		}
 		if out := l.choir("data list --config ./n3.yaml --table letters -o json"); !strings.Contains(out,
