@@ -52,3 +52,18 @@ func TestOlderNodesJoinNoSetOfNewerOnes(t *testing.T) {
 		}
 	})
 }
+
+// A regrouping alone would give an older node no set.
+func TestAnOlderNodeWithoutASetNeedsAnUpgrade(t *testing.T) {
+	withLeader(t, "a b c d", func(t *testing.T, l *testLeader) {
+		l.submit(l.trainingJob(1, fedavg.Settings{}))
+		j := *l.job()
+		j.Fixed = [][]string{{"a", "b", "c"}}
+		for speaks, want := range map[uint32]bool{protocol.V3: true, protocol.V4: false} {
+			notes := WithoutSet(l.Replica.State(), &j, presence.Statuses{"d": {Protocol: speaks}}, nil)
+			if len(notes) != 1 || strings.Contains(notes[0], "upgrade") != want {
+				t.Errorf("protocol %d: %q", speaks, notes)
+			}
+		}
+	})
+}

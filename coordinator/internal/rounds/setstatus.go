@@ -6,6 +6,7 @@ import (
 
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -80,8 +81,11 @@ func WithoutSet(
 			fmt.Sprintf(note, some(moved), "a member's successor gets a set only by", j.Name))
 	}
 	if n := len(newcomers); n > 0 && n < j.SmallestSet() {
-		notes = append(notes, fmt.Sprintf(note, some(newcomers),
-			fmt.Sprintf("add nodes until %d can form a set, or see", j.SmallestSet()), j.Name))
+		cure := fmt.Sprintf("add nodes until %d can form a set, or see", j.SmallestSet())
+		if slices.ContainsFunc(newcomers, func(n string) bool { return all[n].Protocol < protocol.V4 }) {
+			cure = "upgrade the older programs among them, and then " + cure
+		}
+		notes = append(notes, fmt.Sprintf(note, some(newcomers), cure, j.Name))
 	}
 	return notes
 }

@@ -127,7 +127,7 @@ func exactlyWeighed(ctx context.Context, f *client.Federation) (names []string, 
 	if err != nil {
 		return nil, err
 	}
-	s, err := f.Operators().GetStatus(ctx, &choirv1.StatusRequest{OlderNodes: true})
+	s, err := f.Older(ctx)
 	if err != nil {
 		return nil, err
 	}
