@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -40,12 +41,15 @@ type forgetful struct {
 	start, now time.Time
 	ahead      time.Duration // of the node's time before the machine's
 	keep       Keep
-	sealing    func() // called before anything is sealed; may be nil
+	sealing    func()    // called before anything is sealed; may be nil
+	chance     io.Reader // nil for the system's
 }
 
-func newForgetful(t testing.TB) *forgetful {
+func newForgetful(t testing.TB) *forgetful { return newForgetfulBy(t, nil) }
+
+func newForgetfulBy(t testing.TB, chance io.Reader) *forgetful {
 	start := time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
-	f := &forgetful{t: t, dir: t.TempDir(), start: start, now: start}
+	f := &forgetful{t: t, dir: t.TempDir(), start: start, now: start, chance: chance}
 	f.restart()
 	t.Cleanup(func() { _ = f.Close() })
 	return f
@@ -56,7 +60,7 @@ func (f *forgetful) Read(b []byte) (int, error) {
 	if f.sealing != nil {
 		f.sealing()
 	}
-	return rand.Read(b)
+	return cmp.Or(f.chance, rand.Reader).Read(b)
 }
 
 func (f *forgetful) ok(err error) {

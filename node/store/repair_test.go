@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
 	randv2 "math/rand/v2"
 	"os"
@@ -210,11 +211,16 @@ func TestRepairKeepsTheDaysOfKeys(t *testing.T) {
 	}
 }
 
-var flips = flag.Int("flips", 40, "bits that TestRepairOfAnyFlippedBit flips")
+var (
+	flips        = flag.Int("flips", 40, "bits that TestRepairOfAnyFlippedBit flips")
+	flipSeed     = flag.Uint64("flip-seed", 3, "seed of the bits that it flips")
+	everyElement = flag.Bool("every-element", false,
+		"TestSalvageOfAFlippedElement flips each bit of the elements, and not two of each")
+)
 
 // busyShop returns a directory as a kill leaves it, with keyed imports, feedback and a journal.
 func busyShop(t *testing.T, imports int) (dir string, box *seal.Box, all map[int]storedOrder) {
-	f := newForgetful(t)
+	f := newForgetfulBy(t, randv2.NewChaCha8([32]byte{}))
 	s := f.orders(orderKey, orderOwner)
 	for i := range imports {
 		importOrders(t, s, ordersFrom(100+10*i, 110+10*i), Source{})
@@ -247,42 +253,90 @@ func damagedCopy(
 	return f
 }
 
-// usedBytes returns the places in a file that hold something: headers, which count ten times, and
-// all others. Free pages are left out.
-func usedBytes(t *testing.T, path string) (places []int) {
-	b, err := os.ReadFile(path)
+// notingReader notes where each page starts that is read.
+type notingReader struct {
+	io.ReaderAt
+	starts []int
+}
+
+func (r *notingReader) ReadAt(b []byte, at int64) (int, error) {
+	if len(b) > metaBytes && !slices.Contains(r.starts, int(at)) {
+		r.starts = append(r.starts, int(at))
+	}
+	return r.ReaderAt.ReadAt(b, at)
+}
+
+// usedPages returns a store's file, and where its pages in use start. They are in the order of the
+// tree, because bbolt numbers them by chance.
+func usedPages(t *testing.T, dir string) (file []byte, starts []int) {
+	file, err := os.ReadFile(filepath.Join(dir, FileName))
 	must(t, err)
-	c, root, free, err := newestMeta(bytes.NewReader(b), uint64(len(b)))
-	must(t, errors.Join(err, c.bucket(root)))
-	c.seen[free] = true
-	for page, used := range c.seen {
-		p := b[page*int(c.size):][:c.size]
-		for i := range len(bytes.TrimRight(p, "\x00")) {
-			weight := max(1, 10-i/16)
-			if used {
-				places = append(places, slices.Repeat([]int{page*int(c.size) + i}, weight)...)
+	r := &notingReader{ReaderAt: bytes.NewReader(file), starts: []int{0, os.Getpagesize()}}
+	c, root, free, err := newestMeta(r, uint64(len(file)))
+	must(t, errors.Join(err, c.bucket(root), c.freelist(free)))
+	return file, r.starts
+}
+
+// usedByte draws a byte of a page that holds something. Every other one is among the elements.
+func usedByte(rng *randv2.Rand, page []byte) int {
+	used := pageHeader + metaBytes
+	if kind := flags(page); kind == flagLeaf || kind == flagBranch {
+		used = pageHeader + pageElement*count(page)
+	}
+	if rng.IntN(2) == 0 && flags(page) == flagLeaf {
+		used = len(bytes.TrimRight(page, "\x00"))
+	}
+	return int(rng.Float64() * float64(used))
+}
+
+// A flipped bit can make an element look like one of another kind, which no seal proves.
+func TestSalvageOfAFlippedElement(t *testing.T) {
+	dir, box, _ := busyShop(t, 12)
+	file, starts := usedPages(t, dir)
+	path, box := filepath.Join(dir, FileName), box.Sub("store")
+	keys, err := openKeyFile(filepath.Join(dir, KeysFileName), box)
+	must(t, err)
+	for i, start := range starts {
+		page := file[start:]
+		for at := 0; flags(page) == flagLeaf && at < pageHeader+count(page)*pageElement; at++ {
+			for bit := range 8 {
+				hard := at%pageElement == 8 && bit == 3 || at%pageElement == 5 && bit == 6
+				if !hard && !*everyElement {
+					continue
+				}
+				place := start + at
+				overwrite(t, path, place, []byte{file[place] ^ 1<<bit})
+				w, err := openWreck(path, box, keys)
+				must(t, err)
+				if found, _, whole := w.salvage(); !whole || found.layout != journalLayout {
+					t.Errorf("page %d of the tree, byte %d, bit %d: whole: %v, layout %q", i, at, bit,
+						whole, found.layout)
+				}
+				must(t, w.f.Close())
+				overwrite(t, path, place, file[place:place+1])
 			}
 		}
 	}
-	return places
 }
 
 // Wherever a bit flips, the repair loses at most one block, counts it, and forgets no key.
 func TestRepairOfAnyFlippedBit(t *testing.T) {
-	const seed = 3
-	rng := randv2.New(randv2.NewPCG(seed, 0))
+	rng := randv2.New(randv2.NewPCG(*flipSeed, 0))
 	for _, imports := range []int{1, 12} { // with buckets inside their parent, and with branch pages
 		dir, box, before := busyShop(t, imports)
-		places := usedBytes(t, filepath.Join(dir, FileName))
+		sound, starts := usedPages(t, dir)
 		for i := range *flips / 2 {
-			file, at, bit := FileName, places[rng.IntN(len(places))], rng.IntN(8)
+			file, page, bit := FileName, rng.IntN(len(starts)), rng.IntN(8)
+			at := starts[page] + usedByte(rng, sound[starts[page]:][:os.Getpagesize()])
 			switch i % 20 {
 			case 0:
-				file, at = KeysFileName, rng.IntN(100)
+				file, page, at = KeysFileName, 0, rng.IntN(100)
 			case 1:
 				file, at = FileName+journalSuffix, rng.IntN(7*pageBytes)
+				page = at / pageBytes
 			}
-			name := fmt.Sprintf("seed %d, %s, page %d, byte %d, bit %d", seed, file, at/4096, at%4096, bit)
+			name := fmt.Sprintf("seed %d, %s, page %d, byte %d, bit %d", *flipSeed, file, page,
+				at%pageBytes, bit)
 			t.Run(name, func(t *testing.T) {
 				f := damagedCopy(t, dir, box, file, func(b []byte) { b[at] ^= 1 << bit })
 				all, err := f.Repair(t.Context(), "", false)

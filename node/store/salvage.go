@@ -187,6 +187,7 @@ func (s *scanner) leaf(at int64) {
 	if bits.OnesCount(uint(n^byFirst)) == 1 {
 		n = min(max(n, byFirst), int(s.page)/pageElement)
 	}
+	next := at + pageHeader + int64(count(head))*pageElement // where the next key belongs
 	for i := range int64(n) {
 		from := at + pageHeader + i*pageElement
 		e := s.read(span{from, pageElement})
@@ -198,14 +199,20 @@ func (s *scanner) leaf(at int64) {
 			switch {
 			case key.n == 0 || key.n > int64(len(digest{})):
 				return false
+			case key.at != next && s.mends && !flipped: // it may point to an earlier version
+				return false
 			case binary.NativeEndian.Uint32(e) == 1:
-				return s.takeBucket(s.read(key), value)
+				return s.takeBucket(s.read(key), value, flipped)
+			case n == 1 && bytes.Equal(s.read(key), blobKey): // among others, any zero would pass
+				return true
 			}
 			return s.take(s.read(key), value, flipped)
 		}
 		if !take(false) && s.mends && !flipBack(e, func() bool { return take(false) }) {
 			take(true)
 		}
+		_, value := spansOf(from, e)
+		next = value.at + value.n
 	}
 }
 
@@ -219,10 +226,13 @@ func spansOf(at int64, element []byte) (key, value span) {
 // bucketHeader is the size of the value that describes a bucket. A small bucket's leaf follows.
 const bucketHeader = 16
 
-// takeBucket notes an element that describes a bucket, and reports whether it is one.
-func (s *scanner) takeBucket(key []byte, value span) bool {
+// takeBucket notes an element that describes a bucket, and reports whether it is one. A wrong
+// element may point to another bucket's leaf, so the leaf must fill the value, unless flipped says
+// that a bit of it may have flipped.
+func (s *scanner) takeBucket(key []byte, value span, flipped bool) bool {
 	leaf := value.at + bucketHeader
-	inline := value.n >= bucketHeader+pageHeader && s.isLeaf(leaf, 0)
+	inline := value.n >= bucketHeader+pageHeader && s.isLeaf(leaf, 0) &&
+		(flipped || s.endOfLeaf(leaf) == value.at+value.n)
 	if value.n != bucketHeader && !inline {
 		return false
 	}
@@ -236,14 +246,30 @@ func (s *scanner) takeBucket(key []byte, value span) bool {
 	return true
 }
 
+// endOfLeaf returns where the last value of a leaf ends, 0 if that cannot be read.
+func (w *wreck) endOfLeaf(at int64) int64 {
+	head := w.read(span{at, pageHeader})
+	if head == nil {
+		return 0
+	}
+	if count(head) == 0 {
+		return at + pageHeader
+	}
+	last := at + pageHeader + int64(count(head)-1)*pageElement
+	e := w.read(span{last, pageElement})
+	if e == nil {
+		return 0
+	}
+	_, value := spansOf(last, e)
+	return value.at + value.n
+}
+
 // take notes any other element, and reports whether it is one that a store has. flipped says that
 // a bit of its key or value may have flipped.
 func (s *scanner) take(key []byte, value span, flipped bool) bool {
 	switch {
 	case len(key) == len(digest{}):
 		return value.n == 8 // a hint, which follows from the rows
-	case bytes.Equal(key, blobKey):
-		return true
 	case len(key) == len(metaLayout) && value.n < seal.Overhead:
 		text := string(s.read(value))
 		if bytes.Equal(key, metaLayout) || flipped {
