@@ -17,8 +17,9 @@ import (
 )
 
 var (
-	memoryRows = flag.Int("rows", 0, "rows of the node in TestMemory, such as 1000000")
-	memoryJob  = flag.String("job", "", "further lines of TestMemory's job, such as its architecture")
+	memoryRows   = flag.Int("rows", 0, "rows of the node in TestMemory, such as 1000000")
+	memoryJob    = flag.String("job", "", "more lines of TestMemory's job, such as its architecture")
+	memoryServed = flag.Bool("served", false, "run TestMemoryOfServedModels")
 )
 
 // A node with memory: 64MiB stays within it from the import to its own comparison, and its rounds
@@ -35,6 +36,62 @@ func TestMemory(t *testing.T) {
 		float64(peak)/(1<<20), streamed.Seconds()/held.Seconds())
 	if peak > 64<<20 || streamed > 2*held {
 		t.Error("want at most 64 MiB, and twice the time")
+	}
+}
+
+// A node with memory: 64MiB stays within it while another node trains models for it: one that is
+// too large, one that fits, and the successor of that, which loads beside it.
+//
+//	go test ./live -run TestMemoryOfServedModels -served -v
+func TestMemoryOfServedModels(t *testing.T) {
+	if !*memoryServed {
+		t.Skip("needs -served; it takes a minute")
+	}
+	s := newSite(t)
+	write(t, s.path("pass"), "a phrase for a trial\n")
+	write(t, s.path("c.yaml"), s.move("name: c\ncluster: shop\ndir: c\naddress: 127.0.0.1:7001\n"))
+	defer s.start("c", "coordinator", "--bootstrap", "--config", "c.yaml", "--root-key", "root.key",
+		"--passphrase-file", "pass").kill()
+	s.manyRows("few.csv", 100)
+	node := func(name, keys string) *process {
+		write(t, s.path(name+".yaml"), s.move(fmt.Sprintf("name: %s\ndir: %[1]s\n%s\n", name, keys)))
+		s.until(time.Minute, "", "token", "create", "--out", name+".token")
+		p := s.start(name, "node", "--join-file", name+".token", "--config", name+".yaml")
+		eventually(t, time.Minute, "the node runs", func() error {
+			_, err := os.Stat(s.path(name, "node.sock"))
+			return err
+		})
+		s.choir("data", "import", "--config", name+".yaml", "--schema", "some/shop.yaml", "few.csv")
+		return p
+	}
+	defer node("large", "http: 127.0.0.1:8082\nmodels: [none]").kill()
+	small := node("small", "http: 127.0.0.1:8081\nmemory: 64MiB\nserve_worse: true")
+	defer small.kill()
+	g := watch(small.cmd.Process.Pid)
+	defer g.stop()
+	for i, c := range []struct {
+		model   string
+		width   int
+		version uint64
+	}{{"big", 3000, 0}, {"fit", 1200, 1}, {"fit", 1200, 2}} {
+		job := fmt.Sprint("job", i)
+		write(t, s.path("job.yaml"), fmt.Sprintf("name: %s\nmodel: %s\nschema: some/shop.yaml\n"+
+			"rounds: 1\nminimum_cohort: 1\nseed: %d\nlocal: {learning_rate: 0.01}\n"+
+			"architecture: {name: mlp, hidden: [%d, %[4]d]}\n", job, c.model, i+1, c.width))
+		s.choir("job", "submit", "job.yaml")
+		if p := s.start("watch", "job", "watch", job); p.wait(t, 5*time.Minute) != 0 {
+			t.Fatal(p.log)
+		}
+		if c.version == 0 {
+			s.until(time.Minute, "release 1 of big", "node", "status", "--config", "small.yaml")
+		}
+		s.serves("small", c.model, c.version)
+		peak := g.peak()
+		t.Logf("two layers of %d, serves release %d: %.1f MiB", c.width, s.served("small", c.model),
+			float64(peak)/(1<<20))
+		if peak > 64<<20 {
+			t.Error("want at most 64 MiB")
+		}
 	}
 }
 
