@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -53,6 +54,7 @@ var harms = []harm{
 	{"emptied", func([]byte) []byte { return []byte{} }},
 	{"cut", func(file []byte) []byte { return file[:len(file)/3] }},
 	{"removed", func([]byte) []byte { return nil }},
+	{"wiped", func(file []byte) []byte { return make([]byte, len(file)) }},
 }
 
 // damagedShop is a node that has done everything, and what it was like before any damage.
@@ -62,6 +64,7 @@ type damagedShop struct {
 	files     map[string][]byte // by path in its directory
 	withdrawn map[string][]byte // the saved file of a release that was recalled since
 	sound     *node.Status
+	tables    []store.Table
 	answer    string
 	step      string // for failures
 }
@@ -86,7 +89,9 @@ func TestDamageToEachFile(t *testing.T) {
 			for j, h := range harms {
 				isSpare := strings.HasPrefix(name, "spare/")
 				inVersion := j == 0 && strings.HasPrefix(name, "release-")
-				if *everyDamage || inVersion || j == i%len(harms) && !isSpare {
+				ofRows := name == store.FileName && j == 0 || name == journalFile && h.name == "wiped" ||
+					filepath.Base(name) == store.FileName && h.name == "removed"
+				if *everyDamage || inVersion || ofRows || j == i%len(harms) && !isSpare {
 					try(h, name)
 				}
 				// Who removes both copies starts over, unless other files tell of them.
@@ -142,9 +147,16 @@ func (d *damagedShop) doEverything() {
 	}
 	d.choir("data erase --owner customer-1 --yes --config ./n1.yaml")
 	d.must(d.start(true))
-	d.sound, d.answer = d.status(), d.predict()
+	d.sendAll()
+	d.sound, d.tables, d.answer = d.status(), d.node.Tables().List(), d.predict()
+	running := d.readFiles()
 	d.stop()
 	d.files = d.readFiles()
+	for name, file := range running { // the tables are as a kill leaves them
+		if isOfTable(name) {
+			d.files[name] = file
+		}
+	}
 	manual, err := os.ReadFile("../../docs/reference/files.md")
 	d.must(err)
 	for name := range d.files {
@@ -154,7 +166,7 @@ func (d *damagedShop) doEverything() {
 		}
 	}
 	for _, name := range []string{"ledger", "roots", "heads", "orders", "erasures", "store.erased",
-		"store.expiry", "masks/", "carry/", "tables/", "release-"} {
+		"store.expiry", "masks/", "carry/", "tables/", "release-", journalFile} {
 		if !strings.Contains(fmt.Sprint(slices.Collect(maps.Keys(d.files))), name) {
 			d.failf(ruleWorks, "the node has no %s, so it has not done everything", name)
 		}
@@ -164,6 +176,31 @@ func (d *damagedShop) doEverything() {
 func (d *damagedShop) importAll() {
 	for _, table := range []string{"visits", "notes"} {
 		d.choir("data import --schema ./%[1]s.yaml ./%[1]s.csv --config ./%s.yaml", table, d.name)
+	}
+}
+
+const (
+	journalFile = store.FileName + ".journal"
+	sentRows    = 4 // to each table
+)
+
+func isOfTable(name string) bool {
+	return slices.Contains([]string{store.FileName, store.KeysFileName, journalFile},
+		filepath.Base(name))
+}
+
+// sendAll sends single rows by HTTP, so that each table has a journal.
+func (d *damagedShop) sendAll() {
+	for i := range sentRows {
+		for table, body := range map[string]string{
+			"visits": fmt.Sprintf("id,who,x,y\nsent-%d,customer-7,%[1]d,true\n", i),
+			"notes":  fmt.Sprintf("who,w,z\ncustomer-7,%d,true\n", i),
+		} {
+			refusal := d.send(d.lifeShop, "tables/"+table+"/rows", []byte(body), new(any))
+			if refusal != "" {
+				d.failf(ruleWorks, "rows for %s: %s", table, refusal)
+			}
+		}
 	}
 }
 
@@ -274,7 +311,8 @@ func (d *damagedShop) suffer(h harm, names []string) {
 	d.step = "with its line"
 	d.must(d.start(true))
 	d.checkSafe(true)
-	if damage := d.status().Damaged; damage != "" {
+	damage := d.status().Damaged
+	if damage != "" {
 		if len(names) == 1 && d.hasSpare(name) {
 			d.failf(ruleWorks, "the spare does not mend it: %s", damage)
 		}
@@ -289,18 +327,52 @@ func (d *damagedShop) suffer(h harm, names []string) {
 	if name == store.FileName && h.name == "removed" {
 		d.expect(fmt.Sprint(d.status().Mended), "store.db was missing")
 	}
-	if strings.HasPrefix(name, "tables/") || name == store.FileName || name == store.KeysFileName {
+	if isOfTable(name) {
+		d.checkLoss(h, name, damage+fmt.Sprint(d.status().Mended))
 		d.importAgain()
 	}
 	d.checkSound()
 }
 
-// importAgain gives a table that has lost rows its file again.
+// checkLoss bounds the rows that damage to a file of a table has cost. told is what the node said.
+func (d *damagedShop) checkLoss(h harm, name, told string) {
+	table, most := "visits", 0
+	if strings.HasPrefix(name, "tables/") {
+		table = "notes"
+	}
+	switch base := filepath.Base(name); {
+	case base == store.FileName && h.name == "a bit flipped in the middle": // one block, or none
+		most = rowsIn(d.tables, table) - min(sentRows, rowsIn(d.tables, table)-sentRows)
+	case strings.Contains(h.name, "flipped"):
+	case base == journalFile:
+		most = sentRows - 1 // the first one started the journal
+	default:
+		most = math.MaxInt
+	}
+	for _, before := range d.tables {
+		lost := rowsIn(d.tables, before.Name) - rowsIn(d.node.Tables().List(), before.Name)
+		if lost > 0 && (before.Name != table || lost > most || told == "[]") {
+			d.failf(ruleWorks, "table %s has lost %d rows; the node said: %s", before.Name, lost, told)
+		}
+	}
+}
+
+func rowsIn(tables []store.Table, name string) (n int) {
+	for _, table := range tables {
+		if table.Name == name {
+			n += table.Rows[store.Train] + table.Rows[store.Validation] + table.Rows[store.Held]
+		}
+	}
+	return n
+}
+
+// importAgain gives a table that has lost rows its file and its batches again.
 func (d *damagedShop) importAgain() {
 	if !maps.Equal(d.status().Rows, d.sound.Rows) {
 		d.stop()
 		d.importAll()
 		d.must(d.start(true))
+		d.sendAll()
 	}
 }
 
