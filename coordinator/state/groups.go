@@ -56,6 +56,8 @@ type Group struct {
 	// the member that can be the largest part of the sum, and that part; only for people
 	Heaviest string `json:",omitempty"`
 	SharePPM uint32 `json:",omitempty"`
+	// the place of Heaviest in Members, which outlasts them
+	HeaviestAt int `json:",omitempty"`
 
 	Viable    bool `json:",omitempty"` // its survivors reach the threshold, and are Whole
 	Confirmed bool `json:",omitempty"` // it was charged, and may be unmasked

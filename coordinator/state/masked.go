@@ -164,7 +164,8 @@ func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 		g := record.Groups[i]
 		own.Groups = append(own.Groups, Group{Members: members, Size: uint32(len(members)),
 			Heaviest: share.GetNode(), SharePPM: share.GetPpm(),
-			Threshold: g.Threshold, HideAmong: g.HideAmong, Colluders: g.Colluders,
+			HeaviestAt: max(slices.Index(members, share.GetNode()), 0),
+			Threshold:  g.Threshold, HideAmong: g.HideAmong, Colluders: g.Colluders,
 			Sets: c.Groups[i].Sets})
 		for _, set := range c.Groups[i].Sets {
 			if !sets.allow(own.Groups[i].Names(set)) {

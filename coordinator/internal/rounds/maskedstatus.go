@@ -121,7 +121,10 @@ func MaskingStatus(r *state.Round) *choirv1.MaskingStatus {
 			Survivors: uint32(secagg.Set(g.Survivors).Len()), Counted: g.Counted,
 		})
 		if g.Heaviest != "" {
-			out.Groups[len(out.Groups)-1].Share = &choirv1.Share{Node: g.Heaviest, Ppm: g.SharePPM}
+			last := out.Groups[len(out.Groups)-1]
+			last.Share = &choirv1.Share{Node: g.Heaviest, Ppm: g.SharePPM}
+			last.HeaviestLeft = r.Over() && g.Survivors != 0 &&
+				!secagg.Set(g.Survivors).Has(g.HeaviestAt)
 		}
 	}
 	return out

@@ -8695,8 +8695,9 @@ type GroupStatus struct {
 	Members       uint32                 `protobuf:"varint,4,opt,name=members,proto3" json:"members,omitempty"`
 	Sharers       uint32                 `protobuf:"varint,5,opt,name=sharers,proto3" json:"sharers,omitempty"`
 	Survivors     uint32                 `protobuf:"varint,6,opt,name=survivors,proto3" json:"survivors,omitempty"`
-	Counted       bool                   `protobuf:"varint,7,opt,name=counted,proto3" json:"counted,omitempty"` // the round is closed, and the group is in its sum
-	Share         *Share                 `protobuf:"bytes,70,opt,name=share,proto3" json:"share,omitempty"`     // absent before protocol 4
+	Counted       bool                   `protobuf:"varint,7,opt,name=counted,proto3" json:"counted,omitempty"`                                // the round is closed, and the group is in its sum
+	Share         *Share                 `protobuf:"bytes,70,opt,name=share,proto3" json:"share,omitempty"`                                    // absent before protocol 4
+	HeaviestLeft  bool                   `protobuf:"varint,71,opt,name=heaviest_left,json=heaviestLeft,proto3" json:"heaviest_left,omitempty"` // the round is over, and has no update of the node in share
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8785,6 +8786,13 @@ func (x *GroupStatus) GetShare() *Share {
 		return x.Share
 	}
 	return nil
+}
+
+func (x *GroupStatus) GetHeaviestLeft() bool {
+	if x != nil {
+		return x.HeaviestLeft
+	}
+	return false
 }
 
 type StatusRequest struct {
@@ -16018,7 +16026,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04void\x18\x03 \x01(\bR\x04void\x12\x18\n" +
 	"\aadopted\x18\n" +
 	" \x01(\bR\aadopted\x12\x18\n" +
-	"\awrapped\x18\v \x01(\bR\awrapped\"\xfb\x01\n" +
+	"\awrapped\x18\v \x01(\bR\awrapped\"\xa0\x02\n" +
 	"\vGroupStatus\x12\x1c\n" +
 	"\tthreshold\x18\x01 \x01(\rR\tthreshold\x12\x1d\n" +
 	"\n" +
@@ -16028,7 +16036,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\asharers\x18\x05 \x01(\rR\asharers\x12\x1c\n" +
 	"\tsurvivors\x18\x06 \x01(\rR\tsurvivors\x12\x18\n" +
 	"\acounted\x18\a \x01(\bR\acounted\x12%\n" +
-	"\x05share\x18F \x01(\v2\x0f.choir.v1.ShareR\x05share\"R\n" +
+	"\x05share\x18F \x01(\v2\x0f.choir.v1.ShareR\x05share\x12#\n" +
+	"\rheaviest_left\x18G \x01(\bR\fheaviestLeft\"R\n" +
 	"\rStatusRequest\x12 \n" +
 	"\vunconfirmed\x18\x01 \x01(\bR\vunconfirmed\x12\x1f\n" +
 	"\volder_nodes\x18\x02 \x01(\bR\n" +

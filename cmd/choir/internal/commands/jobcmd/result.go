@@ -75,14 +75,16 @@ func (v *jobView) qualityText() (lines []string) {
 }
 
 // bestRound returns the training round whose model was the best, with its first figure, or 0 if
-// none was measured. Each round measures the model of the round before.
+// none was measured. Each round measures the model of the round before. A masked round counts only
+// if it measured as many rows as the release has, since other sets of nodes give other figures.
 func (v *jobView) bestRound() (round uint64, best *choirv1.Figure) {
 	made := uint64(0)
 	for _, r := range v.Rounds {
 		if r.Kind != "train" || r.State != "closed" {
 			continue
 		}
-		if f := r.Metrics.First(); made > 0 && quality.Better(f, best) {
+		sameRows := r.Masking == nil || r.Metrics.Examples == v.Variants[0].Metrics.Examples
+		if f := r.Metrics.First(); made > 0 && sameRows && quality.Better(f, best) {
 			round, best = made, f
 		}
 		made = r.Round

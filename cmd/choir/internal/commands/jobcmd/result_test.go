@@ -7,6 +7,7 @@ import (
 
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/present/groups"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -34,6 +35,12 @@ func TestQualityNamesABetterRound(t *testing.T) {
 	if got := v.qualityText(); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
+	v.Rounds[5].Masking = &groups.Attempt{}
+	v.Rounds[5].Metrics.Examples++
+	if got := v.qualityText(); len(got) != 2 {
+		t.Errorf("other sets measured the better round: %q", got)
+	}
+	v.Rounds[5].Metrics.Examples--
 	v.releasesBest = true // the evaluation round measured the last model as equally good
 	if got := v.qualityText(); len(got) != 2 {
 		t.Errorf("the best is released: %q", got)

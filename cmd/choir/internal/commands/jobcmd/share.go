@@ -14,6 +14,7 @@ type shareView struct {
 	Round uint64  `json:"round"` // the last with that share
 	// the node's rows reach weight_cap, which did not limit that sum; Share is then 1
 	Unknown bool `json:"unknown,omitempty"`
+	Left    bool `json:"left,omitempty"` // the node left that round, and is not in its sum
 }
 
 // newShareView returns nil if no round has groups with shares.
@@ -21,8 +22,12 @@ func newShareView(s *choirv1.JobStatus) (v *shareView) {
 	for _, r := range s.Rounds {
 		for _, g := range r.Masking.GetGroups() {
 			share := float64(g.Share.GetPpm()) / 1e6
-			if share > 0 && (v == nil || share >= v.Share) {
-				v = &shareView{g.Share.Node, share, r.Round, g.Share.Ppm == weight.UnknownPPM}
+			if share == 0 || v != nil && share < v.Share {
+				continue
+			}
+			if v == nil || share > v.Share || v.Left || !g.HeaviestLeft {
+				v = &shareView{Node: g.Share.Node, Share: share, Round: r.Round,
+					Unknown: g.Share.Ppm == weight.UnknownPPM, Left: g.HeaviestLeft}
 			}
 		}
 	}
@@ -43,6 +48,10 @@ func (v *shareView) text() []string {
 	case v.Share <= weight.Dominant:
 		return []string{fmt.Sprintf("a node with at most weight_cap rows can be at most %d %% of a "+
 			"masked sum", percent), uncapped}
+	case v.Left:
+		return []string{fmt.Sprintf("%s left round %d, where it could have been %d %% of a masked sum; "+
+			"if its policy.max_share is the cause, choir node status there names a weight_cap that "+
+			"lets it take part", v.Node, v.Round, percent), uncapped}
 	}
 	return []string{fmt.Sprintf("%s can be %d %% of a masked sum of round %d, so masks hide little "+
 		"of it; set weight_cap near the number of rows of its peers, and policy.max_share on %[1]s",

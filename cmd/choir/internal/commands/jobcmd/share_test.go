@@ -23,3 +23,19 @@ func TestSharesSayWhatTheCapDoesNotLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestHeavyNodeThatLeftIsInNoSum(t *testing.T) {
+	round := func(number uint64, left bool) *choirv1.RoundStatus {
+		group := &choirv1.GroupStatus{Share: &choirv1.Share{Node: "n1", Ppm: 980_000}, HeaviestLeft: left}
+		return &choirv1.RoundStatus{Round: number,
+			Masking: &choirv1.MaskingStatus{Groups: []*choirv1.GroupStatus{group}}}
+	}
+	for want, rounds := range map[string][]*choirv1.RoundStatus{
+		"n1 left round 2": {round(1, true), round(2, true)},
+		"n1 can be 98 % of a masked sum of round 1": {round(1, false), round(2, true)},
+	} {
+		if got := newShareView(&choirv1.JobStatus{Rounds: rounds}).text()[0]; !strings.Contains(got, want) {
+			t.Errorf("%s, want %s", got, want)
+		}
+	}
+}
