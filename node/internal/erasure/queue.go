@@ -327,11 +327,19 @@ type Pending struct {
 	Time    time.Time `json:"time"` // of the order, by the officer's clock
 	Reason  string    `json:"reason,omitempty"`
 	Owner   string    `json:"owner,omitempty"` // the customer's id; empty in a status
-	// running time until the rows may be destroyed
+	// running time until the rows are destroyed
 	SecondsLeft int64  `json:"seconds_left"`
 	OverLimit   bool   `json:"over_limit,omitempty"` // it waits longer, for the daily limit
 	Begun       bool   `json:"begun,omitempty"`      // it can no longer be cancelled
 	Failure     string `json:"failure,omitempty"`    // why the rows could not be destroyed
+}
+
+// left returns the running time until the first slot in which an order is due.
+func (e entry) left(due, now time.Duration) time.Duration {
+	if e.Begun > 0 {
+		return 0
+	}
+	return (due+slot-1)/slot*slot - now
 }
 
 // Pending returns the waiting orders, oldest first. Only withIDs they name their customers.
@@ -345,7 +353,7 @@ func (q *Queue) Pending(withIDs bool) []Pending {
 			continue
 		}
 		p := Pending{Order: e.Number, Officer: e.By, Time: time.UnixMilli(e.TimeMS).UTC(),
-			Reason: e.Reason, SecondsLeft: int64((at[e.Number] - now) / time.Second),
+			Reason: e.Reason, SecondsLeft: int64(e.left(at[e.Number], now) / time.Second),
 			OverLimit: at[e.Number] > max(now, e.Arrived+q.Config.Delay), Failure: e.failure,
 			Begun: e.Begun > 0}
 		if withIDs {

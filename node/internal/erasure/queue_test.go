@@ -275,3 +275,19 @@ func TestAnIncompleteQueueHidesMoreAndShowsNothing(t *testing.T) {
 		s.after(0, "bert", "")
 	})
 }
+
+func TestTheCountdownEndsWhenTheRowsAreDestroyed(t *testing.T) {
+	t.Parallel()
+	inShop(t, Config{Delay: slot, PerDay: 1}, func(s *shop) {
+		time.Sleep(10 * time.Second)
+		s.order(1, "anna")
+		s.order(2, "ben")
+		left := func() time.Duration {
+			return time.Duration(s.Pending(false)[0].SecondsLeft) * time.Second
+		}
+		s.after(left()-time.Second, "anna ben", "")
+		s.after(left(), "ben", "erase anna at 10m0s")
+		s.after(left()-time.Second, "ben", "done 1 at 15m0s")
+		s.after(left(), "", "erase ben at 24h10m0s")
+	})
+}
