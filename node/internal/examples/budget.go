@@ -93,9 +93,9 @@ func (b Budget) short(what string, need, enough int64, otherwise string) *ShortE
 		return &ShortError{text: fmt.Sprintf("%s: about %s, too much for this machine; %s", what,
 			memory.Size(need), otherwise)}
 	}
-	return &ShortError{text: fmt.Sprintf("%s: about %s, too much for this node's memory of %s; "+
-		"set memory: %s in its configuration, or %s", what, memory.Size(need), memory.Size(b.Memory),
-		memory.Size(enough), otherwise)}
+	return &ShortError{text: fmt.Sprintf("%s: about %s; with the program and its other work that "+
+		"is %s, too much for this node's memory of %s; set memory: %[3]s in its configuration, "+
+		"or %[5]s", what, memory.Size(need), memory.Size(enough), memory.Size(b.Memory), otherwise)}
 }
 
 // forModels is the memory for all models together: served, loading and in training.
@@ -123,7 +123,8 @@ func (b Budget) checkModel(bytes, held, served int64) error {
 	enough, has := enoughFor(bytes), b.Memory
 	if fits, most := memory.Fits(program + bytes); !fits { // no setting helps
 		b.Named, enough, has = false, program+bytes, most
-		what += " (the node can get " + memory.Size(most) + ")"
+		what += " (the node can get " + memory.Size(most) + ", and the program takes " +
+			memory.Size(program) + ")"
 	} else if !b.Named || bytes <= b.forModels() {
 		return nil
 	}

@@ -372,7 +372,7 @@ func TestBudget(t *testing.T) {
 	}
 	check(t, NewPool(b).CheckModel(11<<20, 0))
 	nodetest.WantError(t, NewPool(b).CheckModel(16_200_000, 0), "about 16MiB", "memory of 48MiB",
-		"set memory: 55MiB")
+		"with the program and its other work that is 55MiB", "set memory: 55MiB")
 	nodetest.WantError(t, NewPool(b).CheckModel(11<<20, 1<<20), "about 12MiB",
 		"1MiB for updates that wait")
 	b, _ = NewBudget("55MiB", 0)
