@@ -91,6 +91,9 @@ func rolloutStatus(s *state.State, model string, n *choirv1.NodeStatus) *choirv1
 		u.State = rollout.Unknown
 	case u.Version == u.Due:
 		u.State = rollout.Current
+		if said.GetOffered() == 0 {
+			u.Reason = said.GetReason()
+		}
 	case u.Version > u.Due:
 		u.State = rollout.Withdrawn
 	case n.Report.Trouble != "":

@@ -41,6 +41,8 @@ func TestUptakeOfANode(t *testing.T) {
 		want   string
 	}{
 		{toyReport(2, 0, ""), 3, "2 current"},
+		{toyReport(2, 0, "serves variant student"), 3, "2 current serves variant student"},
+		{toyReport(1, 0, "serves variant student"), 3, "1 behind has not fetched release 2"},
 		{protected, 3, "2 (verified) current"},
 		{toyReport(1, 2, ""), 3, "1 behind has not fetched release 2"},
 		{toyReport(0, 1, "of an older release"), 3, "none behind"},

@@ -34,7 +34,7 @@ var words = template.FuncMap{
 	"why":      rollout.Why,
 	"names":    rollout.Names,
 	"serves":   rollout.Serves,
-	"problems": rollout.Problems,
+	"problems": rollout.Remarks,
 }
 
 // num formats a number with thin spaces between thousands.

@@ -44,9 +44,12 @@ func Release(u *choirv1.Uptake) string {
 const VerifiedNote = "(verified): the node protects its rows and tells only which release it " +
 	"verified; it may serve an older one"
 
-// Why explains a state. It is empty for a node that is current.
+// Why explains a state. It is empty for a node that is current, unless that serves a smaller
+// variant than it wants.
 func Why(u *choirv1.Uptake) string {
 	switch u.State {
+	case Current:
+		return u.Reason
 	case Behind:
 		return fmt.Sprintf("has not fetched release %d yet", u.Due)
 	case Blocked:
@@ -84,6 +87,17 @@ func Problems(n *choirv1.NodeStatus) (out []string) {
 	for _, u := range n.Uptake {
 		if u.State == Behind || u.State == Blocked || u.State == Withdrawn {
 			out = append(out, u.Model+": "+Why(u))
+		}
+	}
+	return out
+}
+
+// Remarks lists a node's problems, and the smaller variants that it serves for lack of memory.
+func Remarks(n *choirv1.NodeStatus) []string {
+	out := Problems(n)
+	for _, u := range n.Uptake {
+		if u.State == Current && u.Reason != "" {
+			out = append(out, u.Model+": "+u.Reason)
 		}
 	}
 	return out

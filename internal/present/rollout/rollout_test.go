@@ -31,3 +31,12 @@ func TestGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestASmallerVariantIsARemarkButNoProblem(t *testing.T) {
+	n := &choirv1.NodeStatus{Uptake: []*choirv1.Uptake{{Model: "a", State: Current},
+		{Model: "b", State: Current, Reason: "serves variant student"}}}
+	got := Remarks(n)
+	if len(got) != 1 || got[0] != "b: serves variant student" || Problems(n) != nil {
+		t.Errorf("remarks %q, problems %q", got, Problems(n))
+	}
+}

@@ -86,9 +86,9 @@ func (f *Follower) takeFitting(
 		case errors.Is(err, errTooLarge):
 			continue
 		case err == nil && i > 0:
-			f.noteShortage(rel, "serves variant "+v.Name+" of", f.shortage(rel, wanted))
+			f.noteFallback(rel, v, wanted)
 		case err == nil:
-			f.offers.setShortage(rel.Model, "")
+			f.offers.setShortage(rel.Model, lack{})
 		}
 		return err
 	}
@@ -111,9 +111,24 @@ func (f *Follower) shortage(rel *audit.Released, wanted *audit.Variant) *example
 	return f.pool().Budget().Short(what, f.need(rel.Model, s, true), "release a smaller model")
 }
 
+// lack says what the node lacks memory for.
+type lack struct {
+	text     string // for the owner
+	fallback string // for operators, if the node serves a smaller variant
+}
+
+func (f *Follower) noteFallback(rel *audit.Released, taken, wanted *audit.Variant) {
+	short := f.shortage(rel, wanted)
+	f.offers.setShortage(rel.Model, lack{
+		text: fmt.Sprintf("serves variant %s of release %d of %s: %v", taken.Name, rel.Version,
+			rel.Model, short),
+		fallback: fmt.Sprintf("serves variant %s, because %s does not fit into its memory: %s",
+			taken.Name, wanted.Name, short.Figures)})
+}
+
 func (f *Follower) noteShortage(rel *audit.Released, does string, short error) {
 	text := fmt.Sprintf("%s release %d of %s: %v", does, rel.Version, rel.Model, short)
-	f.offers.setShortage(rel.Model, text)
+	f.offers.setShortage(rel.Model, lack{text: text})
 }
 
 // Shortages says which releases the node lacks memory for, and what would do, sorted by model.
@@ -121,7 +136,7 @@ func (f *Follower) Shortages() (texts []string) {
 	f.offers.mu.Lock()
 	defer f.offers.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(f.offers.shortages)) {
-		texts = append(texts, f.offers.shortages[name])
+		texts = append(texts, f.offers.shortages[name].text)
 	}
 	return texts
 }
@@ -219,7 +234,7 @@ func (f *Follower) countRecalled() {
 	for name := range f.loading {
 		if _, inUse := f.Server.Version(name); !inUse && !f.isHidden(name) {
 			f.countServed(name, size{})
-			f.offers.setShortage(name, "")
+			f.offers.setShortage(name, lack{})
 			delete(f.loading, name)
 		}
 	}

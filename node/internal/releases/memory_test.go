@@ -113,14 +113,23 @@ func TestANodeTakesTheLargestVariantThatFits(t *testing.T) {
 			s.poll(t, n)
 			serves(t, n, student, 2)
 			enough = cure(t, n, "serves variant student of release 2 of toy: variant float32")
+			want := "serves variant student, because float32 does not fit into its memory: it needs " +
+				"about " + enough + " and has 48MiB"
+			if r := n.ModelReports()[0]; r.Reason != want || r.Offered != 0 {
+				t.Errorf("it reports %v, want %q", r, want)
+			}
+			n.Trainer.Policy.Epsilon = 8
+			if r := n.ModelReports()[0]; r.Reason != "" {
+				t.Errorf("with protected rows it reports %v", r)
+			}
 			_ = n.Close()
 		}
 		n := s.startWith(enough, 0)
 		serves(t, n, student, 2) // without coordinators, too
 		s.poll(t, n)
 		serves(t, n, whole, 2)
-		if all := n.Shortages(); all != nil {
-			t.Errorf("the status still says %q", all)
+		if all := n.Shortages(); all != nil || n.ModelReports()[0].Reason != "" {
+			t.Errorf("the status still says %q, and the report %v", all, n.ModelReports())
 		}
 	})
 }

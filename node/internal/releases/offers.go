@@ -28,10 +28,10 @@ type offers struct {
 	all []*offer   // one for each model, in the order in which to take them
 	// by model: the newest version that the node has proven, downloaded and read
 	verified  map[string]uint64
-	shortages map[string]string // by model: what the node lacks memory for
-	roster    uint64            // version at the last poll
-	interrupt func()            // stops the download under way
-	news      func()            // ends the poll under way
+	shortages map[string]lack // by model: what the node lacks memory for
+	roster    uint64          // version at the last poll
+	interrupt func()          // stops the download under way
+	news      func()          // ends the poll under way
 }
 
 // offer is a release that the node does not serve.
@@ -46,7 +46,7 @@ type offer struct {
 
 func newOffers(wants func(model string) bool) offers {
 	return offers{added: make(chan struct{}, 1), chore: make(chan func(), 1), wants: wants,
-		verified: map[string]uint64{}, shortages: map[string]string{},
+		verified: map[string]uint64{}, shortages: map[string]lack{},
 		interrupt: func() {}, news: func() {}}
 }
 
@@ -172,13 +172,20 @@ func (o *offers) isRepeated(ref *choirv1.ReleaseRef) bool {
 }
 
 // setShortage records what the node lacks memory for; an empty text removes it.
-func (o *offers) setShortage(model, text string) {
+func (o *offers) setShortage(model string, l lack) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.shortages[model] = text
-	if text == "" {
+	o.shortages[model] = l
+	if l.text == "" {
 		delete(o.shortages, model)
 	}
+}
+
+// fallback says why the node serves a smaller variant of a model. It is empty if it does not.
+func (o *offers) fallback(model string) string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.shortages[model].fallback
 }
 
 // verify records that a release is proven, downloaded and readable.

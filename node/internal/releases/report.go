@@ -64,7 +64,7 @@ func (f *Follower) ModelReports() (reports []*choirv1.ModelReport) {
 
 // modelReport says which release of a model the node serves, and why not a newer one. That it kept
 // an older release says something about its rows. So where these are protected, it names the
-// release that it verified.
+// release that it verified, and no variant, which could tell the releases apart.
 func (f *Follower) modelReport(name string, newer *offer, verified uint64) *choirv1.ModelReport {
 	m := &choirv1.ModelReport{Model: name, VerifiedOnly: f.Trainer.HidesRows(),
 		Recalled: f.lostRecalls(name)}
@@ -83,6 +83,9 @@ func (f *Follower) modelReport(name string, newer *offer, verified uint64) *choi
 	}
 	if m.Offered <= m.Version {
 		m.Offered, m.Reason = 0, ""
+	}
+	if m.Offered == 0 && !m.VerifiedOnly {
+		m.Reason = f.offers.fallback(name)
 	}
 	return m
 }

@@ -1851,7 +1851,9 @@ type ModelReport struct {
 	// kept an older one that does better on them
 	VerifiedOnly bool   `protobuf:"varint,3,opt,name=verified_only,json=verifiedOnly,proto3" json:"verified_only,omitempty"`
 	Offered      uint64 `protobuf:"varint,4,opt,name=offered,proto3" json:"offered,omitempty"` // a newer release that it does not serve; 0: none
-	Reason       string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`    // why not, as in Decline; empty while it downloads that release
+	// why not, as in Decline; empty while it downloads that release. Without offered: which smaller
+	// variant it serves and why, unless verified_only
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	// releases that it knows as recalled from before the last restore; coordinators read the last 64
 	Recalled      []uint64 `protobuf:"varint,55,rep,packed,name=recalled,proto3" json:"recalled,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -6018,14 +6020,16 @@ func (x *SpentPeriod) GetEpsilon() float64 {
 
 // Uptake says how far a node has followed the releases of a model.
 type Uptake struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Model         string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
-	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`                               // as in ModelReport
-	VerifiedOnly  bool                   `protobuf:"varint,3,opt,name=verified_only,json=verifiedOnly,proto3" json:"verified_only,omitempty"` // as in ModelReport
-	Unreported    bool                   `protobuf:"varint,4,opt,name=unreported,proto3" json:"unreported,omitempty"`                         // version is unknown
-	Due           uint64                 `protobuf:"varint,5,opt,name=due,proto3" json:"due,omitempty"`                                       // release that is meant for the node; 0: none
-	State         string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`                                    // current, behind, blocked, withdrawn, unused or unknown
-	Reason        string                 `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`                                  // why it is blocked; why it is unused, if it has a prediction server
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Model        string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
+	Version      uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`                               // as in ModelReport
+	VerifiedOnly bool                   `protobuf:"varint,3,opt,name=verified_only,json=verifiedOnly,proto3" json:"verified_only,omitempty"` // as in ModelReport
+	Unreported   bool                   `protobuf:"varint,4,opt,name=unreported,proto3" json:"unreported,omitempty"`                         // version is unknown
+	Due          uint64                 `protobuf:"varint,5,opt,name=due,proto3" json:"due,omitempty"`                                       // release that is meant for the node; 0: none
+	State        string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`                                    // current, behind, blocked, withdrawn, unused or unknown
+	// why it is blocked; why it is unused, if it has a prediction server; why it is current with a
+	// smaller variant
+	Reason        string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

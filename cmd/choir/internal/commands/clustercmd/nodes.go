@@ -112,8 +112,8 @@ func printNodeNotes(w io.Writer, nodes []nodeRow) {
 		if damage := rollout.Damage(n.status); damage != "" {
 			fmt.Fprintf(w, "%s: %s\n", n.Name, damage)
 		}
-		for _, problem := range rollout.Problems(n.status) {
-			fmt.Fprintf(w, "%s: %s\n", n.Name, problem)
+		for _, remark := range rollout.Remarks(n.status) {
+			fmt.Fprintf(w, "%s: %s\n", n.Name, remark)
 		}
 		verified = verified || slices.ContainsFunc(n.status.Uptake, (*choirv1.Uptake).GetVerifiedOnly)
 	}
