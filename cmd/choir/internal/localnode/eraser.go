@@ -34,7 +34,7 @@ func (n Flag) WithEraser(
 	var h Eraser
 	if h, err = node.Control(ctx, file.Dir); errors.Is(err, node.ErrNotRunning) {
 		var stopped *node.Node
-		if stopped, err = openStopped(t, file); err == nil {
+		if stopped, err = openStopped(ctx, t, file); err == nil {
 			h = stopped
 			defer func() { err = errors.Join(err, stopped.Close()) }()
 		}

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"io"
+	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
@@ -21,7 +22,7 @@ func Status(ctx context.Context, t *cli.Terminal, file File) (*node.Status, erro
 	if !errors.Is(err, node.ErrNotRunning) {
 		return nil, err
 	}
-	n, err := openStopped(t, file)
+	n, err := openStopped(ctx, t, file)
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +31,7 @@ func Status(ctx context.Context, t *cli.Terminal, file File) (*node.Status, erro
 }
 
 // openStopped opens the directory of a stopped node without any listener.
-func openStopped(t *cli.Terminal, file File) (*node.Node, error) {
+func openStopped(ctx context.Context, t *cli.Terminal, file File) (*node.Node, error) {
 	log, _, err := daemon.LogKeys{Log: "text", Level: "error"}.Start(io.Discard)
 	if err != nil {
 		return nil, err
@@ -46,10 +47,27 @@ func openStopped(t *cli.Terminal, file File) (*node.Node, error) {
 	if cure := (*cli.Hinted)(nil); errors.As(err, &cure) {
 		return nil, err
 	}
+	if errors.Is(err, node.ErrNotEnrolled) {
+		return nil, notEnrolled(ctx, file, err)
+	}
 	if err != nil {
-		return nil, cli.WithHint(err,
-			"is this the right node? Give its configuration with --config, or enrol a new node with "+
-				"choir node --join-file")
+		return nil, cli.WithHint(err, whichNode)
 	}
 	return n, nil
+}
+
+const whichNode = "is this the right node? Give its configuration with --config, or enrol a new " +
+	"node with choir node --join-file"
+
+// notEnrolled explains err. A node that waits for its first coordinator has no control socket yet,
+// and answers only at its health address, if it has one.
+func notEnrolled(ctx context.Context, file File, err error) error {
+	silent := &cli.Terminal{Out: io.Discard}
+	said := daemon.AliveFlag{}.Ask(ctx, silent, "node "+file.Name, file.Health)
+	if said != nil && strings.Contains(said.Error(), "waits for a coordinator to enrol it") {
+		return cli.WithHint(said, "start the coordinators, or check the addresses and the proxy; the "+
+			"node waits until its token expires")
+	}
+	return cli.WithHint(err, "if it runs with a token, it still waits for a coordinator, and its "+
+		"log says why. Otherwise, "+whichNode)
 }

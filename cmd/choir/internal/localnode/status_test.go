@@ -1,0 +1,34 @@
+package localnode
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/node"
+	"choir.example/node/inference"
+)
+
+func TestStatusOfANodeThatWaitsToEnrol(t *testing.T) {
+	const waits = "it waits for a coordinator to enrol it: c1 is off"
+	file, err := ReadConfig("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for said, want := range map[string]string{waits: waits, "another daemon": "it is not enrolled"} {
+		health := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			inference.ReplyError(w, http.StatusServiceUnavailable, errors.New(said))
+		}))
+		file.Name, file.Dir, file.Health = "n1", t.TempDir(), health.Listener.Addr().String()
+		_, err := Status(t.Context(), &cli.Terminal{Out: io.Discard, Err: io.Discard}, file)
+		health.Close()
+		if err == nil || !strings.Contains(err.Error(), want) ||
+			errors.Is(err, node.ErrNotEnrolled) == (said == waits) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}
