@@ -34,6 +34,11 @@ func TestTokenFileIsSecret(t *testing.T) {
 			t.Errorf("in place of %q: %q, %v", damaged, next, err)
 		}
 	}
+	own := first[:63] + "g" // a flipped bit can look the same
+	nodetest.WriteFile(t, path, []byte(own))
+	if got, err := openToken(dir, rand.Reader); err != nil || got != own {
+		t.Errorf("the owner's token became %q, %v", got, err)
+	}
 	nodetest.WriteFile(t, path, []byte("my secret"))
 	_, err = openToken(dir, rand.Reader)
 	nodetest.WantError(t, err, path, "9 characters, want at least 32; remove the file")
