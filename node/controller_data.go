@@ -168,14 +168,18 @@ func (c *Controller) backup(
 
 // backupStopped explains a backup that broke off. The node knows of damage once it has met it.
 func (c *Controller) backupStopped(ctx context.Context, err error) error {
-	tables, _ := c.Tables(ctx) // err says enough otherwise
+	stopped := errors.New("the backup stopped early")
+	if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) { // these say no more
+		stopped = fmt.Errorf("%w (%w)", stopped, err)
+	}
+	tables, _ := c.Tables(ctx) // the node's log says enough otherwise
 	for _, t := range tables {
 		if t.Damaged != "" && (c.table == "" || c.table == t.Name) {
-			return fmt.Errorf("the backup stopped early (%w): table %s: %s, and a backup with "+
-				"--skip-damaged leaves the rest out", err, t.Name, t.Damaged)
+			return fmt.Errorf("%w: table %s: %s, and a backup with --skip-damaged leaves the rest out",
+				stopped, t.Name, t.Damaged)
 		}
 	}
-	return fmt.Errorf("the backup stopped early; the node's log says why: %w", err)
+	return fmt.Errorf("%w; the node's log says why", stopped)
 }
 
 // Repair repairs all tables, or the named one. See Tables.Repair.

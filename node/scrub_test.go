@@ -79,8 +79,8 @@ func TestDamagedRowIsFound(t *testing.T) {
 		t.Errorf("no damaged row in\n%s", body)
 	}
 	lock, _ := nodetest.LockPair(t)
-	nodetest.WantError(t, control.Backup(t.Context(), io.Discard, lock), "choir data repair",
-		"--skip-damaged")
+	nodetest.WantError(t, control.Backup(t.Context(), io.Discard, lock),
+		"the backup stopped early: table", "choir data repair", "--skip-damaged")
 	lacks, err := control.BackupSound(t.Context(), io.Discard, lock)
 	if err != nil || len(lacks) != 1 || lacks[0].Import != id || lacks[0].Rows != 1 {
 		t.Errorf("the backup lacks %+v, %v", lacks, err)

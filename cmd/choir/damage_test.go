@@ -318,6 +318,7 @@ func (d *damagedShop) suffer(h harm, names []string) {
 		}
 		d.expect(d.choir("cluster nodes"), ", damaged")
 		d.stop()
+		d.checkDataCommands(name)
 		d.step = "after the cure for: " + damage
 		d.follow(damage)
 		d.must(d.start(true))
@@ -332,6 +333,19 @@ func (d *damagedShop) suffer(h harm, names []string) {
 		d.importAgain()
 	}
 	d.checkSound()
+}
+
+// checkDataCommands checks that no command makes a damaged node look sound or empty.
+func (d *damagedShop) checkDataCommands(name string) {
+	switch name {
+	case store.ErasedFileName:
+		_, talk, ok := d.command("data repair --yes --config ./n1.yaml")
+		if ok || !strings.Contains(talk, "run choir data erase for each customer") {
+			d.failf(ruleWorks, "data repair: success %v, and it says: %s", ok, talk)
+		}
+	case journalFile: // a closed table goes by the name of its file
+		d.expect(d.choir("data list --table store.db --config ./n1.yaml"), "cannot be listed")
+	}
 }
 
 // checkLoss bounds the rows that damage to a file of a table has cost. told is what the node said.
@@ -476,6 +490,7 @@ func TestLostLedgerGivesNoBudgetBack(t *testing.T) {
 		n1.stop()
 		m.must(errors.Join(os.Remove(m.path("n1/ledger")), os.Remove(m.path("n1/spare/ledger"))))
 		m.on(n1, true, "cure: choir node succeed --trust-log", "node status")
+		m.on(n1, true, "has spent an unknown epsilon", "node status")
 		m.wantText(m.choir("cluster nodes"), "n1: it has lost its privacy ledger")
 		m.train(1, "", shops(n1))
 		m.on(n1, false, "--trust-log", "node retire --successor n2 --yes ./final")

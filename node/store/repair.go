@@ -20,6 +20,8 @@ type Repair struct {
 	Mended   []string `json:"mended,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
 	Failed   string   `json:"failed,omitempty"` // why the table is as before, and what to do
+	// damage elsewhere that no repair mends and that keeps the table from taking rows, and its cure
+	Blocked string `json:"blocked,omitempty"`
 }
 
 // Loss is the rows that damage has taken from an import.
@@ -50,6 +52,14 @@ func (r *Repair) lose(of *record, rows int) {
 // If a table's file had to be written anew, calls of its former Store fail from then on.
 func (t *Tables) Repair(ctx context.Context, name string, dryRun bool) ([]Repair, error) {
 	all, err := t.repair(ctx, name, dryRun)
+	if lost := t.LostTombstones(); lost != nil && err == nil {
+		if len(all) == 0 {
+			return nil, lost
+		}
+		for i := range all {
+			all[i].Blocked = lost.Error()
+		}
+	}
 	if err != nil || dryRun {
 		return all, err
 	}

@@ -103,7 +103,11 @@ func printData(
 		tab.Add([]any{i.Table, i.ID, i.File, i.Time.UTC().Format(time.RFC3339), i.Rows, i.Train,
 			i.Validation, i.Held, i.Skipped, i.Digest[:min(len(i.Digest), 16)]}[from:]...)
 	}
-	if err := tab.Print(t.Out, "nothing is imported"); err != nil {
+	none := "nothing is imported"
+	if slices.ContainsFunc(tables, func(t store.Table) bool { return t.Damaged != "" }) {
+		none = "the imports of a damaged table cannot be listed"
+	}
+	if err := tab.Print(t.Out, none); err != nil {
 		return err
 	}
 	view.PrintTableRows(t.Out, tables)

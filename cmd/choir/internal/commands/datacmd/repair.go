@@ -58,6 +58,9 @@ func (c *repairCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 			err = errors.Join(err, fmt.Errorf("repair table %s: %s", r.Table, r.Failed))
 		}
 	}
+	if len(all) > 0 && all[0].Blocked != "" { // it is the same for all tables
+		err = errors.Join(err, fmt.Errorf("a repair cannot mend this: %s", all[0].Blocked))
+	}
 	return err
 }
 

@@ -197,8 +197,15 @@ func printLocalEvaluations(t *cli.Terminal, all []node.LocalEvaluation) {
 
 // printSpent says what private jobs have cost, and what that figure does not cover.
 func printSpent(t *cli.Terminal, p *node.Spent) {
-	fmt.Fprintf(t.Out, "has spent epsilon %.2f at delta %v in %s", p.Epsilon, p.Delta,
-		format.Count(p.Jobs, "private job"))
+	if p.Standing != nil && slices.ContainsFunc(p.Standing.Holds, isLost) {
+		fmt.Fprint(t.Out, "has spent an unknown epsilon")
+		if p.Epsilon > 0 {
+			fmt.Fprintf(t.Out, ", at least %.2f at delta %v", p.Epsilon, p.Delta)
+		}
+	} else {
+		fmt.Fprintf(t.Out, "has spent epsilon %.2f at delta %v in %s", p.Epsilon, p.Delta,
+			format.Count(p.Jobs, "private job"))
+	}
 	if p.HonestPeers > 0 {
 		fmt.Fprintf(t.Out, ", and %.2f if its pinned peers are honest", p.HonestPeers)
 	}
@@ -225,3 +232,5 @@ func printSpent(t *cli.Terminal, p *node.Spent) {
 	}
 	view.WarnIfWeak(t.Err, p.Epsilon, p.Delta)
 }
+
+func isLost(h node.Hold) bool { return h.Lost }
