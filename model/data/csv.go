@@ -44,6 +44,8 @@ type CSV struct {
 	Encoding string `json:",omitempty"`
 	// the name of a workbook's sheet; empty if only one visible sheet has values
 	Sheet string `json:",omitempty"`
+	// the file is right, whatever speaks against it
+	AsIs bool `json:",omitempty"`
 	// rows may lack their label, which is then NaN, and the file its column
 	Unlabelled bool `json:"-"`
 	// limits the memory and temporary files of Parquet files, workbooks and images; may be nil

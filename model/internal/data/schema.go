@@ -101,6 +101,10 @@ type Column struct {
 	Key bool `json:"key,omitempty"`
 	// image: the same as Schema.Image
 	Shape []int `json:"shape,omitempty"`
+	// other names that files have for the column
+	Aliases []string `json:"aliases,omitempty"`
+	// time: the zone, or an offset such as +08:00, in which hour, weekday and month are taken
+	Zone string `json:"zone,omitempty"`
 }
 
 // Schema describes the rows of one data set.
@@ -114,6 +118,8 @@ type Schema struct {
 	Ignore []string `json:"ignore,omitempty"` // columns in files that are not read
 	// height, width and perhaps channels, if rows are images; nil otherwise
 	Image []int `json:"image,omitempty"`
+	// whether a table takes new categories and wider ranges from the rows that it gets
+	Grow bool `json:"grow,omitempty"`
 
 	view view // see WithInputs
 }
