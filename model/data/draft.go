@@ -131,8 +131,8 @@ func (d *drafting) draft() (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &Draft{Schema: &Schema{Name: d.title(), Unit: "row", Label: label.name}, Rows: d.rows,
-		Skipped: d.skipped, How: d.how, Notes: map[string]string{}}
+	out := &Draft{Schema: &Schema{Name: d.title(), Unit: "row", Label: label.name, Grow: true},
+		Rows: d.rows, Skipped: d.skipped, How: d.how, Notes: map[string]string{}}
 	for _, o := range d.columns {
 		if o != label && d.want.Label == "" && o.couldBePredicted(d.rows) {
 			out.Labels = append(out.Labels, o.name)

@@ -62,7 +62,7 @@ func otherColumn(own, want *data.Column, who string) string {
 	for i := range a.NumField() {
 		key, _, _ := strings.Cut(a.Type().Field(i).Tag.Get("json"), ",")
 		mayGrow := key == "min" || key == "max" || key == "categories" || key == "key" && own.Key ||
-			key == "required" && own.Owner
+			key == "required" && own.Owner || key == "aliases" || key == "zone"
 		if !mayGrow && !reflect.DeepEqual(a.Field(i).Interface(), b.Field(i).Interface()) {
 			return fmt.Sprintf("has %s %v, the %s wants %v", key, a.Field(i), who, b.Field(i))
 		}

@@ -13,6 +13,7 @@ func (s *Schema) Complete() {
 		c := &s.Columns[i]
 		c.Name, c.Of, c.By = Composed(c.Name), Composed(c.Of), Composed(c.By)
 		composeAll(c.Categories)
+		composeAll(c.Aliases)
 		c.complete()
 	}
 	s.completeImage()

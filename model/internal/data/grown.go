@@ -10,7 +10,8 @@ import (
 // the values of new columns. In the other direction, Terms converts rows to an older schema.
 
 // Covers reports whether the schema is a grown form of the older one: it has all values of that
-// one, may have more keys and owners, and is otherwise equal. What the two ignore does not matter.
+// one, may have more keys and owners, and is otherwise equal. What the two ignore does not matter,
+// nor do Grow, aliases and zones.
 func (s *Schema) Covers(older *Schema) bool {
 	if s.Name != older.Name || s.Unit != older.Unit || s.Label != older.Label ||
 		!slices.Equal(s.Image, older.Image) || s.ownColumns() != older.ownColumns() {
@@ -56,18 +57,19 @@ func (c *Column) Covers(older *Column) bool {
 		grown.Min, grown.Max = c.Min, c.Max
 	}
 	return slices.Equal(c.Categories, grown.Categories) &&
-		reflect.DeepEqual(withoutWords(*c), withoutWords(grown))
+		reflect.DeepEqual(essence(*c), essence(grown))
 }
 
 // same reports whether two columns are equal, whether or not they are keys.
 func (c *Column) same(other *Column) bool {
-	a, b := withoutWords(*c), withoutWords(*other)
+	a, b := essence(*c), essence(*other)
 	a.Key = b.Key
 	return slices.Equal(c.Categories, other.Categories) && reflect.DeepEqual(a, b)
 }
 
-func withoutWords(c Column) Column {
-	c.Categories = nil
+// essence returns the column without its words, and without what only says how to read a file.
+func essence(c Column) Column {
+	c.Categories, c.Aliases, c.Zone = nil, nil, ""
 	return c
 }
 
@@ -118,12 +120,18 @@ func (s *Schema) After(older *Schema) *Schema {
 }
 
 // SameInputs reports whether a model of one schema is also a model of the other: they differ only
-// in keys, owners and what they ignore.
+// in keys, owners, Grow, aliases, zones and what they ignore.
 func SameInputs(a, b *Schema) bool {
 	own := func(s *Schema) *Schema {
 		s = s.WithoutKeys()
-		return &Schema{Name: s.Name, Unit: s.Unit, Label: s.Label, Image: s.Image,
-			Columns: slices.DeleteFunc(slices.Clone(s.Columns), func(c Column) bool { return c.Owner })}
+		out := &Schema{Name: s.Name, Unit: s.Unit, Label: s.Label, Image: s.Image}
+		for _, c := range s.Columns {
+			c.Zone = ""
+			if !c.Owner {
+				out.Columns = append(out.Columns, c)
+			}
+		}
+		return out
 	}
 	return a.view == b.view && own(a).Digest() == own(b).Digest()
 }

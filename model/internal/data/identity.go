@@ -104,15 +104,17 @@ func (s *Schema) Keyed() bool {
 }
 
 // WithoutKeys returns the schema as jobs and models have it. Columns that are only keys move to
-// Ignore, and others lose their mark. It returns s itself if s has no key.
+// Ignore, and others lose their mark. Grow and aliases, which concern only tables, are left out
+// too. It returns s itself if s has none of these.
 func (s *Schema) WithoutKeys() *Schema {
-	if !s.Keyed() {
+	if !s.Keyed() && !s.Grow && !s.hasAliases() {
 		return s
 	}
 	out := *s
-	out.Columns, out.Ignore = nil, slices.Clone(s.Ignore)
+	out.Columns, out.Ignore, out.Grow = nil, slices.Clone(s.Ignore), false
 	for _, c := range s.Columns {
-		switch c.Key = false; {
+		c.Key, c.Aliases = false, nil
+		switch {
 		case c.Kind != Key:
 			out.Columns = append(out.Columns, c)
 		case !slices.Contains(out.Ignore, c.Name):

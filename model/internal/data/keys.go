@@ -11,10 +11,10 @@ import (
 
 // schemaKeys lists the keys of a schema and its columns in their exact form.
 var schemaKeys = []string{
-	"name", "columns", "label", "unit", "ignore", "image",
+	"name", "columns", "label", "unit", "ignore", "image", "grow",
 	"kind", "min", "max", "categories", "longTail", "required",
 	"length", "buckets", "words", "characters", "seed", "hashed", "of", "by", "part",
-	"owner", "open", "key", "shape",
+	"owner", "open", "key", "shape", "aliases", "zone",
 }
 
 // checkKeys returns an error for JSON that encoding/json would silently accept: keys in the wrong

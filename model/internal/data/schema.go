@@ -165,6 +165,9 @@ func (s *Schema) Validate() error {
 			return columnError(i, fmt.Errorf("schema %s: column %s: %w", s.Name, c.Name, err))
 		}
 	}
+	if err := s.checkAliases(); err != nil {
+		return err
+	}
 	if s.column(s.Label) < 0 {
 		return setting.At("label", fmt.Errorf("schema %s: label %q is not one of its columns", s.Name, s.Label))
 	}
@@ -284,6 +287,7 @@ func (c *Column) checkFields() error {
 		{c.Shape != nil, "shape", []Kind{Image}},
 		{c.Open, "open", []Kind{Category}},
 		{c.Part != "", "part", []Kind{Category}},
+		{c.Zone != "", "zone", []Kind{Time}},
 		{c.Part == "" && (c.Of != "" || c.By != ""), "of and by", []Kind{Sequence}},
 	} {
 		if f.set && !slices.Contains(f.belong, c.Kind) {
@@ -315,13 +319,16 @@ func (s *Schema) column(name string) int {
 	return -1
 }
 
-// field returns the index of the column that a file's field or key names, or -1.
+// field returns the index of the column that a file's field or key names, by its name or by an
+// alias, or -1.
 func (s *Schema) field(name string) int {
-	if i := s.column(name); i >= 0 || plainText(name) {
+	if i := s.column(name); i >= 0 {
 		return i
 	}
+	name = Composed(name)
+	meant := func(own string) bool { return sameWord(own, name) }
 	for i := range s.Columns {
-		if sameWord(s.Columns[i].Name, Composed(name)) {
+		if c := &s.Columns[i]; meant(c.Name) || slices.ContainsFunc(c.Aliases, meant) {
 			return i
 		}
 	}

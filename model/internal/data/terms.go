@@ -45,7 +45,8 @@ func NewTerms(from, to *Schema) *Terms {
 // alike reports whether the values of two columns can be converted into each other.
 func (c *Column) alike(other *Column) bool {
 	meaning := func(c Column) Column {
-		c.Categories, c.Required, c.LongTail, c.Key = nil, false, false, false
+		c = essence(c)
+		c.Required, c.LongTail, c.Key = false, false, false
 		if !c.Hashed { // hashes depend on the range
 			c.Min, c.Max = 0, 0
 		}

@@ -93,6 +93,9 @@ func draftText(d *data.Draft, file string) ([]byte, error) {
 	w.line("name: ", s.Name, "")
 	w.line("unit: ", s.Unit, "what a row is about, such as a visit")
 	w.line("label: ", s.Label, otherLabels(d.Labels))
+	if s.Grow {
+		w.line("grow: ", true, "a table takes new categories and wider ranges; they stay on its node")
+	}
 	if len(d.Ignored) > 0 {
 		w.line("ignore:", nil, "")
 	}

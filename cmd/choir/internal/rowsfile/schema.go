@@ -26,7 +26,8 @@ func withoutDerived(c data.Column) data.Column {
 	return c
 }
 
-// ReadSchema reads a schema file for a job or a model. These know nothing of keys.
+// ReadSchema reads a schema file for a job or a model. These know nothing of keys, of grow and of
+// aliases.
 func ReadSchema(path string) (*data.Schema, error) {
 	s, err := ReadTableSchema(path)
 	if err != nil {
@@ -51,6 +52,11 @@ func ReadTableSchema(path string) (*data.Schema, error) {
 // ColumnValues describes the values of a column.
 func ColumnValues(c *data.Column) string {
 	switch {
+	case len(c.Aliases) > 0:
+		plain := *c
+		plain.Aliases = nil
+		return strings.TrimPrefix(ColumnValues(&plain)+"; also named "+strings.Join(c.Aliases, ", "),
+			"; ")
 	case c.Kind == data.Key:
 		return "texts that identify the row"
 	case c.Key:
@@ -59,6 +65,8 @@ func ColumnValues(c *data.Column) string {
 		return strings.TrimPrefix(ColumnValues(&plain)+"; part of the key", "; ")
 	case c.Hashed:
 		return fmt.Sprintf("texts, hashed to %.0f to %.0f", c.Min, c.Max)
+	case c.Zone != "":
+		return "zone " + c.Zone
 	case c.Part != "":
 		return fmt.Sprintf("%s of %s", c.Part, c.Of)
 	case c.Kind == data.ID && len(c.Categories) > 0:

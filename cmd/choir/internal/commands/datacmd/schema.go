@@ -81,6 +81,9 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	fmt.Fprintf(t.Out, "schema %s: a row is a %s; %s is predicted; digest %x\n", schema.Name,
 		schema.Unit, schema.Label, schema.Digest())
+	if schema.Grow {
+		fmt.Fprintln(t.Out, "it grows: values that came with rows may be personal; do not share them unread")
+	}
 	tab := cli.NewTable("COLUMN", "KIND", "VALUES", "REQUIRED")
 	pixels := schema.Image != nil &&
 		!slices.ContainsFunc(schema.Columns, func(c data.Column) bool { return c.Kind == data.Image })
