@@ -46,12 +46,18 @@ type CSV struct {
 	Sheet string `json:",omitempty"`
 	// the file is right, whatever speaks against it
 	AsIs bool `json:",omitempty"`
+	// The file is its reader's own, and may unpack to any size that memory and disk allow. Others
+	// may unpack to 16 MiB, or to 200 times their size.
+	Own bool `json:"-"`
 	// rows may lack their label, which is then NaN, and the file its column
 	Unlabelled bool `json:"-"`
 	// limits the memory and temporary files of Parquet files, workbooks and images; may be nil
 	Room *Room `json:"-"`
 	// is set before each row is passed on: whether its time is Zoneless, and Zone is empty; may be nil
 	Zoneless *bool `json:"-"`
+	// is set for a folder of Parquet parts, whose lines count on through all of them: it returns the
+	// part that holds a line, and the line in it; may be nil
+	Place *func(line int) (part string, own int) `json:"-"`
 
 	// Bad receives every bad row, with all that is wrong in it. The file is then read to the end
 	// before it is rejected for its bad rows. May be nil.
@@ -140,6 +146,7 @@ func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
 		return nil, err
 	}
 	f := &csvFile{reading: newReading(name, s, c), table: t}
+	f.parts = t.parts()
 	// spreadsheets use ; if numbers have a decimal comma, and may then put points between thousands
 	f.fields.doubting = t.comma == ';'
 	respell(t.header, s)
@@ -163,15 +170,13 @@ func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
 // next reads one row. After a BadRow the file can be read further; any other error is final.
 func (f *csvFile) next() (line int, row Row, err error) {
 	line, texts, err := f.table.next()
+	if errors.Is(err, io.EOF) {
+		err = cmp.Or(f.flaw(), err)
+	}
 	if err != nil {
 		return line, nil, err
 	}
 	row = f.empty()
-	for _, i := range f.table.rounded() {
-		if err := f.roundedID(i, texts[i]); err != nil {
-			return line, row, f.bad(line, err)
-		}
-	}
 	for i, text := range texts {
 		if k := f.columns[i]; k >= 0 {
 			err = f.setText(row, k, text)
@@ -183,16 +188,6 @@ func (f *csvFile) next() (line int, row Row, err error) {
 		}
 	}
 	return line, row, f.bad(line, err)
-}
-
-// roundedID returns an error if a field that has lost digits is an id, since it may equal another.
-func (f *csvFile) roundedID(i int, text string) error {
-	k := f.columns[i]
-	if k < 0 || f.schema.Columns[k].Kind == Numeric || f.schema.Columns[k].Kind == Time {
-		return nil
-	}
-	return fmt.Errorf("column %s: %s is stored as a floating-point number, and has lost its last "+
-		"digits; export long ids as texts", f.schema.Columns[k].Name, core.Quoted(text))
 }
 
 // respell corrects the names in a header that differ from the schema's only in case.
@@ -278,7 +273,7 @@ func unknownColumns(s *Schema, names []string, found int) error {
 // Decompress returns the content of r, decompressed if it is gzip. The first two bytes tell.
 // Reading fails once the content exceeds both 16 MiB and 200 times the bytes that it came from.
 func Decompress(r io.Reader) (io.Reader, error) {
-	in, err := withoutGzip(r)
+	in, err := withoutGzip(r, false)
 	if err != nil {
 		return nil, err
 	}

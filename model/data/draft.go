@@ -277,18 +277,19 @@ func (d *drafting) readTable(r io.Reader) error {
 		func(o *observed) bool { return o.name == "" })
 	return d.each(func() (int, Row, error) {
 		line, fields, err := t.next()
+		if errors.Is(err, io.EOF) {
+			t.describeCells(columns)
+		}
 		if err != nil {
 			return line, nil, err
-		}
-		for _, i := range t.rounded() {
-			columns[i].rounded = true
 		}
 		for i, text := range fields {
 			if columns[i].name == "" {
 				continue
 			}
 			if err := columns[i].see(text); err != nil {
-				return line, nil, fmt.Errorf("%s:%d: column %s: %w", d.name, line, columns[i].name, err)
+				name, own := t.place(line)
+				return line, nil, fmt.Errorf("%s:%d: column %s: %w", name, own, columns[i].name, err)
 			}
 		}
 		return line, nil, nil

@@ -8,31 +8,32 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"choir.example/internal/imagefile"
+	"choir.example/model/internal/parquet"
 )
 
-// Open opens a file of rows for Format.Read with c. If the schema has an ImageInput, Open changes c
-// so that the file can name PNG and JPEG files by paths, which may not leave its folder.
+// Open opens a file of rows for Format.Read with c, and marks it as Own. If the schema has an
+// ImageInput, Open changes c so that the file can name PNG and JPEG files by paths, which may not
+// leave its folder.
 //
-// For such a schema, name may also be a folder with a subfolder of images for each value of the
+// name may also be a folder of Parquet files, as Spark and pandas write it. Open returns them as
+// one file, in which subfolders such as shop=a give columns.
+//
+// For a schema of images, name may be a folder with a subfolder of images for each value of the
 // label, like torchvision's ImageFolder. Open then returns CSV that lists them. A column that is
 // only a key gets each image's path.
 func (c *CSV) Open(name string, s *Schema) (io.ReadSeekCloser, error) {
-	info, err := os.Stat(name)
-	switch {
-	case err == nil && info.IsDir() && s.ImageInput() == "":
-		return nil, fmt.Errorf("%s is a directory; for a folder of images, the schema needs "+
-			"their size, such as image: [224, 224, 3]", name)
-	case err == nil && info.IsDir():
-		c.images, c.Separator, c.Encoding = os.DirFS(name), ',', EncodingUTF8
-		list, err := listImages(c.images, s)
+	c.Own = true
+	if info, err := os.Stat(name); err == nil && info.IsDir() {
+		folder, err := c.openFolder(name, s)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
-		return listing{bytes.NewReader(list)}, nil
+		return folder, nil
 	}
 	file, err := os.Open(name)
 	if err != nil {
@@ -42,6 +43,27 @@ func (c *CSV) Open(name string, s *Schema) (io.ReadSeekCloser, error) {
 		c.images = within(filepath.Dir(name))
 	}
 	return file, nil
+}
+
+func (c *CSV) openFolder(name string, s *Schema) (io.ReadSeekCloser, error) {
+	dir, wantsImages := os.DirFS(name), s.ImageInput() != ""
+	if wantsImages && imagefile.AnyIn(dir) {
+		c.images, c.Separator, c.Encoding = dir, ',', EncodingUTF8
+		list, err := listImages(dir, s)
+		return listing{bytes.NewReader(list)}, err
+	}
+	parts, err := parquet.OpenFolder(name)
+	switch {
+	case !errors.Is(err, parquet.ErrNoParts):
+		return parts, err
+	case wantsImages:
+		return nil, errors.New("there are no PNG or JPEG files in its subfolders")
+	case imagefile.AnyIn(dir):
+		return nil, errors.New("it is a folder of images, and the schema needs their size, " +
+			"such as image: [224, 224, 3]")
+	}
+	return nil, errors.New("the folder has neither Parquet files nor images; " +
+		"give other files one by one")
 }
 
 type listing struct{ io.ReadSeeker }
@@ -74,7 +96,7 @@ func listImages(dir fs.FS, s *Schema) ([]byte, error) {
 		}
 	}
 	rows := [][]string{header}
-	err := eachImage(dir, ".", func(name string) error {
+	err := imagefile.Each(dir, func(name string) error {
 		class, _, inside := strings.Cut(name, "/")
 		if !inside {
 			return fmt.Errorf("%s has no label; put each image into a subfolder that is named after its "+
@@ -84,42 +106,10 @@ func listImages(dir fs.FS, s *Schema) ([]byte, error) {
 		row[1], rows = class, append(rows, row)
 		return nil
 	})
-	if err == nil && len(rows) == 1 {
-		err = errors.New("there are no PNG or JPEG files in its subfolders")
-	}
 	if err != nil {
 		return nil, err
 	}
 	var list bytes.Buffer
 	err = csv.NewWriter(&list).WriteAll(rows)
 	return list.Bytes(), err
-}
-
-// imageEndings include formats that cannot be read, so that no image is left out in silence.
-var imageEndings = strings.Fields(".png .jpg .jpeg .jpe .jfif " +
-	".heic .heif .webp .avif .gif .bmp .tif .tiff .ppm .pgm .jxl .jp2 .dcm")
-
-// eachImage calls do for the images below a folder. It skips hidden names, and follows links.
-func eachImage(dir fs.FS, folder string, do func(name string) error) error {
-	const deepest = 16
-	if strings.Count(folder, "/") > deepest {
-		return fmt.Errorf("%s lies too deep; does a link lead in a circle?", folder)
-	}
-	entries, err := fs.ReadDir(dir, folder)
-	for i := 0; i < len(entries) && err == nil; i++ {
-		e := entries[i]
-		name, isDir := path.Join(folder, e.Name()), e.IsDir()
-		if e.Type()&fs.ModeSymlink != 0 {
-			info, err := fs.Stat(dir, name)
-			isDir = err == nil && info.IsDir()
-		}
-		switch {
-		case strings.HasPrefix(e.Name(), "."):
-		case isDir:
-			err = eachImage(dir, name, do)
-		case slices.Contains(imageEndings, strings.ToLower(path.Ext(name))):
-			err = do(name)
-		}
-	}
-	return err
 }

@@ -120,7 +120,7 @@ type idxFile struct {
 }
 
 func openIDX(name string, r io.Reader, magic uint32, dimensions int) (*idxFile, error) {
-	plain, err := Decompress(r)
+	plain, err := withoutGzip(r, true)
 	if err != nil {
 		return nil, fmt.Errorf("read IDX %s: %w", name, err)
 	}

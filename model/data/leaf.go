@@ -63,7 +63,7 @@ func readLEAF(path string) (*leafFile, error) {
 		return nil, err
 	}
 	defer file.Close()
-	plain, err := Decompress(file)
+	plain, err := withoutGzip(file, true)
 	if err != nil {
 		return nil, err
 	}

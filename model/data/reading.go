@@ -82,6 +82,7 @@ type reading struct {
 	name    string
 	schema  *Schema
 	places  []int
+	parts   parts
 	label   int // index of the label's column
 	most    int // number of bad rows that may be left out
 	fields  fields
@@ -108,7 +109,8 @@ func (f *reading) rows(
 			*zoneless = held[&row[0]]
 		}
 		if err := each(line, row); err != nil {
-			return fmt.Errorf("%s:%d: %w", f.name, line, err)
+			name, line := f.parts.place(f.name, line)
+			return fmt.Errorf("%s:%d: %w", name, line, err)
 		}
 		return nil
 	}
@@ -271,7 +273,8 @@ var ErrMissingColumn = errors.New("the file lacks a column of the schema")
 type BadRow struct {
 	Err error // where and why; not nil
 
-	Line int // line on which the row begins; 0 if unknown
+	Line int    // line on which the row begins; 0 if unknown
+	Part string // the file in a folder of Parquet parts that has this line; otherwise empty
 
 	faults *[]Fault // a pointer, so that a BadRow is comparable
 }
@@ -301,7 +304,7 @@ func newBadRow(name string, line int, faults ...Fault) *BadRow {
 	if column := faults[0].Column; column != "" {
 		err = fmt.Errorf("column %s: %w", column, err)
 	}
-	return &BadRow{fmt.Errorf("%s:%d: %w", name, line, err), line, &faults}
+	return &BadRow{Err: fmt.Errorf("%s:%d: %w", name, line, err), Line: line, faults: &faults}
 }
 
 // Error is the text of Err.
@@ -320,7 +323,7 @@ func (f *reading) bad(line int, err error) error {
 	if len(faults) == 0 {
 		return nil
 	}
-	return newBadRow(f.name, line, faults...)
+	return f.parts.badRow(f.name, line, faults)
 }
 
 // tooMany adds to the error of a bad row that others were left out before.

@@ -114,7 +114,7 @@ func readEither(dir, name string, read func(path string, r io.Reader) error) err
 		return fmt.Errorf("open data: %w", err)
 	}
 	defer f.Close()
-	plain, err := Decompress(f)
+	plain, err := withoutGzip(f, true)
 	if err == nil {
 		err = read(path, plain)
 	}

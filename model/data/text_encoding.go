@@ -40,7 +40,7 @@ type unpacked struct {
 	gzip *grid.Gzip // nil if it had none
 }
 
-func withoutGzip(r io.Reader) (*unpacked, error) {
+func withoutGzip(r io.Reader, own bool) (*unpacked, error) {
 	in := &unpacked{Reader: bufio.NewReaderSize(r, readAhead)}
 	magic, err := in.Peek(2)
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -49,7 +49,7 @@ func withoutGzip(r io.Reader) (*unpacked, error) {
 	if !bytes.Equal(magic, []byte{0x1F, 0x8B}) {
 		return in, nil
 	}
-	if in.gzip, err = grid.NewGzip(in.Reader); err != nil {
+	if in.gzip, err = grid.NewGzip(in.Reader, own); err != nil {
 		return nil, err
 	}
 	in.Reader = bufio.NewReaderSize(in.gzip, readAhead)
@@ -59,7 +59,7 @@ func withoutGzip(r io.Reader) (*unpacked, error) {
 // unpack checks the settings, and returns a file that is not empty with its first bytes.
 func (c CSV) unpack(r io.Reader, name string) (in *unpacked, head []byte, err error) {
 	if err = c.Check(); err == nil {
-		in, err = withoutGzip(r)
+		in, err = withoutGzip(r, c.Own)
 	}
 	if err == nil {
 		head, err = in.Peek(readAhead) // an error recurs when the text is read
@@ -139,7 +139,7 @@ func (d strictDecoder) Transform(dst, src []byte, atEOF bool) (written, read int
 func beginning(r io.Reader) (string, io.Reader) {
 	whole := bufio.NewReaderSize(r, readAhead)
 	head, _ := whole.Peek(readAhead)
-	text, err := CSV{}.plain(bytes.NewReader(head), "")
+	text, err := CSV{Own: true}.plain(bytes.NewReader(head), "")
 	if err != nil {
 		return "", whole // the error recurs when the file is read
 	}
@@ -193,7 +193,7 @@ func hasMark16(head []byte) bool {
 // suggest; empty if that is UTF-8 or unknown.
 func encodingIn(r io.Reader) string {
 	seen := &clues{}
-	text, err := CSV{Encoding: EncodingUTF8, clues: seen}.plain(r, "")
+	text, err := CSV{Encoding: EncodingUTF8, Own: true, clues: seen}.plain(r, "")
 	for err == nil && len(seen.lines) < enoughClues {
 		_, err = text.Discard(readAhead)
 	}

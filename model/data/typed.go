@@ -26,18 +26,20 @@ type typedRows struct {
 	from interface {
 		Next() (line int, cells []grid.Cell, err error)
 	}
-	columns   []parquet.Column // nil for a workbook
+	parts     *parquet.Table   // nil for a workbook
+	columns   []parquet.Column // of the parts
 	allowance grid.Allowance
 	comma     bool // whether texts have a decimal comma, which numbers then get too
 	ahead     []typedRow
 	last      typedRow
 	closers   []func()
+	marks     []marks // by field, of the rows below the header
 }
 
 type typedRow struct {
-	line    int
-	fields  []string
-	rounded []int // indexes of the fields that have lost digits
+	line   int
+	fields []string
+	marked []markedCell // its long numbers and formulas
 }
 
 func isTyped(head []byte) bool { return parquet.Is(head) || xlsx.Is(head) }
@@ -92,6 +94,9 @@ func (c CSV) room() Room { return *cmp.Or(c.Room, &Room{}) }
 // openTyped is openTable for a Parquet file or a workbook. packed is its size as it was given.
 func (c CSV) openTyped(in *io.SectionReader, packed int64, name string, s *Schema) (*table, error) {
 	file := grid.File{SectionReader: in, Allowance: grid.Allow(packed), Room: c.room()}
+	if c.Own {
+		file.Allowance = grid.Unlimited
+	}
 	t := &table{name: name, last: 1, typed: &typedRows{name: name, allowance: file.Allowance,
 		comma: c.DecimalComma || c.Numbers == NumbersComma || c.Numbers == NumbersGroupedByPoint}}
 	head := make([]byte, 8)
@@ -109,24 +114,31 @@ func (c CSV) openTyped(in *io.SectionReader, packed int64, name string, s *Schem
 
 func (c CSV) openParquet(t *table, file grid.File, s *Schema) error {
 	zone, _ := parseZone(c.Zone) // Check reports the error
-	r, err := parquet.Open(file, zone)
+	r, err := parquet.OpenTable(file, zone)
 	if err != nil {
 		return t.typed.wrong(err)
 	}
-	t.typed.from, t.typed.columns = r, r.Columns
+	t.typed.from, t.typed.parts, t.typed.columns = r, r, r.Columns
+	if c.Place != nil && r.Folder {
+		*c.Place = r.Place
+	}
 	var header []string
 	for _, column := range r.Columns {
 		header = append(header, column.Name)
 	}
 	t.setHeader(header)
-	if s != nil {
-		respell(t.header, s)
+	if s == nil {
+		return t.typed.readAhead()
 	}
+	respell(t.header, s)
 	for i, name := range t.header {
-		switch column := &r.Columns[i]; {
-		case s == nil:
+		switch column, k := &r.Columns[i], core.FieldIndex(s, name); {
 		case slices.Contains(s.Ignore, name):
 			column.Skip = !strings.EqualFold(name, core.Composed(c.wanted))
+		case k < 0 && s.Grow: // a further column
+		case k >= 0 && column.AbsentFrom != "" && (s.Columns[k].Key || s.Columns[k].Owner):
+			return t.typed.wrong(fmt.Errorf("part %.200q lacks column %s, which tells rows or their "+
+				"owners apart; write the part again with it", column.AbsentFrom, core.Quoted(name)))
 		case column.Unreadable != "":
 			return t.typed.wrong(fmt.Errorf("column %s holds %s; list it under ignore in the schema, "+
 				"or export the file without it", core.Quoted(name), column.Unreadable))
@@ -191,6 +203,7 @@ func (r *typedRows) next(width int) (line int, fields []string, err error) {
 		return 0, nil, r.wrong(err)
 	}
 	r.last.pad(width)
+	r.mark(&r.last)
 	return r.last.line, r.last.fields, nil
 }
 
@@ -203,14 +216,14 @@ func (r *typedRows) read(row *typedRow) error {
 	if errors.Is(err, io.EOF) {
 		return io.EOF
 	}
-	*row = typedRow{line, row.fields[:0], row.rounded[:0]}
+	*row = typedRow{line, row.fields[:0], row.marked[:0]}
 	bytes := len(cells)
 	for i, cell := range cells {
 		if cell.Number && r.comma {
 			cell.Text = strings.Replace(cell.Text, ".", ",", 1)
 		}
-		if cell.Rounded {
-			row.rounded = append(row.rounded, i)
+		if cell.LostAt != 0 || cell.Shows != 0 || cell.Formula != 0 {
+			row.marked = append(row.marked, markedCell{i, cell})
 		}
 		row.fields, bytes = append(row.fields, cell.Text), bytes+len(cell.Text)
 	}
@@ -224,12 +237,12 @@ func (r *typedRows) wrong(err error) error {
 	return errkind.Of(fmt.Errorf("%s: %w", r.name, err), ErrOtherFile)
 }
 
-// rounded returns the indexes of the last row's numbers that have lost digits.
-func (t *table) rounded() []int {
-	if t.typed == nil {
-		return nil
+// zoneOf returns the time zone that the file notes for a field; empty for none, and for UTC.
+func (t *table) zoneOf(field int) string {
+	if t.typed == nil || field >= len(t.typed.columns) {
+		return ""
 	}
-	return t.typed.last.rounded
+	return t.typed.columns[field].Zone
 }
 
 // describe tells a draft what the file itself says about its columns.

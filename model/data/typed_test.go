@@ -146,7 +146,7 @@ func TestTypedFilesRefused(t *testing.T) {
 			`no sheet "April"; --sheet takes "Rounded"`},
 		{sample(t, "sheets.xlsx"), ids, CSV{Sheet: "Rounded"}, "f:2: column id: "},
 		{sample(t, "sheets.xlsx"), ids, CSV{Sheet: "Formula"},
-			"row 2: column 1: its formula was never"},
+			"f:2: column id: its formula was never"},
 		{sample(t, "report.xlsx"), ids, CSV{Sheet: "Empty"}, "the sheet is empty"},
 		{sample(t, "report.xlsx"), ids, CSV{}, `f:3: columns ["day", "clock", `},
 		{sample(t, "report.xlsx")[:3000], ids, CSV{}, "damaged or incomplete"},

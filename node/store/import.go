@@ -101,6 +101,7 @@ func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, 
 		return s.alreadyImported(old, src, err)
 	}
 	s.watchZones(&src)
+	src.CSV.Own, src.CSV.Place = true, new(func(int) (string, int))
 	in := newInput(ctx, r, &src, 0)
 	done, err := s.load(ctx, src, func(add rowAdder) (data.Skipped, error) {
 		skipped, err := s.readRows(in, s.Schema(), add)
@@ -233,6 +234,7 @@ func (s *Store) beginImport(src Source) (*importWriter, error) {
 		file: stagedRows{to: c.newImport(src.Name, shares)}}
 	if c.schema.Keyed() {
 		f.keyed, f.file.to.record.ByKey = c.newUpsert(src.Name), true
+		f.keyed.place = src.CSV.Place
 	}
 	return f, nil
 }

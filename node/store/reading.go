@@ -1,6 +1,7 @@
 package store
 
 import (
+	"fmt"
 	"path/filepath"
 
 	"choir.example/model/data"
@@ -19,4 +20,14 @@ func (s *Store) readRows(in *input, schema *data.Schema, add rowAdder) (data.Ski
 		}
 		return add(line, row)
 	})
+}
+
+// twoLines names two lines of a file, or of the parts of a folder.
+func twoLines(place *func(line int) (part string, own int), lines [2]uint64) string {
+	if place == nil || *place == nil {
+		return fmt.Sprintf("lines %d and %d", lines[0], lines[1])
+	}
+	a, inA := (*place)(int(lines[0]))
+	b, inB := (*place)(int(lines[1]))
+	return fmt.Sprintf("%s:%d and %s:%d", a, inA, b, inB)
 }

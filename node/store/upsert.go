@@ -39,6 +39,7 @@ type upsert struct {
 	// rising numbers.
 	row      func(n int) (data.Row, error)
 	replaced func(before, after data.Row, wasHidden bool) // may be nil
+	place    *func(line int) (part string, own int)       // see data.CSV; may be nil
 	onlyAdds bool                                         // stored rows count as unchanged
 
 	byKey     *sorter.Sorter // key and number, hash of the content, line
@@ -139,9 +140,9 @@ func (u *upsert) lookUp(known *sorter.Sorter) error {
 	if err != nil || repeats == 0 {
 		return err
 	}
-	return errkind.Of(fmt.Errorf("%s: lines %d and %d have the same key (%s), and %d of its rows repeat "+
+	return errkind.Of(fmt.Errorf("%s: %s have the same key (%s), and %d of its rows repeat "+
 		"a key; give key: true to a further column that tells such rows apart, or remove the copies",
-		u.name, lines[0], lines[1], strings.Join(u.index.Columns, ", "), repeats), ErrRepeatedKey)
+		u.name, twoLines(u.place, lines), strings.Join(u.index.Columns, ", "), repeats), ErrRepeatedKey)
 }
 
 // compare compares arriving rows with the block that got their keys. They are sorted by key.

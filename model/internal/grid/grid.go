@@ -10,10 +10,33 @@ import (
 
 // Cell is a value as a CSV file would have it. An empty text is a missing value.
 type Cell struct {
-	Text    string
-	Number  bool // a point in the text is a decimal point, whatever the file's texts use
-	Rounded bool // the number is so large that its last digits are lost
+	Text   string
+	Number bool // a point in the text is a decimal point, whatever the file's texts use
+	// A long number has lost its last digits if its writer had at most the precision LostAt. It
+	// shows that the writer had at least the precision Shows.
+	LostAt, Shows Precision
+	Formula       Formula
 }
+
+// Precision is how many digits of a number a program keeps. 0 says nothing.
+type Precision uint8
+
+// Precisions, in rising order.
+const (
+	Fifteen Precision = iota + 1 // digits, as Excel and LibreOffice keep
+	Double                       // those of a float64, as Python's writers keep
+	All
+)
+
+// Formula says what a workbook has saved of a formula's result. It is 0 for other cells.
+type Formula uint8
+
+// Kinds of Formula.
+const (
+	Calculated  Formula = iota + 1
+	NoResult            // the cell is empty
+	Placeholder         // it is 0, in a workbook that asks to be calculated when it is opened
+)
 
 // MaxRow is the largest number of bytes in a row.
 const MaxRow = 1 << 20
@@ -24,8 +47,11 @@ var ErrLongRow = fmt.Errorf("a row has more than %d bytes", MaxRow)
 // Float returns a number of so many bits in the fewest digits that identify it. NaN is missing.
 func Float(x float64, bits int) Cell {
 	exact := float64(1 << 53)
-	if bits == 32 {
+	switch bits {
+	case 32:
 		exact = 1 << 24
+	case 16:
+		exact, bits = 1<<11, 32
 	}
 	size, form := math.Abs(x), byte('f')
 	switch {
@@ -34,7 +60,11 @@ func Float(x float64, bits int) Cell {
 	case size >= 1e21, size > 0 && size < 1e-7:
 		form = 'e'
 	}
-	return Cell{strconv.FormatFloat(x, form, -1, bits), true, size >= exact}
+	cell := Cell{Text: strconv.FormatFloat(x, form, -1, bits), Number: true}
+	if size >= exact {
+		cell.LostAt = All
+	}
+	return cell
 }
 
 // Contain turns a library's panic about a damaged file into an error. It must be deferred.

@@ -7,10 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 )
 
-// A file may unpack to anyFile bytes, or to mostGrowth times its size. Tables grow 3 to 30 times,
-// and gzip's best is 1,030.
+// A file from somebody else may unpack to anyFile bytes, or to mostGrowth times its size. Most
+// tables grow 3 to 30 times, sorted ones far more, and gzip's best is 1,030.
 const (
 	anyFile    = 16 << 20
 	mostGrowth = 200
@@ -29,6 +30,9 @@ var (
 // Allowance is the number of bytes that a file may still unpack to.
 type Allowance int64
 
+// Unlimited is the allowance of a file that its owner gives. Memory and disk still bound it.
+const Unlimited Allowance = math.MaxInt64
+
 // Allow returns the allowance of a file of so many bytes.
 func Allow(size int64) Allowance { return Allowance(max(anyFile, mostGrowth*size)) }
 
@@ -46,21 +50,26 @@ type Gzip struct {
 	plain    *gzip.Reader
 	packed   counter
 	unpacked int64
+	own      bool
 }
 
 // NewGzip first tries what r has buffered, so that a bomb is refused before any row of it is read.
-func NewGzip(r *bufio.Reader) (*Gzip, error) {
+// An owner's own file has no limit.
+func NewGzip(r *bufio.Reader, own bool) (*Gzip, error) {
+	if own {
+		return newGzip(r, true)
+	}
 	head, _ := r.Peek(r.Size()) // an error recurs when the stream is read
-	if trial, err := newGzip(bytes.NewReader(head)); err == nil {
+	if trial, err := newGzip(bytes.NewReader(head), false); err == nil {
 		if _, err := io.Copy(io.Discard, trial); errors.Is(err, ErrUnpacks) {
 			return nil, err
 		}
 	}
-	return newGzip(r)
+	return newGzip(r, false)
 }
 
-func newGzip(r io.Reader) (z *Gzip, err error) {
-	z = &Gzip{packed: counter{r: r}}
+func newGzip(r io.Reader, own bool) (z *Gzip, err error) {
+	z = &Gzip{packed: counter{r: r}, own: own}
 	z.plain, err = gzip.NewReader(&z.packed)
 	return z, err
 }
@@ -69,7 +78,7 @@ func newGzip(r io.Reader) (z *Gzip, err error) {
 func (z *Gzip) Packed() int64 { return z.packed.bytes }
 
 func (z *Gzip) Read(b []byte) (int, error) {
-	if z.unpacked > int64(Allow(z.Packed())) {
+	if !z.own && z.unpacked > int64(Allow(z.Packed())) {
 		return 0, ErrUnpacks
 	}
 	n, err := z.plain.Read(b)

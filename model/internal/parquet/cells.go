@@ -33,6 +33,10 @@ func cellsOf(e *format.SchemaElement, zone *time.Location) func(value) grid.Cell
 		if l.Scale >= 0 && l.Scale <= mostDigits && e.TypeLength.V <= 32 {
 			return func(v value) grid.Cell { return decimal(v, whole, int(l.Scale)) }
 		}
+	case *format.Float16Type:
+		if e.Type.V == format.FixedLenByteArray && e.TypeLength.V == 2 {
+			return half
+		}
 	case *format.UUIDType:
 		if e.Type.V == format.FixedLenByteArray && e.TypeLength.V == 16 {
 			return uuid
@@ -146,6 +150,25 @@ func stored(t format.Type, zone *time.Location) func(value) grid.Cell {
 const withoutZone = "2006-01-02T15:04:05.999999999"
 
 func text(s string) grid.Cell { return grid.Cell{Text: s} }
+
+// half reads a float of 16 bits: a sign, 5 bits of exponent and 10 of fraction.
+func half(v value) grid.Cell {
+	bits := binary.LittleEndian.Uint16(v.b)
+	exponent, fraction := int(bits>>10&31), float64(bits&1023)
+	x := math.Ldexp(1024+fraction, exponent-25)
+	switch {
+	case exponent == 0:
+		x = math.Ldexp(fraction, -24)
+	case exponent == 31 && fraction == 0:
+		x = math.Inf(1)
+	case exponent == 31:
+		x = math.NaN()
+	}
+	if bits>>15 == 1 {
+		x = -x
+	}
+	return grid.Float(x, 16)
+}
 
 func uuid(v value) grid.Cell {
 	return text(fmt.Sprintf("%x-%x-%x-%x-%x", v.b[:4], v.b[4:6], v.b[6:8], v.b[8:10], v.b[10:]))

@@ -16,7 +16,7 @@ import (
 
 // chunk is a column of a row group. An entry is a value or the lack of one.
 type chunk struct {
-	r     *Reader
+	r     *reader
 	field *field
 	codec format.CompressionCodec
 	at    int64 // place of the next page
@@ -33,7 +33,7 @@ type chunk struct {
 	starts     []uint32 // their places, if their lengths vary
 }
 
-func (c *chunk) open(r *Reader, f *field, in *columnChunk) error {
+func (c *chunk) open(r *reader, f *field, in *columnChunk) error {
 	if in.Path != "" {
 		return errors.New("the file only lists other files; give those, one by one")
 	}
@@ -130,7 +130,7 @@ func (c *chunk) fill() error {
 		if err := c.r.resize(&c.r.packed, int(packed)); err != nil {
 			return err
 		}
-		if err := c.r.readAt(c.r.packed, c.at+length); err != nil {
+		if err := readAt(c.r.file, c.r.packed, c.at+length); err != nil {
 			return err
 		}
 		c.at += length + packed

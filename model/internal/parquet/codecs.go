@@ -3,9 +3,11 @@ package parquet
 import (
 	"bytes"
 	"compress/gzip"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"choir.example/model/internal/grid"
 
@@ -16,7 +18,7 @@ import (
 )
 
 // decompress fills page. It unpacks no more than that, whatever the packed bytes claim.
-func (r *Reader) decompress(codec format.CompressionCodec, packed, page []byte) (err error) {
+func (r *reader) decompress(codec format.CompressionCodec, packed, page []byte) (err error) {
 	if len(page) == 0 {
 		return nil
 	}
@@ -30,6 +32,8 @@ func (r *Reader) decompress(codec format.CompressionCodec, packed, page []byte) 
 		}
 	case format.Lz4Raw:
 		n, err = lz4.UncompressBlock(packed, page)
+	case format.Lz4:
+		n, err = oldLZ4(packed, page)
 	case format.Gzip:
 		n, err = gunzip(packed, page)
 	case format.Zstd:
@@ -41,6 +45,35 @@ func (r *Reader) decompress(codec format.CompressionCodec, packed, page []byte) 
 		return grid.ErrDamaged
 	}
 	return nil
+}
+
+// oldLZ4 reads the codec that LZ4_RAW has replaced. Hadoop puts lengths before its blocks, and
+// fastparquet writes one bare block. Only a trial tells them apart, as in Arrow's reader.
+func oldLZ4(packed, page []byte) (int, error) {
+	if hadoopLZ4(packed, page) {
+		return len(page), nil
+	}
+	return lz4.UncompressBlock(packed, page)
+}
+
+// hadoopLZ4 reports whether it could fill page. Each stretch has its unpacked length, and then
+// blocks with their packed lengths.
+func hadoopLZ4(packed, page []byte) bool {
+	for len(packed) >= 4 {
+		stretch, rest, err := cut(page, int64(binary.BigEndian.Uint32(packed)))
+		for packed = packed[4:]; err == nil && len(stretch) > 0 && len(packed) >= 4; {
+			var block []byte
+			var n int
+			if block, packed, err = cut(packed[4:], int64(binary.BigEndian.Uint32(packed))); err == nil {
+				n, err = lz4.UncompressBlock(block, slices.Clip(stretch))
+			}
+			stretch = stretch[max(n, 0):]
+		}
+		if page = rest; err != nil || len(stretch) > 0 {
+			return false
+		}
+	}
+	return len(packed) == 0 && len(page) == 0
 }
 
 func gunzip(packed, page []byte) (int, error) {
@@ -55,7 +88,7 @@ func gunzip(packed, page []byte) (int, error) {
 	return n, err
 }
 
-func (r *Reader) unzstd(packed, page []byte) (n int, err error) {
+func (r *reader) unzstd(packed, page []byte) (n int, err error) {
 	if r.zstd == nil { // without a stream it starts no goroutine, and needs no Close
 		r.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1),
 			zstd.WithDecodeAllCapLimit(true))

@@ -2,7 +2,6 @@ package parquet
 
 import (
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"io"
 
@@ -42,9 +41,9 @@ type columnChunk struct {
 }
 
 // readFooter reads the description at the end of the file.
-func (r *Reader) readFooter() error {
+func (r *reader) readFooter() error {
 	var end [8]byte // length and mark
-	if err := r.readAt(end[:], r.file.Size()-8); err != nil {
+	if err := readAt(r.file, end[:], r.file.Size()-8); err != nil {
 		return err
 	}
 	at := r.file.Size() - 8 - int64(binary.LittleEndian.Uint32(end[:]))
@@ -59,7 +58,7 @@ func (r *Reader) readFooter() error {
 }
 
 // decode reads a description at a place, and returns its length. It takes its memory.
-func (r *Reader) decode(at int64, into any) (length int64, err error) {
+func (r *reader) decode(at int64, into any) (length int64, err error) {
 	rest := io.NewSectionReader(r.file, at, r.file.Size()-at)
 	r.headers.Reset(rest)
 	in := &bounded{new(thrift.CompactProtocol).NewReader(r.headers), r, rest.Size(), []int32{1}}
@@ -78,7 +77,7 @@ const maxDepth = 64
 // bounded refuses lengths and depths for which there is no room. The decoder would allocate them.
 type bounded struct {
 	thriftReader
-	r       *Reader
+	r       *reader
 	bytes   int64   // up to the end of the file
 	structs []int32 // for each open level, how many structs have not ended
 }
@@ -130,24 +129,4 @@ func (b *bounded) ReadBytes() ([]byte, error) {
 func (b *bounded) ReadString() (string, error) {
 	text, err := b.ReadBytes()
 	return string(text), err
-}
-
-// pandasZones returns the time zones of columns, by name. Parquet itself has only UTC.
-func (f *footer) pandasZones() map[string]string {
-	var pandas struct {
-		Columns []struct {
-			Name     string `json:"field_name"`
-			Metadata struct{ Timezone string }
-		}
-	}
-	for _, n := range f.Notes {
-		if n.Key == "pandas" && len(n.Value) <= grid.MaxRow {
-			_ = json.Unmarshal([]byte(n.Value), &pandas) // the rows are right without it
-		}
-	}
-	zones := map[string]string{}
-	for _, c := range pandas.Columns {
-		zones[c.Name] = c.Metadata.Timezone
-	}
-	return zones
 }

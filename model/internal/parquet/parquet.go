@@ -1,6 +1,6 @@
-// Package parquet reads the rows of a Parquet file as texts, such as 1249.5, true and 2026-03-04.
-// It holds one page and the dictionary of each column. Lists of numbers have blanks between them;
-// other nested columns cannot be read.
+// Package parquet reads the rows of a Parquet file, or of a folder of them, as texts such as
+// 1249.5, true and 2026-03-04. It holds one page and the dictionary of each column. Lists of
+// numbers have blanks between them; other nested columns cannot be read.
 //
 // The file's description is decoded by parquet-go, and pages are decompressed by the usual
 // libraries. Pages are walked here, because parquet-go's reader allocates whatever a page claims
@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"choir.example/model/internal/grid"
@@ -30,11 +31,13 @@ type Column struct {
 	Name       string
 	List       bool
 	Unreadable string // what it holds, if that is not read; its cells are then empty
+	Zone       string // of its instants, if the file notes another one than UTC
+	AbsentFrom string // a part of the folder that has rows, and not this column
 	Skip       bool   // leave its cells empty, which saves its memory and time
 }
 
-// Reader reads a file's rows.
-type Reader struct {
+// reader reads the rows of one file.
+type reader struct {
 	Columns []Column
 
 	file    grid.File
@@ -51,22 +54,26 @@ type Reader struct {
 	zstd    *zstd.Decoder
 }
 
-// Open reads a file's description. Instants are shown in zone; if it is nil, in the zone that
-// pandas has noted, or else in UTC.
-func Open(file grid.File, zone *time.Location) (_ *Reader, err error) {
-	defer grid.Contain(&err)
-	r := &Reader{file: file, memory: file.Room.Bytes(), headers: bufio.NewReader(nil)}
+// open reads a file's description.
+func open(file grid.File, zone *time.Location) (_ *reader, err error) {
+	r := &reader{file: file, memory: file.Room.Bytes(), headers: bufio.NewReader(nil)}
 	if err := r.readFooter(); err != nil {
 		return nil, err
+	}
+	if r.footer.Rows == 0 && len(r.footer.Schema) == 1 { // no columns either
+		return r, nil
 	}
 	if r.fields, err = fieldsOf(r.footer.Schema); err != nil {
 		return nil, err
 	}
-	zones := r.footer.pandasZones()
+	zones := r.footer.zones(r.fields)
 	for i := range r.fields {
 		f := &r.fields[i]
-		r.Columns = append(r.Columns,
-			Column{Name: f.name, List: f.lists > 0, Unreadable: f.choose(zone, zones[f.name])})
+		c := Column{Name: f.name, List: f.lists > 0, Unreadable: f.choose(zone, zones[f.name])}
+		if !slices.Contains([]string{"UTC", "Etc/UTC", "+00:00", "Z"}, zones[f.name]) {
+			c.Zone = zones[f.name]
+		}
+		r.Columns = append(r.Columns, c)
 	}
 	r.chunks, r.cells = make([]chunk, len(r.fields)), make([]grid.Cell, len(r.fields))
 	return r, r.checkClaims()
@@ -74,7 +81,7 @@ func Open(file grid.File, zone *time.Location) (_ *Reader, err error) {
 
 // checkClaims refuses a file that says by itself that it unpacks beyond the limit. A value counts
 // as two bytes, its least in CSV.
-func (r *Reader) checkClaims() error {
+func (r *reader) checkClaims() error {
 	pages, values, cells, rows := r.file.Allowance, r.file.Allowance/2, r.file.Allowance/2, int64(0)
 	for _, g := range r.footer.Groups {
 		if g.Rows < 0 || len(g.Columns) != r.fields[len(r.fields)-1].end() {
@@ -97,10 +104,9 @@ func (r *Reader) checkClaims() error {
 	return nil
 }
 
-// Next returns the next row, or io.EOF. The first has line 2, as in a CSV file. The cells are valid
+// next returns the next row, or io.EOF. The first has line 2, as in a CSV file. The cells are valid
 // until the next call. Errors are final.
-func (r *Reader) Next() (line int, cells []grid.Cell, err error) {
-	defer grid.Contain(&err)
+func (r *reader) next() (line int, cells []grid.Cell, err error) {
 	for r.left == 0 {
 		if err := r.nextGroup(); err != nil {
 			return 0, nil, err
@@ -123,7 +129,7 @@ func (r *Reader) Next() (line int, cells []grid.Cell, err error) {
 	return int(r.row) + 1, r.cells, nil
 }
 
-func (r *Reader) nextGroup() error {
+func (r *reader) nextGroup() error {
 	for i := range r.chunks {
 		c := &r.chunks[i]
 		if c.left > 0 || c.entries > 0 {
@@ -152,7 +158,7 @@ func (r *Reader) nextGroup() error {
 var errMemory = errors.New("its pages need more memory than the reader may use")
 
 // take reserves memory.
-func (r *Reader) take(bytes int64) error {
+func (r *reader) take(bytes int64) error {
 	if bytes > r.memory {
 		return fmt.Errorf("%w, %d MiB; write the file with smaller row groups, such as "+
 			"row_group_size=10000, or as CSV", errMemory, r.file.Room.Bytes()>>20)
@@ -162,7 +168,7 @@ func (r *Reader) take(bytes int64) error {
 }
 
 // resize gives a buffer a new length, and does not keep its contents.
-func (r *Reader) resize(b *[]byte, size int) error {
+func (r *reader) resize(b *[]byte, size int) error {
 	if size <= cap(*b) {
 		*b = (*b)[:size]
 		return nil
@@ -176,11 +182,11 @@ func (r *Reader) resize(b *[]byte, size int) error {
 }
 
 // readAt reads bytes that the file must have.
-func (r *Reader) readAt(b []byte, at int64) error {
-	if at < 0 || at > r.file.Size()-int64(len(b)) {
+func readAt(file grid.File, b []byte, at int64) error {
+	if at < 0 || at > file.Size()-int64(len(b)) {
 		return grid.ErrDamaged
 	}
-	if n, err := r.file.ReadAt(b, at); n < len(b) {
+	if n, err := file.ReadAt(b, at); n < len(b) {
 		return fmt.Errorf("%w: %v", grid.ErrDamaged, err) // must not match io.EOF
 	}
 	return nil

@@ -103,13 +103,34 @@ func (f numberFormat) cell(stored string, from1904 bool) grid.Cell {
 	cell := grid.Float(x, 64)
 	if strings.Trim(stored, "0123456789") == "" { // some programs write more digits than Excel keeps
 		cell = grid.Cell{Text: strings.Repeat("0", max(0, int(f.digits)-len(stored))) + stored}
-	} else if math.Abs(x) >= 1e15 {
-		cell.Rounded = true
+	}
+	if math.Abs(x) >= 1e15 {
+		cell.LostAt, cell.Shows = precisionOf(stored, x)
 	}
 	if f.currency != 0 {
 		cell.Text = string(f.currency) + cell.Text
 	}
 	return cell
+}
+
+// precisionOf judges a stored number of more than 15 digits, whose nearest float is x.
+func precisionOf(stored string, x float64) (lostAt, shows grid.Precision) {
+	digits := significant(stored)
+	switch small := math.Abs(x) < 1<<53; {
+	case small && len(digits) <= 15:
+		return grid.Fifteen, grid.Fifteen
+	case small:
+		return 0, grid.Double
+	case digits != significant(strconv.FormatFloat(x, 'e', min(len(digits), 32)-1, 64)):
+		return 0, grid.All
+	}
+	return grid.Double, 0
+}
+
+// significant returns the digits of a number without its point, its exponent and outer zeros.
+func significant(number string) string {
+	number, _, _ = strings.Cut(strings.ToLower(number), "e")
+	return strings.Trim(strings.Replace(number, ".", "", 1), "+-0")
 }
 
 // timeOf returns a number of days as a date, a time of day, or both. It names no zone.

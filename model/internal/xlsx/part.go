@@ -107,18 +107,24 @@ func (r *Reader) each(name string, see func(*part)) error {
 }
 
 // content reads to the end of the element that has just started. It returns the text of the
-// elements v and t in it, without phonetic hints, and whether there is a formula.
+// elements t in it, without phonetic hints, or else that of v; and whether there is a formula.
 func (p *part) content() (text string, formula bool, err error) {
 	var all []byte
-	for depth, inText, phonetic := p.depth, false, false; p.depth >= depth; {
+	var inText, phonetic, inline bool
+	for depth := p.depth; p.depth >= depth; {
 		if err := p.next(); err != nil {
 			return "", false, err
 		}
 		switch {
 		case p.start == "rPh", p.end == "rPh":
 			phonetic = p.start != ""
+		case p.start == "t" && !phonetic:
+			if !inline { // some programs write the text in v as well
+				all = all[:0]
+			}
+			inText, inline = true, true
 		case p.start != "", p.end != "":
-			inText, formula = !phonetic && (p.start == "v" || p.start == "t"), formula || p.start == "f"
+			inText, formula = p.start == "v" && !inline, formula || p.start == "f"
 		case inText:
 			if all = append(all, p.text...); len(all) > grid.MaxRow {
 				return "", false, grid.ErrLongRow

@@ -1,7 +1,6 @@
 package xlsx
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -12,8 +11,8 @@ import (
 // maxColumns is Excel's limit.
 const maxColumns = 1 << 14
 
-// Next returns the next row that has a value, up to its last one, and the row's number in the
-// sheet; or io.EOF. The cells are valid until the next call. Errors are final.
+// Next returns the next row that has a value or a formula, up to its last one, and the row's number
+// in the sheet; or io.EOF. The cells are valid until the next call. Errors are final.
 func (r *Reader) Next() (line int, cells []grid.Cell, err error) {
 	defer grid.Contain(&err)
 	for r.cells = r.cells[:0]; len(r.cells) == 0; {
@@ -25,7 +24,11 @@ func (r *Reader) Next() (line int, cells []grid.Cell, err error) {
 		}
 		number, _ := strconv.Atoi(r.sheet.attr("r")) // it may be left out
 		r.line = max(number, r.line+1)
-		if err := r.readRow(); err != nil {
+		err := r.readRow()
+		if err == nil && len(r.cells) > 0 {
+			r.cells, err = r.merged.fill(r.line, r.cells)
+		}
+		if err != nil {
 			return 0, nil, fmt.Errorf("row %d: %w", r.line, err)
 		}
 	}
@@ -51,7 +54,7 @@ func (r *Reader) readRow() error {
 		if bytes += len(cell.Text); bytes > grid.MaxRow {
 			return grid.ErrLongRow
 		}
-		if cell.Text != "" {
+		if cell.Text != "" || cell.Formula == grid.NoResult {
 			r.cells = append(append(r.cells, make([]grid.Cell, column-len(r.cells))...), cell)
 		}
 	}
@@ -76,12 +79,24 @@ func columnOf(reference string, otherwise int) int {
 func (r *Reader) readCell() (grid.Cell, error) {
 	kind, style := r.sheet.attr("t"), r.sheet.attr("s")
 	text, formula, err := r.sheet.content()
-	switch {
-	case err != nil:
+	if err != nil {
 		return grid.Cell{}, err
-	case text == "" && formula && kind != "str":
-		return grid.Cell{}, errors.New("its formula was never calculated; " +
-			"open the workbook in a spreadsheet program and save it")
+	}
+	cell, err := r.cellOf(text, kind, style)
+	switch {
+	case !formula:
+	case text == "" && kind != "str":
+		cell.Formula = grid.NoResult
+	case text == "0" && r.uncalculated && (kind == "" || kind == "n"):
+		cell.Formula = grid.Placeholder
+	default:
+		cell.Formula = grid.Calculated
+	}
+	return cell, err
+}
+
+func (r *Reader) cellOf(text, kind, style string) (_ grid.Cell, err error) {
+	switch {
 	case text == "":
 		return grid.Cell{}, nil
 	case kind == "s":

@@ -30,6 +30,9 @@ type Reader struct {
 	from1904 bool
 	formats  []numberFormat // by style
 	shared   sharedStrings
+	merged   merged
+	// whether the workbook asks that all its formulas be calculated when it is opened
+	uncalculated bool
 
 	sheet *part
 	line  int
@@ -68,8 +71,10 @@ func Open(file grid.File, name string) (_ *Reader, err error) {
 	if err := r.readStrings(strs); err != nil {
 		return nil, err
 	}
-	r.sheet, err = r.open(chosen.part)
-	return r, err
+	if r.sheet, err = r.open(chosen.part); err != nil {
+		return nil, err
+	}
+	return r, r.readMerged(chosen.part)
 }
 
 // Close frees the temporary files.
@@ -103,20 +108,45 @@ func (r *rationed) ReadAt(b []byte, at int64) (int, error) {
 	return r.r.ReadAt(b, at)
 }
 
+var errNoWorkbook = errors.New("the file is a zip archive, and no .xlsx workbook; " +
+	"unpack it, or save the spreadsheet as .xlsx or CSV UTF-8")
+
+// mainPart returns the name of the part that lists the sheets.
+func (r *Reader) mainPart() (name string, err error) {
+	const links = "_rels/.rels"
+	if name = "xl/workbook.xml"; r.parts[links] == nil {
+		return name, nil
+	}
+	err = r.each(links, func(p *part) {
+		if path.Base(p.attr("Type")) == "officeDocument" {
+			name = p.target(".")
+		}
+	})
+	return name, err
+}
+
+// target returns the name of the part to which a link from a folder leads.
+func (p *part) target(folder string) string {
+	target := strings.ToLower(strings.ReplaceAll(p.attr("Target"), `\`, "/"))
+	if path.IsAbs(target) {
+		return path.Clean(target)[1:]
+	}
+	return path.Join(folder, target)
+}
+
 // readWorkbook finds the sheets, and returns the parts with strings and styles, which may be empty.
 func (r *Reader) readWorkbook() (strs, styles string, err error) {
-	const book, links = "xl/workbook.xml", "xl/_rels/workbook.xml.rels"
-	if r.parts[book] == nil {
-		return "", "", errors.New("the file is a zip archive, and no .xlsx workbook; " +
-			"unpack it, or save the spreadsheet as .xlsx or CSV UTF-8")
+	book, err := r.mainPart()
+	if err != nil {
+		return "", "", err
+	}
+	links := path.Join(path.Dir(book), "_rels", path.Base(book)+".rels")
+	if r.parts[book] == nil || r.parts[links] == nil || path.Ext(book) == ".bin" {
+		return "", "", errNoWorkbook
 	}
 	targets := map[string]string{}
 	err = r.each(links, func(p *part) {
-		target, absolute := strings.CutPrefix(strings.ToLower(p.attr("Target")), "/")
-		if !absolute {
-			target = path.Join("xl", target)
-		}
-		switch path.Base(p.attr("Type")) {
+		switch target := p.target(path.Dir(book)); path.Base(p.attr("Type")) {
 		case "worksheet":
 			targets[p.attr("Id")] = target
 		case "sharedStrings":
@@ -128,9 +158,15 @@ func (r *Reader) readWorkbook() (strs, styles string, err error) {
 	if err != nil {
 		return "", "", err
 	}
+	if len(targets) == 0 { // such as a text document
+		return "", "", errNoWorkbook
+	}
 	return strs, styles, r.each(book, func(p *part) {
 		if system := p.attr("date1904"); p.start == "workbookPr" && system != "" {
 			r.from1904 = system == "1" || system == "true"
+		}
+		if p.start == "calcPr" {
+			r.uncalculated = p.attr("fullCalcOnLoad") == "1" || p.attr("fullCalcOnLoad") == "true"
 		}
 		if target := targets[p.attr("id")]; p.start == "sheet" && target != "" {
 			hidden := strings.HasSuffix(p.attr("state"), "idden") // or veryHidden

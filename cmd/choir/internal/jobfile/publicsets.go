@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -27,9 +26,9 @@ func tooLarge(path string, limit int64) error {
 	return errkind.Of(fmt.Errorf("%s has more than %d bytes", path, limit), errTooLarge)
 }
 
-// readSmall reads a file that a job names, of at most limit bytes.
+// readSmall reads a file or a folder of Parquet parts that a job names, of at most limit bytes.
 func readSmall(path string, limit int64) ([]byte, error) {
-	f, err := os.Open(path)
+	f, err := new(data.CSV).Open(path, &data.Schema{})
 	if err != nil {
 		return nil, err
 	}
@@ -87,15 +86,33 @@ func readSet(
 	if err != nil {
 		return nil, err
 	}
-	var plain bytes.Buffer
-	rows, _, err := format.Plain(bytes.NewReader(set), path, schema, how, &plain)
+	how.Own = true
+	plain := &fewBytes{left: mostPacking * room, full: tooLarge(path, int64(room))}
+	rows, _, err := format.Plain(bytes.NewReader(set), path, schema, how, plain)
 	switch {
 	case err == nil && rows == 0:
 		return nil, fmt.Errorf("%s has no rows", path)
-	case err == nil && plain.Len() > room:
-		return compress(plain.Bytes(), path, room)
+	case err == nil && plain.text.Len() > room:
+		return compress(plain.text.Bytes(), path, room)
 	}
-	return plain.Bytes(), err
+	return plain.text.Bytes(), err
+}
+
+// mostPacking is how many times its size a set may unpack to on a coordinator.
+const mostPacking = 200
+
+// fewBytes takes so many bytes.
+type fewBytes struct {
+	text bytes.Buffer
+	left int
+	full error
+}
+
+func (w *fewBytes) Write(b []byte) (int, error) {
+	if w.left -= len(b); w.left < 0 {
+		return 0, w.full
+	}
+	return w.text.Write(b)
 }
 
 // compress compresses a set that is too large otherwise.
@@ -103,8 +120,17 @@ func compress(set []byte, path string, room int) ([]byte, error) {
 	var out bytes.Buffer
 	w := gzip.NewWriter(&out)
 	_, err := w.Write(set)
-	if err = errors.Join(err, w.Close()); err == nil && out.Len() > room {
+	if err = errors.Join(err, w.Close()); err == nil && (out.Len() > room || !unpacks(out.Bytes())) {
 		err = tooLarge(path, int64(room))
 	}
 	return out.Bytes(), err
+}
+
+// unpacks reports whether a coordinator unpacks a compressed set to its end.
+func unpacks(set []byte) bool {
+	plain, err := data.Decompress(bytes.NewReader(set))
+	if err == nil {
+		_, err = io.Copy(io.Discard, plain)
+	}
+	return err == nil
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -85,6 +86,9 @@ func (b *BadRows) Of(file string) fileBadRows { return fileBadRows{b, file} }
 // Take adds a row to the table.
 func (b fileBadRows) Take(bad *data.BadRow) error {
 	b.Rows++
+	if bad.Part != "" {
+		b.file = filepath.Join(b.file, bad.Part)
+	}
 	for _, fault := range bad.Faults() {
 		row := []string{report.Inert(b.file), strconv.Itoa(bad.Line), report.Inert(fault.Column),
 			report.Inert(fault.Err.Error())}

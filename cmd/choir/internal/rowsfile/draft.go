@@ -29,7 +29,7 @@ func Draft(
 	if err != nil {
 		return nil, err
 	}
-	file, _, err := Open(path)
+	file, err := OpenTable(path)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,8 @@
 package rowsfile
 
 import (
+	"bytes"
+	"compress/gzip"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,6 +24,22 @@ func IsFolder(path string) bool {
 	return err == nil && info.IsDir()
 }
 
+// IsImageFolder reports whether a path is a directory with images below it.
+func IsImageFolder(path string) bool { return IsFolder(path) && imagefile.AnyIn(os.DirFS(path)) }
+
+// OpenTable is Open for a file, or for a folder of Parquet files.
+func OpenTable(path string) (io.ReadSeekCloser, error) {
+	if IsImageFolder(path) {
+		return nil, fmt.Errorf("%s is a folder of images; choir data schema --draft writes its schema",
+			path)
+	}
+	file, err := new(data.CSV).Open(path, &data.Schema{})
+	if err != nil {
+		return nil, cli.FileError("data", err)
+	}
+	return file, nil
+}
+
 // NamesImages reports whether a file from CSV.Open has a field with whole images, and not one for
 // each pixel. It leaves the file at its start.
 func NamesImages(file io.ReadSeeker, s *data.Schema) (bool, error) {
@@ -32,12 +50,11 @@ func NamesImages(file io.ReadSeeker, s *data.Schema) (bool, error) {
 	if from, to := s.Place(name); name == "" || to > from {
 		return name != "", nil
 	}
-	text, err := data.Decompress(file)
-	if err != nil {
-		return false, err
+	head, _ := io.ReadAll(io.LimitReader(file, 4096)) // an error recurs in the import
+	if text, err := gzip.NewReader(bytes.NewReader(head)); err == nil {
+		head, _ = io.ReadAll(io.LimitReader(text, 4096))
 	}
-	head, _ := io.ReadAll(io.LimitReader(text, 4096)) // an error recurs in the import
-	_, err = file.Seek(0, io.SeekStart)
+	_, err := file.Seek(0, io.SeekStart)
 	return regexp.MustCompile(`(?i)\b` + name + `\b`).Match(head), err
 }
 

@@ -36,7 +36,7 @@ func (f *Flags) options(format string) data.Options {
 // How returns the format and its settings. Errors name the flag.
 func (f *Flags) How(format string) (data.Format, data.CSV, error) {
 	found, how, err := f.options(format).How()
-	how.DecimalComma = f.DecimalComma
+	how.DecimalComma, how.Own = f.DecimalComma, true
 	if err == nil {
 		err = how.Check()
 	}

@@ -47,7 +47,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	case c.Draft != "" && c.Table != "":
 		return cli.Usage("--draft needs no node, and cannot be used with --table",
 			"give --table to choir data import")
-	case rowsfile.IsFolder(c.Draft):
+	case rowsfile.IsImageFolder(c.Draft):
 		text, err := rowsfile.DraftFolder(c.Draft, cmp.Or(c.Label, "class"))
 		if err == nil {
 			_, err = t.Out.Write(text)

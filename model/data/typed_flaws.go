@@ -1,0 +1,114 @@
+package data
+
+import (
+	"fmt"
+
+	core "choir.example/model/internal/data"
+	"choir.example/model/internal/grid"
+)
+
+// markedCell is a long number or a formula in a row.
+type markedCell struct {
+	field int
+	grid.Cell
+}
+
+// marks are what the long numbers and formulas of a column show together. One cell does not show
+// it: an id may end in 0, and a formula may give 0.
+type marks struct {
+	shows      grid.Precision         // the highest
+	lostAt     [grid.All + 1]specimen // the first number that each precision would have rounded
+	calculated bool                   // whether a formula has a true result
+	empty      specimen               // the first formula without a result
+	zero       specimen               // the first with a placeholder
+}
+
+// specimen is a cell. Its line is 0 if there is none.
+type specimen struct {
+	line int
+	text string
+}
+
+func (s *specimen) keepFirst(line int, text string) {
+	if s.line == 0 {
+		*s = specimen{line, text}
+	}
+}
+
+// mark notes the cells of a row below the header.
+func (r *typedRows) mark(row *typedRow) {
+	for _, cell := range row.marked {
+		r.marks = append(r.marks, make([]marks, max(0, cell.field+1-len(r.marks)))...)
+		m := &r.marks[cell.field]
+		m.shows = max(m.shows, cell.Shows)
+		if cell.LostAt != 0 {
+			m.lostAt[cell.LostAt].keepFirst(row.line, cell.Text[:min(len(cell.Text), 40)])
+		}
+		switch cell.Formula {
+		case grid.Calculated:
+			m.calculated = true
+		case grid.NoResult:
+			m.empty.keepFirst(row.line, "")
+		case grid.Placeholder:
+			m.zero.keepFirst(row.line, "0")
+		}
+	}
+}
+
+func (t *table) marksOf(field int) marks {
+	if t.typed == nil || field >= len(t.typed.marks) {
+		return marks{}
+	}
+	return t.typed.marks[field]
+}
+
+// roundedNumber returns, after the last row, a number that has lost its last digits.
+func (m marks) roundedNumber() (first specimen) {
+	for _, s := range m.lostAt[m.shows:] {
+		if s.line != 0 && (first.line == 0 || s.line < first.line) {
+			first = s
+		}
+	}
+	return first
+}
+
+// uncalculated returns, after the last row, a formula that was never calculated.
+func (m marks) uncalculated() specimen {
+	if m.empty.line != 0 || m.calculated {
+		return m.empty
+	}
+	return m.zero
+}
+
+// flaw returns, after the last row, an error about cells that the schema reads and that are wrong.
+func (f *csvFile) flaw() error {
+	for i, k := range f.columns {
+		if k < 0 || f.fields.how.AsIs {
+			continue
+		}
+		c, m := &f.schema.Columns[k], f.table.marksOf(i)
+		if s := m.uncalculated(); s.line != 0 {
+			return fmt.Errorf("%s:%d: column %s: its formula was never calculated; "+
+				"open the workbook in a spreadsheet program and save it", f.name, s.line, c.Name)
+		}
+		if s := m.roundedNumber(); s.line != 0 && c.Kind != Numeric && c.Kind != Time {
+			return fmt.Errorf("%s:%d: column %s: %s has lost its last digits; export long ids as texts",
+				f.name, s.line, c.Name, core.Quoted(s.text))
+		}
+	}
+	return nil
+}
+
+// describeCells tells a draft, after the last row, which columns cannot be read as they stand.
+func (t *table) describeCells(columns []*observed) {
+	for i, o := range columns {
+		m := t.marksOf(i)
+		o.rounded = o.rounded || m.roundedNumber().line != 0
+		if s := m.uncalculated(); s.line != 0 {
+			o.mixed = fmt.Sprintf("its formulas were never calculated, as in line %d; %s", s.line,
+				calculateCure)
+		}
+	}
+}
+
+const calculateCure = "open the workbook in a spreadsheet program, recalculate it and save it"

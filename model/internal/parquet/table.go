@@ -1,0 +1,285 @@
+package parquet
+
+import (
+	"cmp"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"path"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+	"time"
+
+	"choir.example/model/internal/grid"
+)
+
+// Table reads the rows of a file, or of all parts of a Folder. It holds one part at a time.
+type Table struct {
+	// Columns are those of all parts, with those that only their paths name, as in shop=a/.
+	// Where a part lacks one, its cells are empty.
+	Columns []Column
+	Folder  bool // whether it is one
+
+	file   grid.File
+	zone   *time.Location
+	parts  []part
+	exact  map[string]int // columns by name
+	folded map[string]int // and by name in lower case
+
+	next    int // part
+	reader  *reader
+	columns []int // for each column of the reader, the table's
+	cells   []grid.Cell
+}
+
+type part struct {
+	entry
+	at     int64 // its place in the file
+	before int   // rows of the parts before it
+}
+
+// OpenTable reads the descriptions of all parts. Instants are shown in zone; if it is nil, in the
+// zone that the file notes, or else in UTC.
+func OpenTable(file grid.File, zone *time.Location) (_ *Table, err error) {
+	defer grid.Contain(&err)
+	t := &Table{file: file, zone: zone, exact: map[string]int{}, folded: map[string]int{}}
+	if err := t.readList(); err != nil {
+		return nil, err
+	}
+	if err := t.describe(); err != nil {
+		return nil, err
+	}
+	t.cells = make([]grid.Cell, len(t.Columns))
+	return t, nil
+}
+
+// readList finds the parts. A single file is one part without a name.
+func (t *Table) readList() error {
+	var head, end [8]byte
+	size := t.file.Size()
+	if err := readAt(t.file, head[:], 0); err != nil || string(head[:]) != folderHead {
+		t.parts = []part{{entry: entry{Size: size}}}
+		return nil
+	}
+	t.Folder = true
+	if err := readAt(t.file, end[:], size-8); err != nil {
+		return err
+	}
+	length := int64(binary.LittleEndian.Uint32(end[:]))
+	if string(end[4:]) != folderEnd || length > size-16 {
+		return grid.ErrDamaged
+	}
+	if length > t.file.Room.Bytes()/8 {
+		return errors.New("the list of its parts needs more memory than the reader may use; " +
+			"write fewer and larger parts")
+	}
+	list, at := json.NewDecoder(io.NewSectionReader(t.file, size-8-length, length)), int64(len(head))
+	_, err := list.Token() // [
+	for err == nil && list.More() {
+		p := part{at: at}
+		if err = list.Decode(&p.entry); p.Name == "" || p.Size < 1 || p.Size > size-at {
+			return grid.ErrDamaged
+		}
+		t.parts, at = append(t.parts, p), at+p.Size
+	}
+	if err != nil || len(t.parts) == 0 || at != size-8-length {
+		return grid.ErrDamaged
+	}
+	return nil
+}
+
+// describe finds the columns. Parts without rows count only if no part has any: writers give them
+// other types, or no columns.
+func (t *Table) describe() error {
+	var filled []part
+	var rows int64
+	for _, p := range t.parts {
+		r, err := t.open(p)
+		if err != nil {
+			return err
+		}
+		if r.footer.Rows == 0 {
+			continue
+		}
+		if p.before, rows = int(rows), rows+r.footer.Rows; r.footer.Rows > maxRows || rows > maxRows {
+			return fmt.Errorf("it has more than %d rows; give them in several files", maxRows)
+		}
+		if err := t.take(r, p, filled); err != nil {
+			return err
+		}
+		filled = append(filled, p)
+	}
+	for i := 0; i < len(t.parts) && len(t.Columns) == 0; i++ {
+		r, err := t.open(t.parts[i])
+		if err == nil && len(r.Columns) > 0 {
+			err = t.take(r, t.parts[i], nil)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if t.parts = filled; len(t.Columns) == 0 {
+		return errors.New("it has no columns")
+	}
+	return nil
+}
+
+// maxRows keeps lines within 32 bits.
+const maxRows = 1<<31 - 2
+
+func (t *Table) open(p part) (*reader, error) {
+	file := t.file
+	file.SectionReader = io.NewSectionReader(t.file, p.at, p.Size)
+	r, err := open(file, t.zone)
+	return r, p.wrong(err)
+}
+
+func (p part) wrong(err error) error {
+	if err == nil || p.Name == "" {
+		return err
+	}
+	return fmt.Errorf("part %.200q: %w", p.Name, err)
+}
+
+// take adds the columns of a part, which comes after the parts earlier.
+func (t *Table) take(r *reader, p part, earlier []part) error {
+	own, _ := p.withPartitions(r.Columns)
+	known, places := len(t.Columns), t.match(own)
+	if len(t.Columns) > maxFields {
+		return fmt.Errorf("its parts have more than %d columns; export fewer", maxFields)
+	}
+	has := make([]bool, len(t.Columns))
+	for i, k := range places {
+		c := &t.Columns[k]
+		c.List, has[k] = c.List || own[i].List, true
+		c.Unreadable, c.Zone = cmp.Or(c.Unreadable, own[i].Unreadable), cmp.Or(c.Zone, own[i].Zone)
+		if k >= known && len(earlier) > 0 {
+			c.AbsentFrom = earlier[0].Name
+		}
+	}
+	for k := range has {
+		if !has[k] {
+			t.Columns[k].AbsentFrom = cmp.Or(t.Columns[k].AbsentFrom, p.Name)
+		}
+	}
+	return nil
+}
+
+// match returns the table's column for each of a part's, and adds those that are new. As in Spark,
+// the case of a name may differ between parts.
+func (t *Table) match(own []Column) []int {
+	places, taken := make([]int, len(own)), map[int]bool{}
+	for i, c := range own {
+		k, found := t.exact[c.Name]
+		if places[i] = -1; found && !taken[k] {
+			places[i], taken[k] = k, true
+		}
+	}
+	for i, c := range own {
+		if places[i] >= 0 {
+			continue
+		}
+		k, found := t.folded[strings.ToLower(c.Name)]
+		if !found || taken[k] {
+			k, t.Columns = len(t.Columns), append(t.Columns, Column{Name: c.Name})
+			t.exact[c.Name], t.folded[strings.ToLower(c.Name)] = k, k
+		}
+		places[i], taken[k] = k, true
+	}
+	return places
+}
+
+// withPartitions adds the columns that Hive's folders name to those of the part, and returns their
+// cells. Polars writes such a column into the part as well; then the part's values count.
+func (p part) withPartitions(own []Column) (all []Column, cells []grid.Cell) {
+	all = slices.Clip(own)
+	for folder := range strings.SplitSeq(path.Dir(p.Name), "/") {
+		name, value, found := strings.Cut(folder, "=")
+		name, value = unescape(name), unescape(value)
+		same := func(c Column) bool { return strings.EqualFold(c.Name, name) }
+		if !found || name == "" || len(all) > maxFields || slices.ContainsFunc(all, same) {
+			continue
+		}
+		if value == "__HIVE_DEFAULT_PARTITION__" {
+			value = ""
+		}
+		_, err := strconv.ParseFloat(value, 64)
+		all = append(all, Column{Name: name})
+		cells = append(cells, grid.Cell{Text: value, Number: err == nil})
+	}
+	return all, cells
+}
+
+// unescape reads %2F and the like. fastparquet escapes nothing, and writes 5% as it is.
+func unescape(text string) string {
+	if plain, err := url.PathUnescape(text); err == nil {
+		return plain
+	}
+	return text
+}
+
+// Next returns the next row, or io.EOF. The first has line 2, as in a CSV file, and lines count on
+// through all parts. The cells are valid until the next call. Errors are final.
+func (t *Table) Next() (line int, cells []grid.Cell, err error) {
+	defer grid.Contain(&err)
+	for {
+		if t.reader == nil {
+			if err := t.nextPart(); err != nil {
+				return 0, nil, err
+			}
+		}
+		p := &t.parts[t.next-1]
+		line, cells, err := t.reader.next()
+		if errors.Is(err, io.EOF) {
+			t.file.Allowance, t.reader = t.reader.file.Allowance, nil
+			continue
+		}
+		if err != nil {
+			return 0, nil, p.wrong(err)
+		}
+		for i, cell := range cells {
+			t.cells[t.columns[i]] = cell
+		}
+		return p.before + line, t.cells, nil
+	}
+}
+
+func (t *Table) nextPart() (err error) {
+	if t.next == len(t.parts) {
+		return io.EOF
+	}
+	p := t.parts[t.next]
+	r, err := t.open(p)
+	if err != nil {
+		return err
+	}
+	own, fixed := p.withPartitions(r.Columns)
+	if t.columns = t.match(own); len(t.Columns) > len(t.cells) {
+		return p.wrong(grid.ErrDamaged) // it has changed since it was described
+	}
+	clear(t.cells)
+	for i, k := range t.columns {
+		if i < len(r.Columns) {
+			r.Columns[i].Skip = t.Columns[k].Skip || t.Columns[k].Unreadable != ""
+		} else {
+			t.cells[k] = fixed[i-len(r.Columns)]
+		}
+	}
+	t.reader, t.next = r, t.next+1
+	return nil
+}
+
+// Place returns the part that holds a line, and the line in it. The name is empty for a single
+// file, and for the header.
+func (t *Table) Place(line int) (name string, own int) {
+	i := sort.Search(len(t.parts), func(i int) bool { return t.parts[i].before+2 > line })
+	if i == 0 {
+		return "", line
+	}
+	return t.parts[i-1].Name, line - t.parts[i-1].before
+}

@@ -1,0 +1,111 @@
+package parquet
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/json"
+
+	"choir.example/model/internal/grid"
+)
+
+// zones returns the time zones that the file's writer has noted, by the names of the fields.
+// Parquet itself has only UTC. A note that cannot be read is passed over: the instants are right
+// without it.
+func (f *footer) zones(fields []field) map[string]string {
+	zones := map[string]string{}
+	for _, n := range f.Notes {
+		switch {
+		case n.Key == "pandas" && len(n.Value) <= grid.MaxRow:
+			pandasZones(n.Value, zones)
+		case n.Key == "ARROW:schema":
+			arrowZones(n.Value, fields, zones)
+		}
+	}
+	return zones
+}
+
+func pandasZones(note string, zones map[string]string) {
+	var pandas struct {
+		Columns []struct {
+			Name     string `json:"field_name"`
+			Metadata struct{ Timezone string }
+		}
+	}
+	_ = json.Unmarshal([]byte(note), &pandas)
+	for _, c := range pandas.Columns {
+		if c.Metadata.Timezone != "" {
+			zones[c.Name] = c.Metadata.Timezone
+		}
+	}
+}
+
+// arrowZones reads the schema that pyarrow and Polars note: a message of Arrow's IPC format, in
+// base64. The numbers are those of Message.fbs and Schema.fbs in apache/arrow.
+func arrowZones(note string, fields []field, zones map[string]string) {
+	const (
+		messageHeader                   = 2
+		schemaFields                    = 1
+		fieldName, fieldKind, fieldType = 0, 2, 3
+		timestamp, timestampZone        = 10, 1
+		longestZone                     = 64
+	)
+	decoded, _ := base64.StdEncoding.DecodeString(note)
+	b, root := flatBuffer(decoded), int64(4) // after the length
+	if b.number(0, 4) == 1<<32-1 {           // and, since Arrow 0.15, a mark
+		root = 8
+	}
+	list := b.child(b.follow(root), messageHeader, schemaFields)
+	for i := range min(b.number(list, 4), int64(len(fields))) {
+		f, name := b.follow(list+4+4*i), fields[i].name
+		if b.number(b.slot(f, fieldKind), 1) != timestamp || zones[name] != "" ||
+			string(b.text(b.child(f, fieldName))) != name {
+			continue
+		}
+		zone := b.text(b.child(f, fieldType, timestampZone))
+		zones[name] = string(zone[:min(len(zone), longestZone)])
+	}
+}
+
+// flatBuffer reads FlatBuffers by places in it. Whatever is absent or lies outside has the place
+// nowhere, and is zero or empty.
+type flatBuffer []byte
+
+const nowhere = -1 << 40
+
+// number returns the unsigned number of so many bytes at a place.
+func (b flatBuffer) number(at, bytes int64) int64 {
+	var n [8]byte
+	if at >= 0 && at+bytes <= int64(len(b)) {
+		copy(n[:], b[at:at+bytes])
+	}
+	return int64(binary.LittleEndian.Uint64(n[:]))
+}
+
+// follow returns the place to which an offset points.
+func (b flatBuffer) follow(at int64) int64 { return at + b.number(at, 4) }
+
+// slot returns the place of a table's field.
+func (b flatBuffer) slot(table, field int64) int64 {
+	slots := table - int64(int32(b.number(table, 4)))
+	offset := b.number(slots+4+2*field, 2)
+	if 4+2*field >= b.number(slots, 2) || offset == 0 {
+		return nowhere
+	}
+	return table + offset
+}
+
+// child follows a field of a table, then a field of that table, and so on.
+func (b flatBuffer) child(table int64, fields ...int64) int64 {
+	for _, field := range fields {
+		table = b.follow(b.slot(table, field))
+	}
+	return table
+}
+
+func (b flatBuffer) text(at int64) []byte {
+	end := at + 4 + b.number(at, 4)
+	if at < 0 || end > int64(len(b)) {
+		return nil
+	}
+	return b[at+4 : end]
+}
