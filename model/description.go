@@ -17,8 +17,8 @@ func (m *Model) description() (string, error) {
 		b, err := json.Marshal(m.Network.c.Spec)
 		return string(b), err
 	}
-	b, err := json.Marshal(metadata{m.Name, m.Variant, toFile(m.Network.Spec()), m.Schema.Encode(),
-		m.Statistics.Encode(), m.Unseen, m.Thresholds})
+	b, err := json.Marshal(metadata{m.Name, m.Variant, toFile(m.Network.Spec()),
+		data.WithoutGrowth(m.Schema).Encode(), m.Statistics.Encode(), m.Unseen, m.Thresholds})
 	return string(b), err
 }
 

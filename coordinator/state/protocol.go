@@ -235,7 +235,7 @@ func algorithmNeeds(settings []byte) uint32 {
 
 // SchemaNeeds returns the oldest protocol version that supports a job's schema. V1 has no columns
 // of ids or texts in jobs, no parts of a time, and no images. V2 has no open categories, no
-// image columns, and no keys, which commands leave out.
+// image columns, and no keys, which commands leave out. V3 has no zones.
 func SchemaNeeds(schema []byte) uint32 {
 	var s struct {
 		Image   json.RawMessage
@@ -243,11 +243,17 @@ func SchemaNeeds(schema []byte) uint32 {
 			Kind         data.Kind
 			Hashed, Part json.RawMessage
 			Open, Key    json.RawMessage
+			Zone         json.RawMessage
 		}
 	}
 	if len(schema) == 0 || json.Unmarshal(schema, &s) != nil {
 		// a malformed schema is refused elsewhere
 		return protocol.V1
+	}
+	for _, c := range s.Columns {
+		if c.Zone != nil {
+			return protocol.V4
+		}
 	}
 	for _, c := range s.Columns {
 		if c.Open != nil || c.Key != nil || c.Kind == data.Image {

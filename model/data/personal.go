@@ -69,7 +69,7 @@ func (o *observed) suspect() bool {
 	switch {
 	case o.header.Thing():
 		return false
-	case shareOf(values, coltype.Opaque) > .5:
+	case shareOf(values, o.key) > .5:
 		return true
 	case len(values) > fewIDs && (o.header.Empty || o.header.ID || 2*o.digits > o.values):
 		return true
@@ -78,6 +78,16 @@ func (o *observed) suspect() bool {
 	}
 	return shareOf(values, coltype.LikeName) > .8 &&
 		(len(values) > fewWords || o.header.Name || o.header.Empty)
+}
+
+// key reports whether a word looks like a key that a program made. One of a few values that has
+// many rows is a class all the same, unless the column's name says that it is somebody's.
+func (o *observed) key(word string) bool {
+	const often = 20 // rows
+	h := o.header
+	class := len(o.words) <= fewWords && o.words[word] >= often && !h.Person && !h.Contact &&
+		!h.Reference
+	return !class && coltype.Opaque(word)
 }
 
 // listable reports whether a schema may show a word of a column that is not personal as a whole.
@@ -89,7 +99,7 @@ func (o *observed) listable(word string) bool {
 		return true
 	}
 	// Most Chinese words of two characters that begin like a name are none.
-	return !coltype.Opaque(word) && !(coltype.Named(word) && utf8.RuneCountInString(word) > 2)
+	return !o.key(word) && !(coltype.Named(word) && utf8.RuneCountInString(word) > 2)
 }
 
 // rare returns the number of rows below which a value may point to somebody.

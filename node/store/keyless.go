@@ -79,7 +79,7 @@ func (c *change) checkOverlap(ctx context.Context, file *stagedRows, src *Source
 		return "", nil
 	}
 	grown := slices.ContainsFunc(blocks, func(b *block) bool { return b.shape != c.shape.id })
-	h := newContent(c.schema, func(column *data.Column) bool { return !column.Owner || !grown })
+	h := c.sameRows(func(column *data.Column) bool { return !column.Owner || !grown })
 	m, err := c.compareRows(ctx, h, file.each, blocks, everyRow)
 	if err != nil {
 		return "", err
@@ -173,8 +173,7 @@ func lacking(schema *data.Schema) func(data.Row) (names []byte, keyless bool) {
 func (u *upsert) adopt(
 	ctx context.Context, blocks []*block, names string, counts choice,
 ) (copies int, err error) {
-	h := newContent(u.c.schema,
-		func(c *data.Column) bool { return !strings.Contains(names, "\n"+c.Name+"\n") })
+	h := u.c.sameRows(func(c *data.Column) bool { return !strings.Contains(names, "\n"+c.Name+"\n") })
 	m, err := u.c.compareRows(ctx, h, u.eachLeft, blocks, counts)
 	if err != nil {
 		return 0, err

@@ -22,16 +22,16 @@ func (sn *Snapshot) terms(schema *data.Schema) (*data.Terms, error) {
 		return nil, ErrNoSchema
 	case own.Digest() == schema.Digest():
 		return nil, nil
-	case !own.Covers(schema):
-		return nil, fmt.Errorf("%s holds rows of another schema than %s: %s", sn.s.path, schema.Name,
-			SchemaDifference(own, schema, "job"))
+	}
+	if why := Misfit(own, schema); why != "" {
+		return nil, fmt.Errorf("%s holds rows of another schema than %s: %s", sn.s.path, schema.Name, why)
 	}
 	return data.NewTerms(own, schema), nil
 }
 
-// RowsAs returns the rows of a part in terms of an older schema, from which the store's schema has
-// grown. Values that the older schema does not know are missing. Rows that would then lack the
-// label or a required value are left out.
+// RowsAs returns the rows of a part in terms of another schema, which the store's must fit; see
+// Misfit and data.Terms. Values that the other schema does not know are missing. Rows that would
+// then lack the label or a required value are left out.
 func (s *Store) RowsAs(schema *data.Schema, part Part) ([]data.Row, error) {
 	sn := s.snapshot(true)
 	defer sn.Close()

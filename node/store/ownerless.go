@@ -131,8 +131,7 @@ func (n *naming) run(ctx context.Context) (recognised int, err error) {
 func (n *naming) pair(
 	ctx context.Context, blocks []*block, names string, counts choice,
 ) (int, error) {
-	h := newContent(n.c.schema,
-		func(c *data.Column) bool { return !strings.Contains(names, "\n"+c.Name+"\n") })
+	h := n.c.sameRows(func(c *data.Column) bool { return !strings.Contains(names, "\n"+c.Name+"\n") })
 	m, err := n.c.compareRows(ctx, h, n.eachLeft, blocks, counts)
 	if err != nil {
 		return 0, err

@@ -44,7 +44,7 @@ func (c *change) rowsLeft(
 ) (had []bool, lacks int, err error) {
 	blocks := slices.DeleteFunc(slices.Clone(c.base.state.blocks),
 		func(b *block) bool { return b.owner != of.ID })
-	all := newContent(c.schema, func(*data.Column) bool { return true })
+	all := c.sameRows(func(*data.Column) bool { return true })
 	m, err := c.compareRows(ctx, all, each, blocks, counts)
 	if err != nil {
 		return nil, 0, err

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -14,10 +15,7 @@ import (
 // store wants. Who is "job" or "store". Differences that come from growth do not count. The text
 // may tell about a single row, because schemas are often drafted from rows.
 func SchemaDifference(own, want *data.Schema, who string) string {
-	held := map[string]*data.Column{}
-	for i := range own.Columns {
-		held[own.Columns[i].Name] = &own.Columns[i]
-	}
+	held := columnsOf(own)
 	for i := range want.Columns {
 		c := &want.Columns[i]
 		if held[c.Name] == nil {
@@ -29,10 +27,24 @@ func SchemaDifference(own, want *data.Schema, who string) string {
 		delete(held, c.Name)
 	}
 	for i := range own.Columns {
-		if name := own.Columns[i].Name; held[name] != nil && !mayBeAdded(held[name]) {
-			return fmt.Sprintf("column %s is not among the %s's", short(name), who)
+		if name := own.Columns[i].Name; held[name] != nil && !mayBeAdded(own, held[name]) {
+			return fmt.Sprintf("column %s is not among the %s's, and is not optional", short(name), who)
 		}
 	}
+	return cmp.Or(otherRows(own, want, who), "its columns are in another order")
+}
+
+// columnsOf returns a schema's columns by name.
+func columnsOf(s *data.Schema) map[string]*data.Column {
+	columns := make(map[string]*data.Column, len(s.Columns))
+	for i := range s.Columns {
+		columns[s.Columns[i].Name] = &s.Columns[i]
+	}
+	return columns
+}
+
+// otherRows describes a difference between schemas that is not in a column. It may be empty.
+func otherRows(own, want *data.Schema, who string) string {
 	switch {
 	case own.Label != want.Label:
 		return fmt.Sprintf("the label is %s, the %s wants %s", short(own.Label), who, short(want.Label))
@@ -40,12 +52,16 @@ func SchemaDifference(own, want *data.Schema, who string) string {
 		return fmt.Sprintf("its name is %s, the %s wants %s", short(own.Name), who, short(want.Name))
 	case own.Unit != want.Unit:
 		return fmt.Sprintf("a row is a %s, the %s wants a %s", short(own.Unit), who, short(want.Unit))
+	case !slices.Equal(own.Image, want.Image):
+		return fmt.Sprintf("its images are %v, the %s wants %v", own.Image, who, want.Image)
 	}
-	return "its columns are in another order"
+	return ""
 }
 
-// mayBeAdded reports whether a schema may gain the column: it is only a key, or an owner.
-func mayBeAdded(c *data.Column) bool { return c.Kind == data.Key || c.Owner }
+// mayBeAdded reports whether a schema may gain a column: an optional one, a key or an owner.
+func mayBeAdded(s *data.Schema, c *data.Column) bool {
+	return c.Kind == data.Key || c.Owner || !c.Required && s.Image == nil
+}
 
 // otherColumn describes how a column differs from the wanted one, which it does not cover.
 func otherColumn(own, want *data.Column, who string) string {

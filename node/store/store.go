@@ -9,7 +9,6 @@
 package store
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -223,60 +222,6 @@ func (s *Store) Close() error {
 
 // Schema returns the store's schema, nil before SetSchema. Callers must not change it.
 func (s *Store) Schema() *data.Schema { return s.state.Load().schema }
-
-// SetSchema sets the schema of the store's rows. A store with rows accepts only the same schema or
-// one that has grown from it. Known categories then keep their numbers.
-func (s *Store) SetSchema(schema *data.Schema) error {
-	if err := schema.Validate(); err != nil {
-		return err
-	}
-	s.mu.Lock()
-	next, err := s.nextSchema(schema) // these answers do not wait for a long change
-	s.mu.Unlock()
-	if next == nil {
-		return err
-	}
-	c, err := s.edit(context.Background())
-	if err != nil {
-		return err
-	}
-	defer c.abort()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if next, err = s.nextSchema(schema); next == nil {
-		return err
-	}
-	if err := c.changeKey(next); err != nil {
-		return err
-	}
-	c.setSchema(next)
-	if err := c.commit(); err != nil {
-		return fmt.Errorf("set schema of %s: %w", s.path, err)
-	}
-	return nil
-}
-
-// nextSchema returns the store's own copy of a new schema, nil if it has that schema already. The
-// caller holds mu.
-func (s *Store) nextSchema(schema *data.Schema) (*data.Schema, error) {
-	st := s.state.Load()
-	held := st.schema
-	if held != nil && (len(st.imports) > 0 || s.underway > 0) {
-		if !schema.Covers(held) {
-			return nil, fmt.Errorf("store %s holds rows of schema %s, which differs from schema %s: %s; use the former, another directory, or delete all imports first",
-				s.path, held.Name, schema.Name, SchemaDifference(schema, held, "store"))
-		}
-		schema = schema.After(held)
-	}
-	own, err := data.ParseSchema(schema.Encode()) // a copy that the caller cannot change
-	if err != nil || held != nil && held.Digest() == own.Digest() {
-		return nil, err
-	}
-	if s.underway > 0 {
-		return nil, fmt.Errorf("an import into %s is under way with the old schema; set the new one when it has finished", s.path)
-	}
-	return own, nil
-}
 
 // Revision counts the changes of rows and schema since the store was opened.
 func (s *Store) Revision() uint64 { return s.state.Load().revision }

@@ -5,34 +5,47 @@ import (
 	"slices"
 )
 
-// A schema can grow by additional categories, ids and wider ranges, and by keys and owners. Rows of
-// the older schema are then valid in the grown one if the old words keep their positions; they lack
-// the values of new columns. In the other direction, Terms converts rows to an older schema.
+// A schema can grow by additional categories, ids and wider ranges, and by optional columns, keys
+// and owners. Rows of the older schema are then valid in the grown one if the old words keep their
+// positions; they lack the values of new columns. In the other direction, Terms converts rows to an
+// older schema.
 
 // Covers reports whether the schema is a grown form of the older one: it has all values of that
-// one, may have more keys and owners, and is otherwise equal. What the two ignore does not matter,
-// nor do Grow, aliases and zones.
+// one, may have more optional columns, keys and owners, and is otherwise equal. What the two ignore
+// does not matter, nor do Grow, aliases and zones.
 func (s *Schema) Covers(older *Schema) bool {
 	if s.Name != older.Name || s.Unit != older.Unit || s.Label != older.Label ||
-		!slices.Equal(s.Image, older.Image) || s.ownColumns() != older.ownColumns() {
+		!slices.Equal(s.Image, older.Image) {
 		return false
 	}
-	next := 0 // the first of the schema's own columns without a counterpart
-	for i := range older.Columns {
-		old, k := &older.Columns[i], 0
-		if old.isIdentifier() { // it may stand anywhere
-			k = s.column(old.Name)
-		} else {
-			for s.Columns[next].isIdentifier() {
-				next++
-			}
-			k, next = next, next+1
-		}
-		if k < 0 || !s.Columns[k].Covers(old) {
+	places := older.columnsByName()
+	shared, last := 0, -1
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		k, has := places[c.Name]
+		switch {
+		case !has && (c.isIdentifier() || !c.Required && s.Image == nil):
+			continue
+		case !has || !c.Covers(&older.Columns[k]):
 			return false
+		case c.isIdentifier(): // it may stand anywhere
+		case k < last:
+			return false
+		default:
+			last = k
 		}
+		shared++
 	}
-	return true
+	return shared == len(older.Columns)
+}
+
+// columnsByName returns the index of each column.
+func (s *Schema) columnsByName() map[string]int {
+	places := make(map[string]int, len(s.Columns))
+	for i := range s.Columns {
+		places[s.Columns[i].Name] = i
+	}
+	return places
 }
 
 // Covers reports whether the column is a grown form of the older one. The order of words does not
@@ -55,6 +68,7 @@ func (c *Column) Covers(older *Column) bool {
 		grown.Categories, grown.Max = c.Categories, c.Max
 	case c.Min <= older.Min && c.Max >= older.Max:
 		grown.Min, grown.Max = c.Min, c.Max
+		grown.LongTail = older.LongTail && c.Min >= 0 // it has no logarithm of negative numbers
 	}
 	return slices.Equal(c.Categories, grown.Categories) &&
 		reflect.DeepEqual(essence(*c), essence(grown))
@@ -91,8 +105,8 @@ func (c *Column) firstWord() float64 {
 }
 
 // After returns the schema with its columns and words in the positions of an older schema, which it
-// covers, and the new ones behind them. Rows of the older schema are then the beginnings of rows of
-// this one. So an owner is required only if the older rows have one.
+// covers, and new words, keys and owners behind them. Other new columns follow the column that they
+// followed before. An owner is required only if the older rows have one.
 func (s *Schema) After(older *Schema) *Schema {
 	grown := *s
 	grown.Columns = nil
@@ -110,10 +124,22 @@ func (s *Schema) After(older *Schema) *Schema {
 		c.Required = c.Required && before.Required
 		grown.Columns = append(grown.Columns, c)
 	}
+	next := 0 // the place behind the last column that is no identifier
 	for _, c := range s.Columns {
-		if c.isIdentifier() && older.column(c.Name) < 0 {
+		k := next
+		if k == len(grown.Columns) || grown.Columns[k].Name != c.Name {
+			k = grown.column(c.Name)
+		}
+		switch {
+		case c.isIdentifier() && k < 0:
 			c.Required = false
 			grown.Columns = append(grown.Columns, c)
+		case c.isIdentifier():
+		case k < 0:
+			grown.Columns = slices.Insert(grown.Columns, next, c)
+			next++
+		default:
+			next = k + 1
 		}
 	}
 	return &grown
@@ -141,7 +167,7 @@ func SameInputs(a, b *Schema) bool {
 // of the label is the only feature with ids.
 func Renumbering(s, older *Schema) []int {
 	if s.LabelColumn().Kind != ID || len(s.Tables()) != 1 || !s.Covers(older) ||
-		s.Inputs() != older.Inputs() {
+		s.ownColumns() != older.ownColumns() || s.Inputs() != older.Inputs() {
 		return nil
 	}
 	histories := 0

@@ -104,17 +104,20 @@ func (s *Schema) Keyed() bool {
 }
 
 // WithoutKeys returns the schema as jobs and models have it. Columns that are only keys move to
-// Ignore, and others lose their mark. Grow and aliases, which concern only tables, are left out
-// too. It returns s itself if s has none of these.
+// Ignore, and others lose their mark. Grow and aliases are left out too, but this copy still reads
+// the files that a table would take. It returns s itself if s has none of these.
 func (s *Schema) WithoutKeys() *Schema {
-	if !s.Keyed() && !s.Grow && !s.hasAliases() {
+	if plain := WithoutGrowth(s); plain != s {
+		plain.files = filesOf(s)
+		s = plain
+	}
+	if !s.Keyed() {
 		return s
 	}
 	out := *s
-	out.Columns, out.Ignore, out.Grow = nil, slices.Clone(s.Ignore), false
+	out.Columns, out.Ignore = nil, slices.Clone(s.Ignore)
 	for _, c := range s.Columns {
-		c.Key, c.Aliases = false, nil
-		switch {
+		switch c.Key = false; {
 		case c.Kind != Key:
 			out.Columns = append(out.Columns, c)
 		case !slices.Contains(out.Ignore, c.Name):

@@ -121,7 +121,8 @@ type Schema struct {
 	// whether a table takes new categories and wider ranges from the rows that it gets
 	Grow bool `json:"grow,omitempty"`
 
-	view view // see WithInputs
+	view  view   // see WithInputs
+	files *files // see WithoutKeys
 }
 
 func ParseSchema(b []byte) (*Schema, error) {

@@ -8,6 +8,10 @@ import (
 
 // Terms converts rows from one schema to another. It matches columns, categories and listed ids by
 // name, so their order does not matter. It is safe for concurrent use.
+//
+// A schema with Grow has whatever its rows brought. So the other schema decides more: a number
+// beyond its range becomes the nearest end, as in a prediction, and its categories are found
+// whatever their case and blanks.
 type Terms struct {
 	from, to           *Schema
 	fromPlaces, places []int
@@ -25,9 +29,12 @@ func NewTerms(from, to *Schema) *Terms {
 	for i := range to.Columns {
 		c := &to.Columns[i]
 		t.source[i] = -1
-		if k := from.column(c.Name); k >= 0 && c.alike(&from.Columns[k]) {
+		if k := from.column(c.Name); k >= 0 && c.Alike(&from.Columns[k]) {
 			t.source[i], t.words[i] = k, c.valuesOf(from.Columns[k].Categories)
 			t.same[i] = c.same(&from.Columns[k])
+			if from.Grow && Folds(from, &from.Columns[k]) && !t.same[i] {
+				c.respell(from.Columns[k].Categories, t.words[i])
+			}
 		}
 	}
 	for i := range to.Columns {
@@ -42,16 +49,24 @@ func NewTerms(from, to *Schema) *Terms {
 	return t
 }
 
-// alike reports whether the values of two columns can be converted into each other.
-func (c *Column) alike(other *Column) bool {
+// Confining returns the conversion to a schema from one that is still growing from it.
+func Confining(s *Schema) *Terms {
+	growing := *s
+	growing.Grow = true
+	t := NewTerms(&growing, s)
+	for i := range s.Columns {
+		t.same[i] = !slices.Contains([]Kind{Numeric, Category, ID, Sequence}, s.Columns[i].Kind)
+	}
+	return t
+}
+
+// Alike reports whether the values of two columns can be converted into each other.
+func (c *Column) Alike(other *Column) bool {
 	meaning := func(c Column) Column {
 		c = essence(c)
-		c.Required, c.LongTail, c.Key = false, false, false
+		c.Required, c.LongTail, c.Key, c.Open, c.Length = false, false, false, false, 0
 		if !c.Hashed { // hashes depend on the range
 			c.Min, c.Max = 0, 0
-		}
-		if c.Kind == Sequence {
-			c.Length = 0
 		}
 		return c
 	}
@@ -69,6 +84,25 @@ func (c *Column) valuesOf(words []string) (values []float64) {
 		values = append(values, value)
 	}
 	return values
+}
+
+// respell gives the words of a growing table the values of the column's words in another spelling.
+// The table's spelling is that of the first row, and must not decide what later rows do. So the
+// column's first spelling wins, unless the table lists several, which only a person can have done.
+func (c *Column) respell(words []string, values []float64) {
+	first, spellings := map[string]float64{}, map[string]int{}
+	for i, word := range slices.Backward(c.Categories) {
+		first[Folded(word)] = float64(i)
+	}
+	for _, word := range words {
+		spellings[Folded(word)]++
+	}
+	for i, word := range words {
+		folded := Folded(word)
+		if x, has := first[folded]; has && (spellings[folded] == 1 || math.IsNaN(values[i])) {
+			values[i] = x
+		}
+	}
 }
 
 // Related reports whether the schemas are versions of one data set: they have the same name, unit
@@ -93,13 +127,24 @@ func (t *Terms) Keep() bool {
 		if k < 0 {
 			return false
 		}
-		from := t.from.Columns[k]
-		from.Key = false
-		if c.Required && !from.Required || !c.Covers(&from) {
+		from := &t.from.Columns[k]
+		if c.Required && !from.Required && from.Name != t.from.Label || !t.takesAll(i, from) {
 			return false
 		}
 	}
 	return true
+}
+
+// takesAll reports whether column i has a value for each value of its source.
+func (t *Terms) takesAll(i int, from *Column) bool {
+	switch c := &t.to.Columns[i]; {
+	case t.words[i] != nil:
+		return !slices.ContainsFunc(t.words[i], math.IsNaN)
+	case c.Kind == Numeric && t.from.Grow:
+		return true
+	default:
+		return c.Min <= from.Min && c.Max >= from.Max
+	}
 }
 
 // Convert returns a row of the first schema as a new row of the second. Values that the second does
@@ -163,6 +208,9 @@ func (t *Terms) convert(i int, values, into []float64) {
 		setMissing(into)
 	default:
 		into[0] = t.word(i, values[0], c.firstWord())
+		if c.Kind == Numeric && t.from.Grow {
+			into[0] = min(max(into[0], c.Min), c.Max) // NaN stays
+		}
 		if (c.Kind == Numeric || c.Kind == ID) && (into[0] < c.Min || into[0] > c.Max) {
 			into[0] = math.NaN()
 		}

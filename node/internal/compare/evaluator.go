@@ -196,7 +196,7 @@ func (e *Evaluator) comparable(used inference.ModelInUse) bool {
 		return false
 	}
 	table, err := e.Tables.For(m.Schema)
-	if err != nil || !table.Schema().Covers(m.Schema) {
+	if err != nil || store.Misfit(table.Schema(), m.Schema) != "" {
 		return false
 	}
 	rows, err := table.Count(store.Validation)

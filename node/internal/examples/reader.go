@@ -63,9 +63,9 @@ func (r *Reader) As(schema *data.Schema) (*Reader, error) {
 	case own == nil:
 		return nil, &ReadError{store.ErrNoSchema}
 	case own.Digest() == schema.Digest():
-	case !own.Covers(schema):
+	case store.Misfit(own, schema) != "":
 		return nil, &ReadError{fmt.Errorf("the table has rows of another schema than %s: %s",
-			schema.Name, store.SchemaDifference(own, schema, "job"))}
+			schema.Name, store.Misfit(own, schema))}
 	default:
 		other.terms, other.converted = data.NewTerms(own, schema), make(data.Row, other.values)
 	}

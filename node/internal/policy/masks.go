@@ -60,9 +60,10 @@ func (p Rules) AllowsUpdates(job mechanism.Masks) error {
 
 // AllowsSchema refuses, on a node with pins, a schema that is narrower than its table's, unless the
 // owner has imported rows under it. The public weight counts the rows that fit the job's schema, so
-// a coordinator that could choose ranges and categories could ask how many rows lie in them.
+// a coordinator that could choose ranges and categories could ask how many rows lie in them. What
+// a table has gained from its rows does not count, or it would leave its jobs overnight.
 func (p Rules) AllowsSchema(table *store.Store, job *data.Schema) error {
-	if !p.pinned() || !narrower(job, table.Schema()) {
+	if own := table.Schema(); !p.pinned() || !own.Grow && !narrower(job, own) || table.Declares(job) {
 		return nil
 	}
 	digest := fmt.Sprintf("%x", job.Digest())

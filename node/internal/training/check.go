@@ -117,8 +117,8 @@ func (w *Trainer) table(schema *data.Schema) (*store.Store, error) {
 	return table, nil
 }
 
-// checkTable refuses a job unless a table has its schema, or one that has grown from it. A node
-// with one table of another name says how that differs.
+// checkTable refuses a job unless a table fits its schema. A node with one table of another name
+// says how that differs.
 func (w *Trainer) checkTable(job *Spec, schema *data.Schema) error {
 	table, err := w.table(schema)
 	if err != nil {
@@ -132,15 +132,14 @@ func (w *Trainer) checkTable(job *Spec, schema *data.Schema) error {
 			table = all[0]
 		}
 	}
-	if own := table.Schema(); !own.Covers(schema) {
-		return w.otherSchema(job, own, schema)
+	if how := store.Misfit(table.Schema(), schema); how != "" {
+		return w.otherSchema(job, schema, how)
 	}
 	return w.Policy.AllowsSchema(table, schema)
 }
 
-// otherSchema refuses a job whose schema the node's does not cover.
-func (w *Trainer) otherSchema(job *Spec, own, want *data.Schema) error {
-	how := store.SchemaDifference(own, want, "job")
+// otherSchema refuses a job whose schema the node's does not fit.
+func (w *Trainer) otherSchema(job *Spec, want *data.Schema, how string) error {
 	text := fmt.Sprintf("job %s is for schema %s, which this node's data do not match: %s",
 		job.Name, want.Name, how)
 	how = job.guard.tell(w, how)

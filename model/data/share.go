@@ -1,0 +1,146 @@
+package data
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/model/internal/coltype"
+	core "choir.example/model/internal/data"
+)
+
+// ToShare returns a table's schema with only those words that people have set, or that a draft of
+// its rows might list: frequent ones that do not look personal. A label keeps its rare classes. set
+// has the words of people. rows is called at most once, and passes on all rows of the table.
+func ToShare(table, set *Schema, rows func(each func(Row)) error) (*Schema, error) {
+	var grown []*tally
+	for k := range table.Columns {
+		if t := newTally(table, k, set); t != nil {
+			grown = append(grown, t)
+		}
+	}
+	if grown == nil {
+		return table, nil
+	}
+	n, owner := 0, ownerPlace(table)
+	if err := rows(func(row Row) {
+		n++
+		for _, t := range grown {
+			t.see(row, owner)
+		}
+	}); err != nil {
+		return nil, err
+	}
+	shared := *table
+	shared.Columns = slices.Clone(table.Columns)
+	for _, t := range grown {
+		c := &shared.Columns[t.column]
+		c.Categories = t.listable(c, c.Name == table.Label, max(rare(n), 2))
+		if c.Kind == ID {
+			shrinkIDs(&shared, c)
+		}
+	}
+	return &shared, nil
+}
+
+// ownerPlace returns the place of the owner in a row, or -1.
+func ownerPlace(s *Schema) int {
+	k := slices.IndexFunc(s.Columns, func(c Column) bool { return c.Owner })
+	if k < 0 {
+		return -1
+	}
+	return core.Places(s)[k]
+}
+
+// shrinkIDs gives a column of listed ids, and its histories, the range of its list.
+func shrinkIDs(s *Schema, of *Column) {
+	was := of.Max
+	of.Max = float64(len(of.Categories))
+	for k := range s.Columns {
+		if c := &s.Columns[k]; core.Gathered(c) && c.Of == of.Name && c.Max == was {
+			c.Max = of.Max
+		}
+	}
+}
+
+// tally counts the rows of each word of a column.
+type tally struct {
+	column, place int
+	first         float64 // the value of the first word
+	words         []wordTally
+}
+
+type wordTally struct {
+	set    bool // by a person
+	rows   int
+	owner  float64 // of the first row that has one
+	owners int     // 0, 1, or 2 for more
+}
+
+// newTally returns nil unless column k has words that no person has set.
+func newTally(table *Schema, k int, set *Schema) *tally {
+	c, known := &table.Columns[k], map[string]bool{}
+	if len(c.Categories) == 0 || c.Part != "" {
+		return nil
+	}
+	form := core.Composed
+	if core.Folds(table, c) {
+		form = core.Folded
+	}
+	if i := core.ColumnIndex(set, c.Name); i >= 0 {
+		for _, word := range set.Columns[i].Categories {
+			known[form(word)] = true
+		}
+	}
+	t := &tally{column: k, place: core.Places(table)[k]}
+	if c.Kind == ID {
+		t.first = 1
+	}
+	for _, word := range c.Categories {
+		t.words = append(t.words, wordTally{set: known[form(word)]})
+	}
+	if !slices.ContainsFunc(t.words, func(w wordTally) bool { return !w.set }) {
+		return nil
+	}
+	return t
+}
+
+func (t *tally) see(row Row, owner int) {
+	if math.IsNaN(row[t.place]) {
+		return
+	}
+	w := &t.words[int(row[t.place]-t.first)]
+	w.rows++
+	switch {
+	case owner < 0 || math.IsNaN(row[owner]):
+	case w.owners == 0:
+		w.owner, w.owners = row[owner], 1
+	case w.owner != row[owner]:
+		w.owners = 2
+	}
+}
+
+// listable returns the column's words that may be shared. least is the number of rows that a word
+// needs. The first word always stays, because a list cannot be empty; it came with the column.
+func (t *tally) listable(c *Column, label bool, least int) (words []string) {
+	o := &observed{header: coltype.Of(c.Name), words: map[string]int{}}
+	for i, word := range c.Categories {
+		o.words[word] = t.words[i].rows
+		if w := t.words[i]; !w.set && (label || w.rows >= least) {
+			o.values, o.sample = o.values+1, append(o.sample, word)
+			o.count(word)
+		}
+	}
+	personal := c.Owner || o.personalValues() != "" || !label && (o.saysWho() || o.suspect())
+	for i, word := range c.Categories {
+		switch w := t.words[i]; {
+		case w.set, i == 0:
+		case personal, w.rows == 0, o.personalValue(word) != "":
+			continue
+		case label && (o.header.Item || !coltype.FullName(word)):
+		case w.rows < least, w.owners == 1, !o.listable(word):
+			continue
+		}
+		words = append(words, word)
+	}
+	return words
+}

@@ -1,0 +1,89 @@
+package store
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"choir.example/model/data"
+)
+
+// A table with Grow has values that no person has seen. So it keeps a record of what people have
+// set. The record stays if Grow is taken away.
+
+const declaredName = "declared schema"
+
+// declared is what people have set as a table's schema.
+type declared struct {
+	Schema  *data.Schema `json:"schema"`  // all of it together
+	Digests []string     `json:"digests"` // of each schema, as a job has it
+}
+
+// declared returns nil if the table has never had Grow, or the record is damaged. The next schema
+// that is set then starts a new one.
+func (s *Store) declared() *declared {
+	d := &declared{}
+	if b, _ := s.value(declaredName); json.Unmarshal(b, d) != nil || d.Schema == nil {
+		return nil
+	}
+	return d
+}
+
+func jobDigest(schema *data.Schema) string {
+	return fmt.Sprintf("%x", schema.WithoutKeys().Digest())
+}
+
+// with returns the record with one more schema. d may be nil.
+func (d *declared) with(schema *data.Schema) *declared {
+	digest := jobDigest(schema)
+	switch {
+	case d == nil:
+		return &declared{schema, []string{digest}}
+	case slices.Contains(d.Digests, digest):
+		return d
+	}
+	joined, _ := schema.Join(d.Schema)
+	return &declared{joined, append(slices.Clip(d.Digests), digest)}
+}
+
+// equal reports whether two records, which may be nil, are of the same schemas.
+func (d *declared) equal(other *declared) bool {
+	return d == other || d != nil && other != nil && slices.Equal(d.Digests, other.Digests)
+}
+
+// Declares reports whether a table that has grown has been given a job's schema by its owner, or
+// the job leaves out no row that fits what the owner has given.
+func (s *Store) Declares(job *data.Schema) bool {
+	own, d := s.Schema(), s.declared()
+	switch {
+	case d == nil:
+		return own.Grow && data.NewTerms(own, job).Keep()
+	case slices.Contains(d.Digests, jobDigest(job)):
+		return true
+	}
+	d.Schema.Grow = own.Grow
+	return own.Grow && data.NewTerms(d.Schema, job).Keep()
+}
+
+// SchemaToShare returns the table's schema without the rare and personal values that came with its
+// rows; see data.ToShare. It is nil if the store has no schema.
+func (s *Store) SchemaToShare() (*data.Schema, error) {
+	sn := s.snapshot(true)
+	defer sn.Close()
+	own, set := sn.Schema(), &data.Schema{}
+	if d := s.declared(); d != nil {
+		set = d.Schema
+	} else if own == nil || !own.Grow {
+		return own, nil
+	}
+	shared, err := data.ToShare(own, set, func(each func(data.Row)) error {
+		return sn.Scan(func(row data.Row, _ *Meta) error {
+			each(row)
+			return nil
+		})
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read rows of %s: %w", s.path, err)
+	}
+	return shared, nil
+}

@@ -1,0 +1,110 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"choir.example/model/data"
+)
+
+// SetSchema sets the schema of the store's rows. A store with rows accepts only the same schema or
+// one that has grown from it. Known categories then keep their numbers. A table with Grow also
+// accepts a schema that has less than the table, and keeps the rest; see data.Schema.Join.
+func (s *Store) SetSchema(schema *data.Schema) error {
+	if err := schema.Validate(); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	next, err := s.nextSchema(schema) // these answers do not wait for a long change
+	s.mu.Unlock()
+	if next == nil {
+		return err
+	}
+	c, err := s.edit(context.Background())
+	if err != nil {
+		return err
+	}
+	defer c.abort()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if next, err = s.nextSchema(schema); next == nil {
+		return err
+	}
+	if err := c.takeSchema(next); err != nil {
+		return fmt.Errorf("set schema of %s: %w", s.path, err)
+	}
+	return nil
+}
+
+// schemaChange is what SetSchema stores.
+type schemaChange struct {
+	schema   *data.Schema // the store's own copy; nil if it has that schema already
+	declared *declared    // nil if the table needs no such record
+}
+
+// nextSchema returns nil if there is nothing to change. The caller holds mu.
+func (s *Store) nextSchema(given *data.Schema) (_ *schemaChange, err error) {
+	st, record := s.state.Load(), s.declared()
+	held, schema, next := st.schema, given, &schemaChange{}
+	switch {
+	case held != nil && (len(st.imports) > 0 || s.underway > 0):
+		if schema, err = s.successor(held, given, record); err != nil {
+			return nil, err
+		}
+		if record == nil && !held.Grow && given.Grow {
+			next.declared = record.with(held).with(given)
+		} else if record != nil || held.Grow {
+			next.declared = record.with(given)
+		}
+	case given.Grow:
+		next.declared = next.declared.with(given)
+	}
+	own, err := data.ParseSchema(schema.Encode()) // a copy that the caller cannot change
+	same := err == nil && held != nil && held.Digest() == own.Digest()
+	switch {
+	case err != nil, same && next.declared.equal(record):
+		return nil, err
+	case same:
+		return next, nil
+	case s.underway > 0:
+		return nil, fmt.Errorf("an import into %s is under way with the old schema; set the new one when it has finished", s.path)
+	}
+	next.schema = own
+	return next, nil
+}
+
+// successor returns the schema that a table with rows has after it was given one.
+func (s *Store) successor(held, given *data.Schema, record *declared) (*data.Schema, error) {
+	schema, older := given, held
+	if held.Grow || given.Grow || record != nil {
+		schema, older = given.Join(held)
+	}
+	if !schema.Covers(older) {
+		return nil, fmt.Errorf("store %s holds rows of schema %s, which differs from schema %s: %s; use the former, another directory, or delete all imports first",
+			s.path, held.Name, schema.Name, SchemaDifference(schema, older, "store"))
+	}
+	schema = schema.After(older)
+	for i := range schema.Columns { // a schema without a zone keeps the table's
+		if c := &schema.Columns[i]; c.Kind == data.Time && columnsOf(held)[c.Name] != nil {
+			c.Zone = cmp.Or(c.Zone, columnsOf(held)[c.Name].Zone)
+		}
+	}
+	return schema, nil
+}
+
+func (c *change) takeSchema(next *schemaChange) (err error) {
+	if next.declared == nil {
+		c.remove(declaredName)
+	} else {
+		err = c.putJSON(declaredName, next.declared)
+	}
+	if err == nil && next.schema != nil {
+		err = cmp.Or(c.changeKey(next.schema), c.noteGained(next.schema))
+		c.setSchema(next.schema)
+	}
+	if err != nil {
+		return err
+	}
+	return c.commit()
+}
