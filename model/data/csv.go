@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/errkind"
 	"choir.example/internal/setting"
 	core "choir.example/model/internal/data"
 	"choir.example/model/internal/grid"
@@ -62,6 +61,9 @@ type CSV struct {
 	// Bad receives every bad row, with all that is wrong in it. The file is then read to the end
 	// before it is rejected for its bad rows. May be nil.
 	Bad BadRows `json:"-"`
+	// Growth takes the values that the schema lacks, if that has Grow. It must have begun with that
+	// schema, and the rows fit its own. If it is nil, such values make bad rows.
+	Growth *Growth `json:"-"`
 
 	texts  *[]string // receives the texts of the present row, by column; may be nil
 	clues  *clues    // receives what shows the file's encoding; may be nil
@@ -110,6 +112,9 @@ func ReadCSV(r io.Reader, name string, s *Schema, each func(line int, row Row) e
 // quotes. An empty field is a missing value. Errors begin with "name:line:". Each row belongs to
 // each.
 //
+// If the schema has Grow, further columns and rows without a label are left out, and optional
+// columns may be absent. Skipped names them. For new values see Growth.
+//
 // Read also takes a Parquet file or an Excel workbook, which it knows by their content. If r cannot
 // be read at any place, it is first copied to a temporary file, see Room.
 //
@@ -138,6 +143,7 @@ type csvFile struct {
 	table   *table
 	columns []int // for each field its column in the schema; -1 if ignored
 	image   int   // the field with the row's image; -1 if there is none
+	lacks   []int // the optional columns of the schema that it does not have
 }
 
 func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
@@ -150,7 +156,7 @@ func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
 	// spreadsheets use ; if numbers have a decimal comma, and may then put points between thousands
 	f.fields.doubting = t.comma == ';'
 	respell(t.header, s)
-	if f.columns, f.image, err = matchImage(s, t.header, c.Unlabelled); err != nil {
+	if err := f.match(t.header); err != nil {
 		t.close()
 		for _, name := range t.header {
 			if core.FieldIndex(s, name) < 0 {
@@ -177,6 +183,12 @@ func (f *csvFile) next() (line int, row Row, err error) {
 		return line, nil, err
 	}
 	row = f.empty()
+	f.absent = f.lacks
+	for _, k := range f.lacks {
+		if f.schema.Columns[k].Of == "" {
+			_ = f.setText(row, k, "") // the column is optional
+		}
+	}
 	for i, text := range texts {
 		if k := f.columns[i]; k >= 0 {
 			err = f.setText(row, k, text)
@@ -188,86 +200,6 @@ func (f *csvFile) next() (line int, row Row, err error) {
 		}
 	}
 	return line, row, f.bad(line, err)
-}
-
-// respell corrects the names in a header that differ from the schema's only in case.
-func respell(header []string, s *Schema) {
-	for i, name := range header {
-		if core.FieldIndex(s, name) >= 0 || slices.Contains(s.Ignore, name) {
-			continue
-		}
-		if own := spelt(name, s); own != "" && !slices.Contains(header, own) {
-			header[i] = own
-		}
-	}
-}
-
-// spelt returns the name that the schema has in another case; empty if there is none.
-func spelt(name string, s *Schema) string {
-	for i := range s.Columns {
-		if strings.EqualFold(s.Columns[i].Name, name) {
-			return s.Columns[i].Name
-		}
-	}
-	for _, ignored := range s.Ignore {
-		if strings.EqualFold(ignored, name) {
-			return ignored
-		}
-	}
-	return ""
-}
-
-// matchHeader maps the fields of a header to columns: -1 for ignored ones, and for fields without
-// a name, which must be empty.
-func matchHeader(s *Schema, header []string, unlabelled bool) ([]int, error) {
-	columns := make([]int, len(header))
-	var found []int
-	var unknown []string
-	for i, name := range header {
-		k := core.FieldIndex(s, name)
-		switch {
-		case k < 0 && name != "" && !slices.Contains(s.Ignore, name):
-			unknown = append(unknown, name)
-		case k >= 0 && slices.Contains(found, k):
-			return nil, fmt.Errorf("column %s appears twice", core.Quoted(name))
-		case k >= 0 && s.Columns[k].Of != "":
-			return nil, fmt.Errorf("column %q is gathered from column %q; the file must not have it",
-				name, s.Columns[k].Of)
-		case k >= 0:
-			found = append(found, k)
-		}
-		columns[i] = k
-	}
-	if len(unknown) > 0 {
-		return nil, unknownColumns(s, unknown, len(found))
-	}
-	for k := range s.Columns {
-		if s.Columns[k].Of == "" && !slices.Contains(found, k) &&
-			!(unlabelled && s.Columns[k].Name == s.Label) {
-			return nil, errkind.Of(fmt.Errorf("column %q of schema %s is missing", s.Columns[k].Name,
-				s.Name), ErrMissingColumn)
-		}
-	}
-	return columns, nil
-}
-
-// unknownColumns returns an error that lists all unknown columns at once, in a form that can be
-// copied to the schema's ignore.
-func unknownColumns(s *Schema, names []string, found int) error {
-	var all []string
-	for _, name := range names {
-		all = append(all, core.Quoted(name))
-	}
-	text := "column " + all[0] + " is"
-	if len(all) > 1 {
-		text = fmt.Sprintf("columns [%s] are", strings.Join(all, ", "))
-	}
-	hint := ""
-	if found == 0 {
-		hint = "; no line names any column of the schema: is there a header?"
-	}
-	return errkind.Of(fmt.Errorf("%s not in schema %s, nor in its ignore%s",
-		text, s.Name, hint), ErrUnknownColumn)
 }
 
 // Decompress returns the content of r, decompressed if it is gzip. The first two bytes tell.

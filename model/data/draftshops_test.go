@@ -40,9 +40,9 @@ func draftFor(t *testing.T, text string, want DraftOptions) *Draft {
 		t.Fatalf("draft of %.200q: %v", text, err)
 	}
 	rows := 0
-	_, err = Format("").Read(strings.NewReader(text), "shop.csv", d.Schema, d.How,
+	skipped, err := Format("").Read(strings.NewReader(text), "shop.csv", d.Schema, d.How,
 		func(int, Row) error { rows++; return nil })
-	if err != nil || rows != d.Rows-d.How.SkipBad {
+	if err != nil || rows+skipped.NoOutcome != d.Rows-d.How.SkipBad {
 		t.Fatalf("%d rows of %d fit %.500s: %v", rows, d.Rows, d.Schema.Encode(), err)
 	}
 	return d
@@ -187,7 +187,7 @@ func TestDraftLeavesSingleValuesOut(t *testing.T) {
 		math.IsNaN(rows[99][0]) {
 		t.Errorf("%+v: %v", c, err)
 	}
-	for other, warnings := range map[string]int{text: 0, "source,zip,paid\nWEB,N1,1\napp,N1,0\n": 1} {
+	for other, warnings := range map[string]int{text: 0, "source,zip,paid\nWWW,N1,1\napp,N1,0\n": 1} {
 		if skipped, err := FormatCSV.Check(strings.NewReader(other), "f", d.Schema,
 			CSV{}); err != nil || len(skipped.Warnings) != warnings {
 			t.Errorf("%q, %v; want %d warnings", skipped.Warnings, err, warnings)
@@ -271,8 +271,9 @@ func TestDraftLabels(t *testing.T) {
 		}
 	}
 	if d := draftFor(t, "km,minutes\n1.5,4.2\n3,\n2.5,7\n",
-		DraftOptions{Label: "minutes"}); d.How.SkipBad != 1 {
-		t.Errorf("a row without a label: %+v", d.How)
+		DraftOptions{Label: "minutes"}); d.How.SkipBad != 0 ||
+		!strings.Contains(d.shown(), "1 rows have none") {
+		t.Errorf("a row without a label: %+v, %s", d.How, d.shown())
 	}
 	for want, message := range map[DraftOptions]string{
 		{Label: "cost"}:              `no column "cost" among kg, km, gift`,

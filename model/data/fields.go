@@ -23,7 +23,9 @@ type fields struct {
 	floatIDs []string             // by column: a hashed id that is written as a float
 	open     [][2]int             // by column: values of an open category, and unlisted ones
 	times    fileTimes
-	said     bool // whether a label had the word yes
+	growth   *Growth // how.Growth; else, if the schema has Grow, one that only knows spellings
+	none     bool    // whether the last field had no value
+	said     bool    // whether a label had the word yes
 	// the words of a label with its own words: the one for true, and the other one once it occurred
 	yes, no string
 }
@@ -35,6 +37,9 @@ func newFields(how CSV, s *Schema) fields {
 	}
 	f := fields{how: how, yes: core.Composed(how.Positive), numbers: make([]numbers, len(s.Columns)),
 		ids: make([]map[string]float64, len(s.Columns)), floatIDs: make([]string, len(s.Columns))}
+	if f.growth = how.Growth; f.growth == nil && s.Grow {
+		f.growth = NewGrowth(s)
+	}
 	f.open = make([][2]int, len(s.Columns))
 	f.times.zone, _ = parseZone(how.Zone) // Check reports the error
 	f.times.order, f.times.given = how.Dates, how.Dates != ""
@@ -62,8 +67,10 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 	var err error
 	if c.Kind == Numeric && !f.doubting && f.numbers[k].form == "" {
 		if x, ok := shortNumber(text); ok {
-			into[0], err = core.InRange(c, x)
-			return err
+			if into[0], err = core.InRange(c, x); err != nil {
+				return f.value(s, k, x, into)
+			}
+			return nil
 		}
 	}
 	written := text
@@ -78,7 +85,13 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 		into[0] = id
 		return nil
 	}
-	err = core.FromText(c, text, into)
+	f.none = text == ""
+	if s.Grow && text != "" && f.growth.lists(k) {
+		into[0], err = f.growth.word(k, text)
+		err = f.settle(s, k, text, into, err)
+	} else if err = core.FromText(c, text, into); err != nil {
+		err = f.value(s, k, text, into)
+	}
 	if c.Open && text != "" && !isMissingWord(text) {
 		f.open[k][0]++
 		if math.IsNaN(into[0]) {
@@ -94,6 +107,23 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 		return f.numberCure(c, written, err)
 	}
 	return nil
+}
+
+// value reads a text or a JSON value, for which the schema grows if it may.
+func (f *fields) value(s *Schema, k int, v any, into []float64) error {
+	if !s.Grow {
+		return f.growth.refusal(k, v, core.FromJSON(&s.Columns[k], v, into))
+	}
+	return f.settle(s, k, v, into, f.growth.read(k, v, into))
+}
+
+// settle refuses a value after all if the schema has grown for it, but the caller has no Growth.
+func (f *fields) settle(s *Schema, k int, v any, into []float64, err error) error {
+	if f.how.Growth != nil || len(f.growth.steps) == 0 {
+		return err
+	}
+	f.growth.undo()
+	return core.FromJSON(&s.Columns[k], v, into)
 }
 
 // numberCure adds the setting that would read a refused number, if its error names none.
@@ -146,7 +176,7 @@ func (f *fields) respelt(s *Schema, k int, text string) (string, error) {
 // id looks up an id that the schema lists, in a map because there may be many.
 func (f *fields) id(s *Schema, k int, text string) (id float64, known bool) {
 	c := &s.Columns[k]
-	if c.Kind != ID || len(c.Categories) == 0 {
+	if c.Kind != ID || len(c.Categories) == 0 || s.Grow { // a Growth has its own map
 		return 0, false
 	}
 	if f.ids[k] == nil {

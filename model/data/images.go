@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"path"
-	"slices"
 	"strings"
 
 	"choir.example/internal/imagefile"
@@ -85,35 +84,6 @@ func withoutPath(err error) error {
 		return at.Err
 	}
 	return err
-}
-
-// matchImage is matchHeader for a file that may have a field with the whole image, whose index it
-// returns, or -1.
-func matchImage(
-	s *Schema, header []string, unlabelled bool,
-) (columns []int, image int, err error) {
-	name := s.ImageInput()
-	image = slices.IndexFunc(header,
-		func(h string) bool { return name != "" && strings.EqualFold(h, name) })
-	if image < 0 {
-		columns, err = matchHeader(s, header, unlabelled)
-		return columns, image, err
-	}
-	short := *s
-	short.Columns = []Column{{Name: header[image]}}
-	for k := range s.Columns {
-		if !fillsPixel(s, k) {
-			short.Columns = append(short.Columns, s.Columns[k])
-		}
-	}
-	columns, err = matchHeader(&short, header, unlabelled)
-	for i, k := range columns {
-		columns[i] = -1
-		if k > 0 {
-			columns[i] = core.ColumnIndex(s, short.Columns[k].Name)
-		}
-	}
-	return columns, image, err
 }
 
 // imageMember reads the key of a JSON object that holds the whole image.

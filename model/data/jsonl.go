@@ -3,6 +3,7 @@ package data
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -36,7 +37,14 @@ func (c CSV) objects(
 	if err != nil {
 		return Skipped{}, err
 	}
-	return f.rows(func() (int, Row, error) { return f.next(f.object) }, each)
+	f.had = make([]bool, len(s.Columns))
+	return f.rows(func() (int, Row, error) {
+		line, row, err := f.next(f.object)
+		if s.Grow && errors.Is(err, io.EOF) {
+			err = cmp.Or(f.checkKeys(), err)
+		}
+		return line, row, err
+	}, each)
 }
 
 // ReadText calls each for every line of a file of labelled texts: a label, a tab, and the text up
@@ -68,12 +76,14 @@ func (c CSV) labelled(
 // lineFile is a file of lines.
 type lineFile struct {
 	reading
-	r     *bufio.Reader
-	line  int
-	limit int          // bytes of a line
-	long  []byte       // a line that is longer than the reader's buffer
-	array *jsonArray   // if the file is an array instead of lines
-	flat  []jsonMember // of the present line
+	r       *bufio.Reader
+	line    int
+	limit   int          // bytes of a line
+	long    []byte       // a line that is longer than the reader's buffer
+	array   *jsonArray   // if the file is an array instead of lines
+	flat    []jsonMember // of the present line
+	had     []bool       // by column: whether any object had its key
+	objects int          // number of those that were read
 }
 
 func (c CSV) openLines(r io.Reader, name string, s *Schema) (*lineFile, error) {
@@ -144,16 +154,43 @@ func (f *lineFile) read() ([]byte, error) {
 // object reads a line of JSON.
 func (f *lineFile) object(line []byte, row Row) error {
 	given := make([]bool, len(f.schema.Columns))
+	f.absent = nil
 	if err := f.members(line, row, given); err != nil {
 		return err
 	}
+	f.objects++
 	for k := range given {
-		if given[k] || f.schema.Columns[k].Of != "" {
+		if f.had[k] = f.had[k] || given[k]; given[k] || f.schema.Columns[k].Of != "" {
 			continue
 		}
-		if err := f.setText(row, k, ""); err != nil {
-			return err
+		if f.schema.Grow {
+			f.absent = withParts(f.schema, f.absent, k)
 		}
+		if err := f.setText(row, k, ""); err != nil {
+			return f.renamed(err, k)
+		}
+	}
+	return nil
+}
+
+// renamed adds to the error about an absent key that another one may stand for it.
+func (f *lineFile) renamed(err error, k int) error {
+	if f.had[k] || len(f.skipped.Further) == 0 {
+		return err
+	}
+	return errkind.Of(fmt.Errorf("%w; %s", err, aliasCure(f.schema, []int{k}, f.skipped.Further)),
+		ErrUnknownColumn)
+}
+
+// checkKeys judges the keys of all objects together, as if they were a header. An export may leave
+// out a label that no row has yet.
+func (f *lineFile) checkKeys() error {
+	if f.objects == 0 {
+		return nil
+	}
+	f.had[f.label] = f.had[f.label] || len(f.skipped.Further) == 0
+	if _, err := f.judgeColumns(f.had, f.skipped.Further); err != nil {
+		return fmt.Errorf("%s: %w", f.name, err)
 	}
 	return nil
 }
@@ -169,6 +206,7 @@ func (f *lineFile) members(line []byte, row Row, given []bool) error {
 		}
 		return nil
 	}
+	f.flat = f.flat[:0]
 	d := json.NewDecoder(bytes.NewReader(line))
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
 		return jsonError(d, err, "the line is not a JSON object")
@@ -210,9 +248,11 @@ func (f *lineFile) setMember(name string, v any, row Row, given []bool) error {
 		return f.imageMember(v, row, given)
 	case k < 0 && slices.Contains(f.schema.Ignore, name):
 		return nil
+	case k < 0 && f.schema.Grow:
+		f.further(name)
+		return nil
 	case k < 0:
-		return errkind.Of(fmt.Errorf("key %s is not in schema %s, nor in its ignore", core.Quoted(name),
-			f.schema.Name), ErrUnknownColumn)
+		return f.unknownKey(name)
 	case given[k]:
 		return fmt.Errorf("key %s is given twice", core.Quoted(name))
 	case f.schema.Columns[k].Of != "":
@@ -229,7 +269,27 @@ func (f *lineFile) setMember(name string, v any, row Row, given []bool) error {
 	if text, ok := v.(string); ok || v == nil {
 		return f.setText(row, k, text)
 	}
-	return f.set(row, k, func(c *Column, into []float64) error { return core.FromJSON(c, v, into) })
+	return f.set(row, k,
+		func(_ *Column, into []float64) error { return f.fields.value(f.schema, k, v, into) })
+}
+
+// unknownKey returns the error about a key in a schema without Grow.
+func (f *lineFile) unknownKey(name string) error {
+	err := errkind.Of(fmt.Errorf("key %s is not in schema %s, nor in its ignore", core.Quoted(name),
+		f.schema.Name), ErrUnknownColumn)
+	if len(f.flat) == 0 {
+		return err
+	}
+	has := make([]bool, len(f.schema.Columns))
+	for _, m := range f.flat {
+		if k := core.FieldIndex(f.schema, m.name); k >= 0 {
+			has[k] = true
+		}
+	}
+	if absent := absentColumns(f.schema, has); len(absent) > 0 {
+		return fmt.Errorf("%w; %s", err, aliasCure(f.schema, absent, []string{name}))
+	}
+	return f.fields.how.Growth.strict(err)
 }
 
 // asText reports whether a number is read like a text in CSV: for times and open categories,

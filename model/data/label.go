@@ -36,8 +36,7 @@ func (d *drafting) label() (*observed, error) {
 		return nil, fmt.Errorf("%s: column %s cannot be the label: %w", d.name, o.name, err)
 	}
 	if n := o.missing(d.rows); n > 0 {
-		o.note = join(fmt.Sprintf("%d rows have none, which --skip-bad leaves out", n), o.note)
-		d.how.SkipBad = max(d.how.SkipBad, d.skipped.Rows+n)
+		o.note = join(fmt.Sprintf("%d rows have none, and are left out", n), o.note)
 	}
 	return o, nil
 }

@@ -129,7 +129,7 @@ func (d *drafting) recommender(item *observed, out *Draft) bool {
 		Required: true}
 	when.column = Column{Name: when.name, Kind: Time, Required: true}
 	when.note, customer.note = "", ""
-	lacking := item.missing(d.rows) // some rows may count twice
+	lacking := 0 // some rows may count twice
 	for o, n := range map[*observed]int{
 		customer: d.rows - customer.values, when: when.missing(d.rows),
 	} {

@@ -25,7 +25,7 @@ func (f Format) Plain(
 		return 0, Skipped{}, fmt.Errorf("write rows: %w", err)
 	}
 	places, texts := core.Places(inFile), make([]string, len(names))
-	how.texts = &texts
+	how.texts, how.Growth = &texts, nil
 	skipped, err := f.Read(r, name, inFile, how, func(_ int, row Row) error {
 		rows++
 		for i := range inFile.Columns {
@@ -42,9 +42,11 @@ func (f Format) Plain(
 	return rows, skipped, err
 }
 
-// Check reads a file of rows like Read, but keeps none.
+// Check reads a file of rows as an import would, but keeps none, and grows no schema.
 func (f Format) Check(r io.Reader, name string, s *Schema, how CSV) (Skipped, error) {
-	return f.Read(r, name, fileSchema(s), how, func(int, Row) error { return nil })
+	s = fileSchema(s)
+	how.Growth = NewGrowth(s)
+	return f.Read(r, name, s, how, func(int, Row) error { return nil })
 }
 
 // fileSchema returns the schema without columns that are derived from others, which could require

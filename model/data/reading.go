@@ -44,6 +44,9 @@ func (f Format) detected(r io.Reader) (Format, io.Reader) {
 func (f Format) Read(
 	r io.Reader, name string, s *Schema, how CSV, each func(line int, row Row) error,
 ) (_ Skipped, err error) {
+	if how.Growth != nil {
+		s = how.Growth.schema
+	}
 	how.clues = &clues{}
 	defer func() { err = how.clues.advise(err) }()
 	f, r = f.detected(r)
@@ -58,10 +61,16 @@ func (f Format) Read(
 	return Skipped{}, fmt.Errorf("read %s: format %q, want csv, jsonl or text", name, f)
 }
 
-// Skipped describes the bad rows that were left out.
+// Skipped describes the bad rows that were left out, and what else of a file was not read.
 type Skipped struct {
 	Rows  int      `json:"rows"`            // their number
 	First []string `json:"first,omitempty"` // the first five: file, line, column and what is wrong
+
+	// With Schema.Grow: the number of rows that were left out because they have no label yet, the
+	// file's columns that the schema does not know, and the optional ones that the file lacks.
+	NoOutcome int      `json:"no_outcome,omitempty"`
+	Further   []string `json:"further_columns,omitempty"`
+	Absent    []string `json:"absent_columns,omitempty"`
 
 	// columns whose numbers may mean a thousand times as much
 	Doubts []string `json:"doubts,omitempty"`
@@ -91,6 +100,7 @@ type reading struct {
 	answers [2]int  // how often a boolean label was false, and true
 	word    error   // about its first word that is neither
 	skipped Skipped
+	absent  []int // columns that the present row does not have, in a schema with Grow
 }
 
 func newReading(name string, s *Schema, how CSV) reading {
@@ -103,11 +113,8 @@ func newReading(name string, s *Schema, how CSV) reading {
 func (f *reading) rows(
 	next func() (line int, row Row, err error), each func(line int, row Row) error,
 ) (Skipped, error) {
-	zoneless, held := f.fields.how.Zoneless, map[*float64]bool{} // gathered rows that are zoneless
+	held := map[*float64]notes{} // of gathered rows that have any
 	emit := func(line int, row Row) error {
-		if len(held) > 0 {
-			*zoneless = held[&row[0]]
-		}
 		if err := each(line, row); err != nil {
 			name, line := f.parts.place(f.name, line)
 			return fmt.Errorf("%s:%d: %w", name, line, err)
@@ -117,8 +124,8 @@ func (f *reading) rows(
 	take, g := emit, core.NewGathering(f.schema)
 	if g != nil {
 		take = func(line int, row Row) error {
-			if zoneless != nil && *zoneless {
-				held[&row[0]] = true
+			if n := f.notes(); n.zoneless || len(n.absent) > 0 {
+				held[&row[0]] = n
 			}
 			return g.Add(line, row)
 		}
@@ -128,7 +135,7 @@ func (f *reading) rows(
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		if err == nil {
+		if f.counts(row, err) {
 			err = take(line, row)
 		}
 		if bad := (*BadRow)(nil); errors.As(err, &bad) {
@@ -144,10 +151,49 @@ func (f *reading) rows(
 	if err := f.doubt(); err != nil || g == nil {
 		return f.skipped, err
 	}
-	if zoneless != nil {
-		*zoneless = false
+	return f.skipped, g.Each(func(line int, row Row) error {
+		f.tell(held[&row[0]])
+		return emit(line, row)
+	})
+}
+
+// counts reports whether a row that was read with an error, or nil, is passed on. Only then does
+// the schema keep what it has grown for the row.
+func (f *reading) counts(row Row, err error) bool {
+	counts, g := err == nil, f.fields.how.Growth
+	if counts && f.schema.Grow && !f.fields.how.Unlabelled && math.IsNaN(row[f.places[f.label]]) {
+		f.skipped.NoOutcome++
+		counts = false
 	}
-	return f.skipped, g.Each(emit)
+	switch {
+	case g != nil && counts:
+		g.keep()
+		g.absent = f.absent
+	case g != nil:
+		g.undo()
+	}
+	return counts
+}
+
+// notes are what the caller learns about a row, beside its values.
+type notes struct {
+	zoneless bool  // see CSV.Zoneless
+	absent   []int // see Growth.Absent
+}
+
+func (f *reading) notes() notes {
+	zoneless := f.fields.how.Zoneless
+	return notes{zoneless != nil && *zoneless, f.absent}
+}
+
+func (f *reading) tell(n notes) {
+	how := &f.fields.how
+	if how.Zoneless != nil {
+		*how.Zoneless = n.zoneless
+	}
+	if how.Growth != nil {
+		how.Growth.absent = n.absent
+	}
 }
 
 // empty returns a row without values.
@@ -165,9 +211,17 @@ func (f *reading) empty() Row {
 // set reads one column of a row. Its errors name the column.
 func (f *reading) set(row Row, k int, read func(c *Column, into []float64) error) error {
 	c, into := &f.schema.Columns[k], row[f.places[k]:f.places[k+1]]
+	f.fields.none = false
 	err := read(c, into)
 	if err == nil && k == f.label && math.IsNaN(into[0]) {
-		err = errors.New("the label is missing")
+		err = errNoLabel
+	}
+	if k == f.label && err != nil && (err == errNoLabel || f.fields.none) {
+		if f.schema.Grow {
+			into[0] = math.NaN()
+			return nil
+		}
+		err = f.fields.how.Growth.strict(err)
 	}
 	if err == nil && c.Key && math.IsNaN(into[0]) {
 		err = errors.New("the key is missing")
@@ -177,6 +231,8 @@ func (f *reading) set(row Row, k int, read func(c *Column, into []float64) error
 	}
 	return f.fault(c.Name, err)
 }
+
+var errNoLabel = errors.New("the label is missing")
 
 // fault adds its column to an error, or keeps the error for how.Bad.
 func (f *reading) fault(column string, err error) error {

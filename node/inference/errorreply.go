@@ -15,6 +15,7 @@ type ErrorReply struct {
 	Error  string `json:"error"`
 	Reason string `json:"reason,omitempty"`  // for programs; docs/internals/wire.md lists all reasons
 	BadRow bool   `json:"bad_row,omitempty"` // the error is a data.BadRow
+	Strict bool   `json:"strict,omitempty"`  // a schema with grow: true would take the rows
 }
 
 // reasons name the errors that callers check for. If an error matches several, the first one
@@ -54,7 +55,7 @@ var reasons = []struct {
 }
 
 func NewErrorReply(err error) ErrorReply {
-	e := ErrorReply{Error: err.Error()}
+	e := ErrorReply{Error: err.Error(), Strict: errors.Is(err, data.ErrStrict)}
 	for _, r := range reasons {
 		if errors.Is(err, r.err) {
 			e.Reason = r.name
@@ -71,6 +72,9 @@ func (e ErrorReply) Err() error {
 		if r.name == e.Reason {
 			err = errkind.Of(err, r.err)
 		}
+	}
+	if e.Strict {
+		err = errkind.Of(err, data.ErrStrict)
 	}
 	if e.BadRow {
 		err = &data.BadRow{Err: err}

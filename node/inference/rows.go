@@ -115,12 +115,12 @@ func (s *Server) addRows(
 	s.recent.erasing.RLock()
 	defer s.recent.erasing.RUnlock()
 	defer s.feederOf(table.Schema()).write()()
-	own := table.Schema()
-	if err := s.deps.checkKeyed(own); err != nil {
+	if err := s.deps.checkKeyed(table.Schema()); err != nil {
 		return store.Appended{}, err
 	}
 	got, err := table.Append(ctx, bytes.NewReader(body), src, token)
-	if got.To > got.From && table.Schema() == own {
+	own := got.Schema
+	if got.To > got.From {
 		for _, m := range s.models() {
 			m.histories.stored(table, own, store.Taken{Before: got.Before, After: got.After}, got.From)
 		}
@@ -148,6 +148,8 @@ var rowRefusals = []struct {
 	{data.ErrMissingWord, 0, "name the words for a missing value, such as ?missing=NA,NULL"},
 	{data.ErrLabelWords, 0, "name the label's word for true, such as ?positive=ja"},
 	{data.ErrEncoding, 0, "send UTF-8, or add ?encoding=windows-1252 or ?encoding=gbk"},
+	{data.ErrStrict, 0, "if the rows are right, give the schema grow: true with choir data schema " +
+		"FILE; it then takes new values, further or absent columns, and rows without an outcome"},
 	{data.ErrUnknownColumn, 0, "correct the name, or list it under ignore in the schema"},
 	{data.ErrNewID, 0, "if the id is new, let the schema grow with choir data schema FILE"},
 	{store.ErrNotImported, 0,

@@ -69,16 +69,21 @@ func (o *Outcome) admit(gate *forget.Gate) (admitted bool) {
 	return admitted
 }
 
-// admit removes the rows from a batch that the gate refuses.
-func (b *arrivals) admit(c *change) {
+// admit removes the rows from a batch that the gate refuses, and grows the schema for the others.
+func (b *arrivals) admit(c *change) (err error) {
+	c.schema = b.growth.Schema()
 	gate, kept := c.gate(), 0
 	for i, row := range b.rows {
 		if gate.Admit(row, b.timings[i]) {
-			b.rows[kept], b.lines[kept], kept = row, b.lines[i], kept+1
+			b.rows[kept], b.lines[kept], b.absent[kept] = row, b.lines[i], b.absent[i]
+			kept++
 			b.numbers = append(b.numbers, i+1)
 		}
 	}
 	b.rows, b.lines, b.Expired, b.Blocked = b.rows[:kept], b.lines[:kept], gate.Expired, gate.Blocked
+	b.Grown, err = c.grow(b.growth, b.rows)
+	b.Schema = c.schema
+	return err
 }
 
 // keepErasedOut runs before a change commits, under the edit lock. An erasure that is ordered later

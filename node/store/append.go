@@ -29,10 +29,13 @@ type Appended struct {
 	Expired int `json:"expired,omitempty"` // rows left out: older than Keep allows
 	Blocked int `json:"blocked,omitempty"` // rows left out: their owner was erased
 
+	Grown data.Grown `json:"grown,omitempty"` // what a schema with Grow has taken from the rows
+
 	// the replaced rows as they were, and the replaced and added rows as they are
 	Before, After []data.Row `json:"-"`
 	// the store's Revision before and after the batch
-	From, To uint64 `json:"-"`
+	From, To uint64       `json:"-"`
+	Schema   *data.Schema `json:"-"` // of Before and After
 }
 
 // ErrTokenReused says that Append had a token before, with other rows.
@@ -79,10 +82,11 @@ type arrivals struct {
 	src    *Source
 	token  string
 	shares Shares
-	schema *data.Schema
+	growth *data.Growth // the rows fit its schema until they are admitted
 	digest string
 	rows   []data.Row
 	lines  []int
+	absent [][]int // the columns that each row does not have
 
 	timings []forget.Timing // of the rows as they were read
 	numbers []int           // of the admitted rows among those, from 1
@@ -92,7 +96,6 @@ type arrivals struct {
 // read reads the rows before the change starts, so that a slow sender holds up nobody.
 func (b *arrivals) read(ctx context.Context, r io.Reader, s *Store) (err error) {
 	schema := s.Schema()
-	b.schema = schema
 	if schema == nil {
 		return fmt.Errorf("%w; set one first", ErrNoSchema)
 	}
@@ -101,13 +104,14 @@ func (b *arrivals) read(ctx context.Context, r io.Reader, s *Store) (err error) 
 	}
 	s.watchZones(b.src)
 	in, most := newInput(ctx, r, b.src, 0), min(batchRows, max(batchValues/schema.Values(), 1))
-	b.Skipped, err = s.readRows(in, schema,
+	b.growth = data.NewGrowth(schema)
+	b.Skipped, err = s.readRows(in, b.growth,
 		func(line int, row data.Row) error {
 			if len(b.rows) == most {
 				return fmt.Errorf("%w: this table takes %d at once", ErrTooManyRows, most)
 			}
 			b.rows, b.lines = append(b.rows, row), append(b.lines, line)
-			b.timings = append(b.timings, b.src.timing())
+			b.timings, b.absent = append(b.timings, b.src.timing()), append(b.absent, b.growth.Absent())
 			return nil
 		})
 	if err == nil {
@@ -115,7 +119,7 @@ func (b *arrivals) read(ctx context.Context, r io.Reader, s *Store) (err error) 
 	}
 	b.digest = in.digest()
 	if err == nil && len(b.rows) == 0 {
-		return noRows(b.src.Name, b.Skipped)
+		return noRows(schema, b.src.Name, b.Skipped)
 	}
 	return err
 }
@@ -134,8 +138,8 @@ func (b *arrivals) store(ctx context.Context, s *Store) error {
 		return err
 	}
 	defer c.abort()
-	if c.schema != b.schema {
-		return errkind.Of(errors.New("the schema changed meanwhile; send the rows again"), ErrNotStored)
+	if _, _, err := b.growth.Rebase(c.schema); err != nil {
+		return fmt.Errorf("%w; send the rows again", err)
 	}
 	b.From, b.To = c.base.state.revision, c.base.state.revision
 	seen, err := b.openTokens(c)
@@ -145,9 +149,8 @@ func (b *arrivals) store(ctx context.Context, s *Store) error {
 	if b.Already {
 		return b.refill(ctx, c)
 	}
-	b.admit(c)
-	if len(b.rows) == 0 {
-		return nil
+	if err := b.admit(c); err != nil || len(b.rows) == 0 {
+		return err
 	}
 	if c.schema.Keyed() {
 		err = b.merge(ctx, c)
@@ -248,7 +251,7 @@ func (b *arrivals) merge(ctx context.Context, c *change) error {
 		}
 	}
 	for n, row := range b.rows {
-		if _, err := u.arrive(b.lines[n], row); err != nil {
+		if _, err := u.arrive(b.lines[n], row, b.absent[n]); err != nil {
 			return err
 		}
 	}

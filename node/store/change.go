@@ -89,7 +89,7 @@ func (s *Store) editIfFree() *change {
 }
 
 // begin starts a change that lets others commit meanwhile. Until lock it may only add imports and
-// rewrite their blocks. The schema cannot change while it is under way.
+// rewrite their blocks. The schema can only grow while it is under way; see grow.go.
 func (s *Store) begin() *change {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -60,6 +60,8 @@ type Imported struct {
 	Blocked int `json:"blocked"` // rows left out, because their owner was erased
 	// a warning about rows that count twice, with the cure; mostly empty
 	Overlap string `json:"overlap,omitempty"`
+	// what the schema has taken from the rows, if it has Grow
+	Grown data.Grown `json:"grown,omitempty"`
 }
 
 // String describes the result in a line.
@@ -84,7 +86,14 @@ func (i Imported) String() string {
 	if i.Skipped.Rows > 0 {
 		text += fmt.Sprintf(", %d bad rows left out", i.Skipped.Rows)
 	}
-	return text + forgottenText(i.Expired, i.Blocked)
+	if i.Skipped.NoOutcome > 0 {
+		text += fmt.Sprintf(", %d rows without an outcome left out", i.Skipped.NoOutcome)
+	}
+	text += forgottenText(i.Expired, i.Blocked)
+	if len(i.Grown) > 0 {
+		text += "; " + i.Grown.String()
+	}
+	return text
 }
 
 // Import adds the rows of a file in the source's format. It adds all of them, or none if one does
@@ -94,7 +103,8 @@ func (i Imported) String() string {
 // If the schema has a key, Import skips the rows that the table has and replaces the changed ones.
 // Without a key all rows count, but Import does nothing if a file with the same bytes was imported
 // before, except to bring back rows that Repair has dropped. Stored rows that lack an owner get it
-// from equal rows of the file. The result says what happened.
+// from equal rows of the file. A schema with Grow takes the new categories and ranges of the rows
+// that are stored, in the same commit. The result says what happened.
 func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, error) {
 	old, err := s.importedBefore(ctx, r)
 	if err != nil || old != nil && !s.mayGainOwners(old) {
@@ -103,8 +113,8 @@ func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, 
 	s.watchZones(&src)
 	src.CSV.Own, src.CSV.Place = true, new(func(int) (string, int))
 	in := newInput(ctx, r, &src, 0)
-	done, err := s.load(ctx, src, func(add rowAdder) (data.Skipped, error) {
-		skipped, err := s.readRows(in, s.Schema(), add)
+	done, err := s.load(ctx, src, func(g *data.Growth, add rowAdder) (data.Skipped, error) {
+		skipped, err := s.readRows(in, g, add)
 		if err == nil { // the digest covers what follows the last row, too
 			_, err = io.Copy(io.Discard, in)
 		}
@@ -123,8 +133,8 @@ func (s *Store) ImportIDX(
 ) (Imported, error) {
 	x := newInput(ctx, images, &src, 0)
 	y := newInput(ctx, labels, &Source{}, 0)
-	return s.load(ctx, src, func(add rowAdder) (data.Skipped, error) {
-		err := data.ReadIDX(x, y, s.Schema(), src.Positive, add)
+	return s.load(ctx, src, func(g *data.Growth, add rowAdder) (data.Skipped, error) {
+		err := data.ReadIDX(x, y, g.Schema(), src.Positive, add)
 		if err != nil {
 			err = fmt.Errorf("%s: %w", strings.TrimSuffix(src.Name+", "+src.Labels, ", "), err)
 		}
@@ -172,7 +182,7 @@ type rowAdder = func(line int, row data.Row) error
 
 // load writes rows in many transactions. The last one makes them visible.
 func (s *Store) load(
-	ctx context.Context, src Source, read func(add rowAdder) (data.Skipped, error),
+	ctx context.Context, src Source, read func(*data.Growth, rowAdder) (data.Skipped, error),
 	digest func() string,
 ) (_ Imported, err error) {
 	f, err := s.beginImport(src)
@@ -181,11 +191,11 @@ func (s *Store) load(
 			errkind.Of(fmt.Errorf("import %s into %s: %w", src.Name, s.path, err), ErrNotImported)
 	}
 	defer f.close()
-	skipped, err := read(f.add)
+	skipped, err := read(f.growth, f.add)
 	var done Imported
 	err = errors.Join(err, ctx.Err())
 	if err == nil && f.file.rows+f.gate.Expired+f.gate.Blocked == 0 {
-		err = noRows(src.Name, skipped)
+		err = noRows(f.from, src.Name, skipped)
 	}
 	done.Skipped = skipped
 	if err == nil && f.file.rows > 0 {
@@ -200,10 +210,14 @@ func (s *Store) load(
 	return done, nil
 }
 
-// noRows explains why no row of a file was added.
-func noRows(name string, skipped data.Skipped) error {
-	if skipped.Rows == 0 {
-		return fmt.Errorf("%s has no rows", name)
+// noRows explains why no row of a file was added. To a schema with Grow, a day without rows or
+// without outcomes is no error.
+func noRows(schema *data.Schema, name string, skipped data.Skipped) error {
+	switch {
+	case schema.Grow && (skipped.Rows == 0 || skipped.NoOutcome > 0):
+		return nil
+	case skipped.Rows == 0:
+		return errkind.Of(fmt.Errorf("%s has no rows", name), data.ErrStrict)
 	}
 	return fmt.Errorf("all rows of %s are bad: %d were left out, the first because %s", name,
 		skipped.Rows, skipped.First[0])
@@ -217,6 +231,9 @@ type importWriter struct {
 	gate  *forget.Gate
 	part  Part    // of all rows; empty if keys or the file's digest deal them
 	keyed *upsert // nil without a key
+
+	from   *data.Schema // the table's, when the import began
+	growth *data.Growth // its schema is the change's until the lock is taken
 }
 
 // beginImport starts a change for a new import. The caller must close it.
@@ -230,7 +247,9 @@ func (s *Store) beginImport(src Source) (*importWriter, error) {
 		c.abort()
 		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)
 	}
-	f := &importWriter{c: c, src: src, gate: c.gate(), part: shares.only(),
+	from, growth := c.schema, data.NewGrowth(c.schema)
+	c.schema = growth.Schema()
+	f := &importWriter{c: c, src: src, gate: c.gate(), part: shares.only(), from: from, growth: growth,
 		file: stagedRows{to: c.newImport(src.Name, shares)}}
 	if c.schema.Keyed() {
 		f.keyed, f.file.to.record.ByKey = c.newUpsert(src.Name), true
@@ -256,7 +275,7 @@ func (f *importWriter) add(line int, row data.Row) error {
 	if f.keyed == nil {
 		return f.file.add(row, f.part)
 	}
-	key, err := f.keyed.arrive(line, row)
+	key, err := f.keyed.arrive(line, row, f.growth.Absent())
 	if err != nil {
 		return err
 	}
@@ -273,10 +292,14 @@ func (f *importWriter) commit(
 	if err == nil {
 		err = f.c.lock(ctx)
 	}
+	if err == nil {
+		done.Grown, err = f.grow(ctx)
+	}
 	if err != nil {
 		return Imported{}, fmt.Errorf("%s: %w", f.src.Name, err)
 	}
-	r.Time = f.c.s.now().UTC().Truncate(time.Second)
+	schema := f.c.schema.Digest()
+	r.Time, r.Schema = f.c.s.now().UTC().Truncate(time.Second), hex.EncodeToString(schema[:])
 	old := f.c.base.state.byDigest(digest)
 	switch {
 	case f.keyed != nil:

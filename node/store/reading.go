@@ -9,8 +9,9 @@ import (
 
 // readRows reads the rows of a source. What a Parquet file or a workbook needs of the disk lies
 // beside the store, because a router's temporary directory is in its memory.
-func (s *Store) readRows(in *input, schema *data.Schema, add rowAdder) (data.Skipped, error) {
-	how := in.src.CSV
+func (s *Store) readRows(in *input, g *data.Growth, add rowAdder) (data.Skipped, error) {
+	how, schema := in.src.CSV, g.Schema()
+	how.Growth = g
 	if how.Room == nil {
 		how.Room = &data.Room{Dir: filepath.Dir(s.path), Reserve: s.checkSpace}
 	}

@@ -44,7 +44,7 @@ func TestWorkbookIsSpooledBesideTheStore(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	rows := 0
-	_, err = s.readRows(newInput(ctx, bytes.NewBuffer(file), &Source{}, 0), schema,
+	_, err = s.readRows(newInput(ctx, bytes.NewBuffer(file), &Source{}, 0), data.NewGrowth(schema),
 		func(int, data.Row) error { rows++; cancel(); return nil })
 	if !errors.Is(err, context.Canceled) || rows != 1 {
 		t.Errorf("after a cancellation: %d rows, %v", rows, err)

@@ -65,7 +65,9 @@ func (b *arrivals) refill(ctx context.Context, c *change) (err error) {
 		return nil
 	}
 	repeated := b.Appended
-	b.admit(c)
+	if err := b.admit(c); err != nil {
+		return err
+	}
 	if c.schema.Keyed() {
 		err = b.merge(ctx, c)
 	} else {

@@ -34,6 +34,7 @@ type upsert struct {
 	// Rows are stored without these. A copy in another row would outlive a replaced row.
 	histories *forget.Histories
 	index     *keyIndex // nil before match
+	absences  absences
 
 	// row returns an arriving row by its number from 0, valid until the next call. It is fast for
 	// rising numbers.
@@ -42,7 +43,7 @@ type upsert struct {
 	place    *func(line int) (part string, own int)       // see data.CSV; may be nil
 	onlyAdds bool                                         // stored rows count as unchanged
 
-	byKey     *sorter.Sorter // key and number, hash of the content, line
+	byKey     *sorter.Sorter // key and number, hash of the content, line, absent columns
 	had       []uint64       // a bit for each arriving row that the table has
 	returning *sorter.Sorter // number, 0, first seen: the table had the key, but has lost the row
 	pending   []replacement
@@ -52,6 +53,7 @@ type upsert struct {
 func (c *change) newUpsert(name string) *upsert {
 	return &upsert{c: c, name: name, keys: data.NewKeys(c.schema), byKey: c.newSorter(),
 		times: forget.TimesOf(c.schema), histories: forget.HistoriesOf(c.schema),
+		absences:  absences{shape: c.shape, schema: c.schema},
 		returning: c.newSorter(), content: newContent(c.schema, func(*data.Column) bool { return true })}
 }
 
@@ -63,8 +65,9 @@ func (u *upsert) close() {
 	}
 }
 
-// arrive notes the next row, empties its gathered histories, and returns its key.
-func (u *upsert) arrive(line int, row data.Row) (keyindex.Key, error) {
+// arrive notes the next row, empties its gathered histories, and returns its key. absent are the
+// columns that the row does not have.
+func (u *upsert) arrive(line int, row data.Row, absent []int) (keyindex.Key, error) {
 	key, ok := rowKeyOf(u.keys, row)
 	if !ok {
 		return key, errors.New("the key is missing")
@@ -74,7 +77,9 @@ func (u *upsert) arrive(line int, row data.Row) (keyindex.Key, error) {
 	if n%64 == 0 {
 		u.had = append(u.had, 0)
 	}
-	return key, u.byKey.Add(keyRecord(key, n, u.content.hash(row)[0], uint64(line)))
+	r := keyRecord(key, n, u.content.hash(row)[0], uint64(line))
+	r[4] = uint64(u.absences.number(absent))
+	return key, u.byKey.Add(r)
 }
 
 func (u *upsert) has(n int) bool { return u.had[n/64]>>(n%64)&1 != 0 }
@@ -91,7 +96,7 @@ func (u *upsert) match(ctx context.Context) (err error) {
 	if u.index, err = u.c.openKeys(ctx); err != nil {
 		return err
 	}
-	known := u.c.newSorter() // place, key and number, hash of the content, first seen
+	known := u.c.newSorter() // place, key and number, hash of the content, first seen and absences
 	defer known.Close()
 	if err := u.lookUp(known); err != nil {
 		return err
@@ -135,7 +140,7 @@ func (u *upsert) lookUp(known *sorter.Sorter) error {
 		if !found {
 			return err
 		}
-		return known.Add(sorter.Record{e.Place, r[0], r[1], r[2], uint64(e.First)})
+		return known.Add(sorter.Record{e.Place, r[0], r[1], r[2], uint64(e.First)<<16 | r[4]})
 	})
 	if err != nil || repeats == 0 {
 		return err
@@ -161,17 +166,19 @@ func (u *upsert) compare(group []sorter.Record, rows *Batch) error {
 				continue
 			}
 			u.mark(n)
-			if u.onlyAdds || u.content.hash(rows.Row(i))[0] == group[at][3] && !u.revives(rows, i) {
+			absent := uint16(group[at][4])
+			equal := u.content.hash(u.absences.without(absent, rows.Row(i)))[0] == group[at][3]
+			if u.onlyAdds || equal && !u.revives(rows, i) {
 				u.counts.unchanged++
 			} else {
 				u.counts.replaced++
-				u.pending = append(u.pending, replacement{place: place, i: i, n: n})
+				u.pending = append(u.pending, replacement{place: place, i: i, n: n, absent: absent})
 			}
 		}
 	}
 	for _, r := range group {
 		if _, n := splitKey(r[1], r[2]); !u.has(n) {
-			if err := u.returning.Add(sorter.Record{uint64(n), 0, r[4]}); err != nil {
+			if err := u.returning.Add(sorter.Record{uint64(n), 0, uint64(int64(r[4]) >> 16)}); err != nil {
 				return err
 			}
 		}
@@ -195,9 +202,10 @@ func (u *upsert) revives(rows *Batch, i int) bool {
 
 // replacement says that arriving row n takes the place of row i of a block.
 type replacement struct {
-	place uint64
-	i, n  int
-	row   data.Row
+	place  uint64
+	i, n   int
+	row    data.Row
+	absent uint16 // see absences
 }
 
 // full reports whether the rows of the pending replacements would take some 4 MiB.
@@ -221,6 +229,7 @@ func (u *upsert) replace(newKeys bool) error {
 		err := u.c.read(place, &rows)
 		for ; err == nil && len(all) > 0 && all[0].place == place; all = all[1:] {
 			r := &all[0]
+			u.absences.fill(r.absent, r.row, rows.Row(r.i))
 			if u.replaced != nil {
 				u.replaced(slices.Clone(rows.Row(r.i)), r.row, rows.Meta[r.i].Hidden != 0)
 			}

@@ -90,6 +90,9 @@ const Growth = "if the id is new, let the schema grow: add it to the column's ca
 	"raise its max, raise the max of a history of it, and give a node that schema with " +
 	"choir data schema FILE; its rows stay"
 
+const strictCure = "if the file is right, give the schema grow: true, and pass it with --schema; " +
+	"it then takes new values, further or absent columns, and rows without an outcome"
+
 // Hint returns the hint for an error about a file of rows. It is empty if only another file helps.
 func Hint(err error) string {
 	var cures []string
@@ -97,6 +100,9 @@ func Hint(err error) string {
 		if errors.Is(err, c.kind) {
 			cures = append(cures, c.cure)
 		}
+	}
+	if errors.Is(err, data.ErrStrict) {
+		cures = append(cures, strictCure)
 	}
 	if len(cures) > 0 {
 		return strings.Join(cures, "; ")
@@ -122,6 +128,12 @@ func PrintDoubtful(t *cli.Terminal, skipped data.Skipped, numbers string) {
 	}
 	if more := skipped.Rows - len(skipped.First); more > 0 {
 		fmt.Fprintf(t.Err, "left out: %d more\n", more)
+	}
+	if len(skipped.Further) > 0 {
+		fmt.Fprintf(t.Err, "columns that are not in the schema were ignored: %q\n", skipped.Further)
+	}
+	if len(skipped.Absent) > 0 {
+		fmt.Fprintf(t.Err, "optional columns are absent: %s\n", strings.Join(skipped.Absent, ", "))
 	}
 	if skipped.OneLabel != "" {
 		fmt.Fprintf(t.Err, "warning: %s; a model needs both answers, from other files or nodes\n",

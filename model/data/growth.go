@@ -1,0 +1,400 @@
+package data
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"choir.example/internal/errkind"
+	"choir.example/internal/format/exact"
+	core "choir.example/model/internal/data"
+)
+
+// Growth is a copy of a schema that takes new categories, ids and ranges from the values that are
+// read into it, if the schema has Grow. Words are appended and ranges only widen, so earlier rows
+// stay valid. It is not safe for concurrent use.
+//
+//	g := data.NewGrowth(schema)
+//	_, err := data.CSV{Growth: g}.Read(file, "monday.csv", schema, each)
+//	schema = g.Schema() // all rows fit it
+type Growth struct {
+	from, schema *Schema
+	places       []int
+	features     int                  // of schema; 0 until a category is added
+	words        []map[string]float64 // by column, made on demand; see index
+	unknown      []int                // by column: values that count as missing
+	steps        []step               // since keep
+	grown        bool                 // before those steps
+	absent       []int                // see Absent
+}
+
+// step is a column before it took a value.
+type step struct {
+	k       int
+	was     Column
+	unknown bool // the value counted as missing, and the column stayed
+}
+
+// ErrStrict is wrapped by errors about rows that a schema with Grow would take. Only readers that
+// were given a Growth return it.
+var ErrStrict = errors.New("the schema does not have grow: true")
+
+// longestValue is the number of bytes from which a value is a text, and no new category.
+const longestValue = 256
+
+// NewGrowth starts from a valid schema, which it never changes.
+func NewGrowth(s *Schema) *Growth {
+	own := *s
+	own.Columns = slices.Clone(s.Columns)
+	for k := range own.Columns {
+		own.Columns[k].Categories = slices.Clip(own.Columns[k].Categories)
+	}
+	return &Growth{from: s, schema: &own, places: core.Places(s),
+		words: make([]map[string]float64, len(s.Columns)), unknown: make([]int, len(s.Columns))}
+}
+
+// Schema returns the growing schema. It changes in place while values are read.
+func (g *Growth) Schema() *Schema { return g.schema }
+
+// Changed reports whether the schema has grown.
+func (g *Growth) Changed() bool {
+	return g.grown || slices.ContainsFunc(g.steps, func(s step) bool { return !s.unknown })
+}
+
+// Absent returns the indexes of the columns that the row which a reader has just passed on did not
+// have at all, as opposed to an empty field. It is valid until the next row.
+func (g *Growth) Absent() []int { return g.absent }
+
+// Set reads a value as JSON has it into a column of a row of Schema, which grows if need be.
+func (g *Growth) Set(row Row, column string, v any) error {
+	k := core.ColumnIndex(g.schema, column)
+	if k < 0 || len(row) != g.places[len(g.schema.Columns)] {
+		return fmt.Errorf("the row has no column %s of schema %s", core.Quoted(column), g.schema.Name)
+	}
+	defer g.keep()
+	return g.read(k, v, row[g.places[k]:g.places[k+1]])
+}
+
+// keep ends a row that counts.
+func (g *Growth) keep() {
+	if len(g.steps) > 0 {
+		g.grown, g.steps = g.Changed(), g.steps[:0]
+	}
+}
+
+// undo takes back what was read since keep.
+func (g *Growth) undo() {
+	for _, s := range slices.Backward(g.steps) {
+		c := &g.schema.Columns[s.k]
+		if s.unknown {
+			g.unknown[s.k]--
+		}
+		for _, word := range c.Categories[len(s.was.Categories):] {
+			delete(g.words[s.k], word)
+			if core.Folds(g.schema, c) {
+				delete(g.words[s.k], core.Folded(word))
+			}
+			g.features = 0
+		}
+		spare := c.Categories[:len(s.was.Categories)] // so that the next word copies no list
+		*c = s.was
+		c.Categories = spare
+	}
+	g.steps = g.steps[:0]
+}
+
+// change returns column k for an edit that undo can take back.
+func (g *Growth) change(k int) *Column {
+	g.steps = append(g.steps, step{k: k, was: g.schema.Columns[k]})
+	return &g.schema.Columns[k]
+}
+
+// lists reports whether column k has a list of words that may grow.
+func (g *Growth) lists(k int) bool {
+	c := &g.schema.Columns[k]
+	return g.schema.Grow && len(c.Categories) > 0 && c.Part == ""
+}
+
+// read reads a text or a JSON value into the values of column k.
+func (g *Growth) read(k int, v any, into []float64) (err error) {
+	if text, is := wordIn(v); is && g.lists(k) {
+		into[0], err = g.word(k, text)
+		return err
+	}
+	if err = core.FromJSON(&g.schema.Columns[k], v, into); err != nil && g.stretch(k, v, into) {
+		return nil
+	}
+	return err
+}
+
+// wordIn returns the category or id that a value names.
+func wordIn(v any) (text string, ok bool) {
+	switch v := v.(type) {
+	case string:
+		text = strings.TrimSpace(v)
+	case json.Number:
+		if x, fits := exact.Number(string(v)).(float64); fits {
+			return wordIn(x)
+		}
+		text = string(v)
+	case float64:
+		if !exact.Large(v) {
+			text = strconv.FormatFloat(v, 'f', -1, 64)
+		}
+	}
+	return text, text != ""
+}
+
+// index maps the words of column k to their values, and their folded forms if the column folds.
+func (g *Growth) index(k int) map[string]float64 {
+	if g.words[k] != nil {
+		return g.words[k]
+	}
+	c := &g.schema.Columns[k]
+	words := make(map[string]float64, len(c.Categories))
+	if core.Folds(g.schema, c) {
+		for i, word := range slices.Backward(c.Categories) { // the first of two spellings wins
+			words[core.Folded(word)] = float64(i)
+		}
+	}
+	for i, word := range c.Categories {
+		words[core.Composed(word)] = valueOf(c, i)
+	}
+	g.words[k] = words
+	return words
+}
+
+// valueOf returns the value of a column's word i.
+func valueOf(c *Column, i int) float64 {
+	if c.Kind == ID {
+		i++
+	}
+	return float64(i)
+}
+
+// word returns the value of a trimmed text in a column that lists its words.
+func (g *Growth) word(k int, text string) (float64, error) {
+	c, words := &g.schema.Columns[k], g.index(k)
+	if x, known := words[text]; known {
+		return x, nil
+	}
+	if !utf8.ValidString(text) { // it may be a known word in Windows-1252, but is no new one
+		var into [1]float64
+		err := core.FromText(c, text, into[:])
+		return into[0], err
+	}
+	text = core.Composed(text)
+	if x, known := words[text]; known {
+		return x, nil
+	}
+	text = core.WithoutPoint(text)
+	x, known := words[text]
+	if !known && core.Folds(g.schema, c) {
+		x, known = words[core.Folded(text)]
+	}
+	switch {
+	case known:
+		return x, nil
+	case isMissingWord(text) && (!c.Required || c.Name == g.schema.Label):
+		return math.NaN(), nil
+	case !c.Open && len(text) < longestValue && g.room(c) > 0:
+		return g.add(k, text), nil
+	case mayLack(g.schema, c):
+		return g.countUnknown(k), nil
+	case len(text) >= longestValue:
+		return 0, fmt.Errorf("%s has %d bytes, too many for a new value", core.Quoted(text), len(text))
+	}
+	return 0, fmt.Errorf("%s is not one of its %d values, and it can list no more",
+		core.Quoted(text), len(c.Categories))
+}
+
+// mayLack reports whether a row can do without a column that its file lacks, or without a value
+// that the column cannot take.
+func mayLack(s *Schema, c *Column) bool {
+	return !c.Required && !c.Key && !c.Owner && c.Name != s.Label
+}
+
+func (g *Growth) countUnknown(k int) (missing float64) {
+	g.steps = append(g.steps, step{k: k, was: g.schema.Columns[k], unknown: true})
+	g.unknown[k]++
+	return math.NaN()
+}
+
+// room returns how many more words a column may list.
+func (g *Growth) room(c *Column) int {
+	if c.Kind == ID {
+		return core.MaxNames - len(c.Categories)
+	}
+	room := core.MaxCategories - len(c.Categories)
+	if c.Name == g.schema.Label || g.schema.Image != nil {
+		return room
+	}
+	if g.features == 0 {
+		g.features = g.schema.Features()
+	}
+	return min(room, MaxFeatures-g.features)
+}
+
+// add appends a word to the list of column k, and returns its value.
+func (g *Growth) add(k int, word string) float64 {
+	c := g.change(k)
+	x, word := valueOf(c, len(c.Categories)), strings.Clone(word)
+	if core.Folds(g.schema, c) {
+		word = strings.Join(strings.Fields(word), " ")
+		g.words[k][core.Folded(word)] = x
+	}
+	c.Categories, g.words[k][word] = append(c.Categories, word), x
+	if c.Kind == ID {
+		c.Max = x
+		g.raiseHistories(c)
+	} else if g.features > 0 && c.Name != g.schema.Label {
+		g.features++
+	}
+	return x
+}
+
+// raiseHistories lets the histories of a column hold all its ids.
+func (g *Growth) raiseHistories(of *Column) {
+	for k := range g.schema.Columns {
+		if c := &g.schema.Columns[k]; c.Kind == Sequence && c.Of == of.Name && c.Max < of.Max {
+			g.change(k).Max = of.Max
+		}
+	}
+}
+
+// stretch reads a value that column k has refused, if a wider range takes it. It reports whether it
+// did.
+func (g *Growth) stretch(k int, v any, into []float64) bool {
+	c := g.schema.Columns[k]
+	switch {
+	case !g.schema.Grow, core.Named(&c), c.Of != "":
+		return false
+	case g.schema.Image != nil && fillsPixel(g.schema, k):
+		return false
+	case c.Kind == Boolean: // a count that has only been 0 or 1 so far
+		count := Column{Kind: ID, Min: 2, Max: core.MaxID, Required: true}
+		if !mayLack(g.schema, &c) || core.FromJSON(&count, v, into) != nil {
+			return false
+		}
+		into[0] = g.countUnknown(k)
+		return true
+	case c.Kind == Numeric && c.Key:
+		c.Min, c.Max = -1<<52, 1<<52
+	case c.Kind == Numeric:
+		c.Min, c.Max = -math.MaxFloat32/4, math.MaxFloat32/4 // inputs are float32
+	case c.Kind == ID:
+		c.Min, c.Max = min(c.Min, 1), core.MaxID
+	case c.Kind == Sequence:
+		c.Max = core.MaxID
+	default:
+		return false
+	}
+	if core.FromJSON(&c, v, into) != nil {
+		return false
+	}
+	g.cover(k, into)
+	return true
+}
+
+// cover widens the range of column k to round numbers beyond some values.
+func (g *Growth) cover(k int, values []float64) {
+	c, was := &g.schema.Columns[k], &g.from.Columns[k]
+	for _, x := range values {
+		switch {
+		case x > c.Max && c.Kind == Numeric:
+			_, g.change(k).Max = roomyRange(was.Min, x)
+		case x > c.Max:
+			g.change(k).Max = min(roundUp(x), core.MaxID)
+			g.raiseHistories(c)
+		case x < c.Min && c.Kind == Numeric:
+			g.change(k).Min, _ = roomyRange(x, was.Max)
+			c.LongTail = c.LongTail && c.Min >= 0 // jobs have their own
+		case x < c.Min && c.Kind == ID:
+			g.change(k).Min = 1
+		}
+	}
+}
+
+// Rebase starts again from another schema, for rows that g has read: some of them may have been
+// dropped since, and the first schema may have grown elsewhere. adopt converts such a row in place,
+// and lets next take its values.
+func (g *Growth) Rebase(onto *Schema) (next *Growth, adopt func(Row) error, err error) {
+	if onto != g.from && (onto.Grow != g.from.Grow || onto.Label != g.from.Label ||
+		!slices.EqualFunc(onto.Columns, g.from.Columns, extends)) {
+		return nil, nil, errors.New("the schema has changed meanwhile")
+	}
+	next = NewGrowth(onto)
+	copy(next.unknown, g.unknown)
+	return next, func(row Row) error {
+		defer next.keep()
+		for k := range g.schema.Columns {
+			if err := next.adopt(g.schema, k, row[g.places[k]:g.places[k+1]]); err != nil {
+				return fmt.Errorf("column %s: %w", g.schema.Columns[k].Name, err)
+			}
+		}
+		return nil
+	}, nil
+}
+
+// extends reports whether a Growth can have made one column of the other.
+func extends(c, was Column) bool {
+	if n := len(was.Categories); !c.Hashed && n <= len(c.Categories) {
+		c.Categories, c.LongTail = c.Categories[:n], was.LongTail
+		c.Min, c.Max = max(c.Min, was.Min), min(c.Max, was.Max)
+	}
+	return reflect.DeepEqual(c, was)
+}
+
+// adopt converts the values of column k in a row of another schema.
+func (g *Growth) adopt(from *Schema, k int, values []float64) (err error) {
+	c := &from.Columns[k]
+	if core.Gathered(c) {
+		k = core.ColumnIndex(from, c.Of)
+	}
+	if !g.lists(k) {
+		if c.Kind == Numeric || c.Kind == ID || c.Kind == Sequence {
+			g.cover(k, slices.DeleteFunc(slices.Clone(values),
+				func(x float64) bool { return x == 0 && c.Kind == Sequence }))
+		}
+		return nil
+	}
+	of := &from.Columns[k]
+	for i, x := range values {
+		if at := x - valueOf(of, 0); at >= 0 && err == nil { // not missing
+			values[i], err = g.word(k, of.Categories[int(at)])
+		}
+	}
+	if c.Kind == Sequence && slices.ContainsFunc(values, math.IsNaN) {
+		clear(values) // it is gathered anew from the rows
+	}
+	return err
+}
+
+// strict marks an error of a schema without Grow as one that growth would cure. g may be nil.
+func (g *Growth) strict(err error) error {
+	if g == nil || g.schema.Grow {
+		return err
+	}
+	return errkind.Of(err, ErrStrict)
+}
+
+// refusal is strict for the error about a value of column k, if growth would take the value.
+func (g *Growth) refusal(k int, v any, err error) error {
+	if g == nil || g.schema.Grow || err == nil {
+		return err
+	}
+	g.schema.Grow = true
+	cured := g.read(k, v, make([]float64, g.places[k+1]-g.places[k])) == nil
+	g.undo()
+	g.schema.Grow = false
+	if !cured {
+		return err
+	}
+	return g.strict(err)
+}

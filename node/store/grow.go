@@ -1,0 +1,117 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"choir.example/model/data"
+	"choir.example/node/store/internal/sorter"
+)
+
+// Rows are read without the edit lock, into a data.Growth of their own. Others may grow the table
+// meanwhile, and the gate may drop rows. So under the lock the rows that are left are rebased onto
+// the table's schema, and what they need is committed with them.
+
+// grow converts admitted rows that g has read to the table's schema, in place, and makes the change
+// grow that schema for them. The change must hold the lock.
+func (c *change) grow(g *data.Growth, rows []data.Row) (data.Grown, error) {
+	return c.rebase(g, func(adopt func(data.Row) error) (err error) {
+		for i := 0; i < len(rows) && err == nil; i++ {
+			err = adopt(rows[i])
+		}
+		return err
+	})
+}
+
+// rebase is grow for rows that each passes to adopt. It is not called if they need nothing new.
+func (c *change) rebase(
+	g *data.Growth, each func(adopt func(data.Row) error) error,
+) (data.Grown, error) {
+	c.schema = c.base.state.schema
+	next, adopt, err := g.Rebase(c.schema)
+	if err == nil && g.Changed() {
+		err = each(adopt)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c.takeGrowth(next)
+}
+
+// takeGrowth makes a growth of the table's present schema part of the change.
+func (c *change) takeGrowth(g *data.Growth) (data.Grown, error) {
+	c.schema = c.base.state.schema
+	if g.Changed() {
+		if err := g.Schema().Validate(); err != nil {
+			return nil, fmt.Errorf("grow: %w", err)
+		}
+		c.setSchema(g.Schema())
+	}
+	return g.Grown(), nil
+}
+
+// grow makes the change grow the table's schema for the staged rows. It must hold the lock.
+func (f *importWriter) grow(ctx context.Context) (grown data.Grown, err error) {
+	c, renumbered := f.c, false
+	if c.base.state.schema == f.from && f.gate.Expired+f.gate.Blocked == 0 {
+		return c.takeGrowth(f.growth)
+	}
+	grown, err = c.rebase(f.growth, func(adopt func(data.Row) error) (err error) {
+		renumbered, err = f.file.convert(ctx, adopt)
+		return err
+	})
+	if err != nil || f.keyed == nil {
+		return grown, err
+	}
+	f.keyed.keys = data.NewKeys(c.schema)
+	if renumbered {
+		err = f.keyed.rehash(&f.file)
+	}
+	return grown, err
+}
+
+// convert edits all staged rows, and reports whether that changed any.
+func (f *stagedRows) convert(ctx context.Context, edit func(data.Row) error) (changed bool, _ error) {
+	var rows Batch
+	var before []float64
+	for _, place := range f.places {
+		err := cmp.Or(ctx.Err(), f.to.c.read(place, &rows))
+		before = append(before[:0], rows.values...)
+		for i := 0; err == nil && i < rows.Len(); i++ {
+			err = edit(rows.Row(i))
+		}
+		if err == nil && !slices.EqualFunc(before, rows.values, sameValue) {
+			changed, err = true, f.to.c.rewrite(&rows)
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	f.batch.place = 0 // it may be out of date
+	return changed, nil
+}
+
+// rehash computes the contents of the arriving rows anew. Their keys depend on words, not on their
+// numbers, so they stay.
+func (u *upsert) rehash(file *stagedRows) error {
+	inOrder := u.c.newSorter()
+	defer inOrder.Close()
+	err := u.byKey.Each(func(r *sorter.Record) error {
+		key, n := splitKey(r[0], r[1])
+		return inOrder.Add(sorter.Record{uint64(n), key.High, r[1], r[3], r[4]})
+	})
+	if err != nil {
+		return err
+	}
+	u.byKey.Close()
+	u.byKey = u.c.newSorter()
+	return inOrder.Each(func(r *sorter.Record) error {
+		row, err := file.row(int(r[0]))
+		if err != nil {
+			return err
+		}
+		return u.byKey.Add(sorter.Record{r[1], r[2], u.content.hash(row)[0], r[3], r[4]})
+	})
+}
