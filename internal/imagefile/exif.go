@@ -2,50 +2,42 @@ package imagefile
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
-	"fmt"
+	"regexp"
 )
 
-// Markers of JPEG (ITU T.81, table B.1).
-const (
-	markProgressive  = 0xc2
-	markFirstRestart = 0xd0
-	markStart        = 0xd8
-	markEnd          = 0xd9
-	markScan         = 0xda
-	markExif         = 0xe1
-)
-
-// maxScans bounds the time of decoding: a scan of a few bytes can cost a pass over all pixels.
-// Encoders write about ten.
-const maxScans = 64
-
-// readSegments finds the orientation of a JPEG, and counts its scans. Like the decoder, it skips
-// what is no marker.
-func (f *File) readSegments() error {
-	for b, scans := f.bytes[2:], 0; ; {
-		at := bytes.IndexByte(b, 0xff)
-		if at < 0 || len(b) < at+4 || b[at+1] == markEnd {
-			return nil
+// pngOrientation returns the orientation in the EXIF data of a PNG, or else in its XMP. The chunks
+// may stand before or after the pixels.
+func pngOrientation(file []byte) int {
+	const frame = 12 // length, type and checksum
+	var exif, xmp int
+	for b := file[len(pngMagic):]; len(b) >= frame && !has(b, 4, "IEND"); {
+		length := uint64(binary.BigEndian.Uint32(b))
+		if length > uint64(len(b)-frame) {
+			break
 		}
-		mark := b[at+1]
-		b = b[at+1:]
-		if mark == 0 || mark == 0xff || mark >= markFirstRestart && mark < markStart {
-			continue
+		switch chunk := b[8:][:length]; {
+		case has(b, 4, "eXIf"):
+			exif = orientationIn(bytes.TrimPrefix(chunk, []byte(exifMark)))
+		case has(b, 4, "iTXtXML:com.adobe.xmp\x00"), has(b, 4, "tEXtXML:com.adobe.xmp\x00"):
+			xmp = xmpOrientation(chunk)
 		}
-		end := min(1+max(int(binary.BigEndian.Uint16(b[1:])), 2), len(b))
-		switch exif, isExif := bytes.CutPrefix(b[3:end], []byte("Exif\x00\x00")); {
-		case mark == markExif && isExif && f.orientation == 0:
-			f.orientation = orientationIn(exif)
-		case mark == markProgressive:
-			f.passes = true
-		case mark == markScan:
-			if scans++; scans > maxScans {
-				return fmt.Errorf("more than %d scans", maxScans)
-			}
-		}
-		b = b[end:]
+		b = b[frame+length:]
 	}
+	return cmp.Or(exif, xmp)
+}
+
+const exifMark, xmpMark = "Exif\x00\x00", "http://ns.adobe.com/xap/1.0/\x00"
+
+var xmpTag = regexp.MustCompile(`tiff:Orientation(?:="|>)([1-8])`) // as Pillow searches it
+
+// xmpOrientation returns the orientation in XMP data, or 0.
+func xmpOrientation(xmp []byte) int {
+	if found := xmpTag.FindSubmatch(xmp); found != nil {
+		return int(found[1][0] - '0')
+	}
+	return 0
 }
 
 // orientationIn returns the orientation in the first directory of EXIF data. It is 0 if there is

@@ -45,6 +45,8 @@ type File struct {
 	orientation int  // as in EXIF: 1 to 8, or 0
 	jpeg        bool // or else PNG
 	passes      bool // a progressive JPEG or an interlaced PNG
+	tables      bool // a JPEG has Huffman tables
+	restarts    bool // a JPEG has restart markers
 }
 
 // ErrFormat is wrapped by the error about bytes that are no known kind of image.
@@ -69,7 +71,7 @@ func Open(file []byte) (f *File, err error) {
 	case has(file, 0, pngMagic):
 		const interlaceAt = 28
 		f.config, err = png.DecodeConfig(bytes.NewReader(file))
-		f.passes = !has(file, interlaceAt, "\x00")
+		f.passes, f.orientation = !has(file, interlaceAt, "\x00"), pngOrientation(file)
 	case other != "":
 		return nil, fmt.Errorf("the image is %s, want PNG or JPEG; convert it, "+
 			"for example with ImageMagick: magick mogrify -format jpg FILE", other)
@@ -112,7 +114,11 @@ func otherFormat(file []byte) string {
 	return ""
 }
 
+// damaged words an error of a decoder, which may be nil.
 func (f *File) damaged(err error) error {
+	if err == nil {
+		return nil
+	}
 	format := "PNG"
 	if f.jpeg {
 		format = "JPEG"
@@ -169,17 +175,21 @@ func (f *File) Decode(to Size) ([]byte, error) {
 	if to.Channels != 1 && to.Channels != 3 {
 		return nil, fmt.Errorf("PNG and JPEG give 1 or 3 channels, not %d", to.Channels)
 	}
-	decode := png.Decode
-	if f.jpeg {
-		decode = jpeg.Decode
-	}
-	m, err := decode(bytes.NewReader(f.bytes))
+	m, err := f.decode()
 	if err != nil {
-		return nil, f.damaged(err)
+		return nil, err
 	}
 	stored := to
 	if f.orientation >= firstTransposed {
 		stored.Height, stored.Width = to.Width, to.Height
 	}
 	return upright(resize(m, stored), to, f.orientation), nil
+}
+
+func (f *File) decode() (image.Image, error) {
+	if f.jpeg {
+		return f.decodeJPEG()
+	}
+	m, err := png.Decode(bytes.NewReader(f.bytes))
+	return m, f.damaged(err)
 }

@@ -79,6 +79,13 @@ func TestPixelsAreThoseOfPillow(t *testing.T) {
 	}
 }
 
+func TestProgressiveJPEGWithRestartsNamesItsCure(t *testing.T) {
+	_, err := decode(read(t, "testdata/progressive-restarts.jpg"), Size{4, 4, 3})
+	if err == nil || !strings.Contains(err.Error(), "jpegtran") {
+		t.Error(err)
+	}
+}
+
 func TestSixteenBitsOfColour(t *testing.T) {
 	for _, alpha := range []uint16{0, 0xffff} { // the decoder returns another type for each
 		m := image.NewNRGBA64(image.Rect(0, 0, 1, 1))
@@ -174,7 +181,7 @@ func TestTexts(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	for _, name := range []string{"palette-alpha.png", "progressive.jpg", "orientation-6.jpg",
-		"orientation-7.jpg", "cmyk.jpg"} {
+		"orientation-7.jpg", "cmyk.jpg", "exif.png", "xmp.png", "xmp.jpg", "no-tables.jpg"} {
 		f.Add(string(read(f, "testdata/"+name)))
 	}
 	f.Fuzz(func(t *testing.T, text string) {

@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 import numpy as np
-from PIL import Image, ImageOps
+from PIL import Image, ImageOps, PngImagePlugin
 
 
 def want(path: Path, size: tuple[int, int], mode: str = "RGB") -> None:
@@ -51,6 +51,19 @@ def samples(out: Path) -> None:
         exif[0x0112] = orientation
         exif.endian = "<>"[orientation % 2]
         save(f"orientation-{orientation}.jpg", rgb, exif=exif)
+    save("exif.png", rgb, rgb.size[::-1], exif=exif)
+    xmp = '<x:xmpmeta xmlns:x="adobe:ns:meta/"><rdf:Description tiff:Orientation="6"/></x:xmpmeta>'
+    text = PngImagePlugin.PngInfo()
+    text.add_itxt("XML:com.adobe.xmp", xmp)
+    save("xmp.png", rgb, rgb.size[::-1], pnginfo=text)
+    save("xmp.jpg", rgb, xmp=xmp.encode())
+    save("xmp-and-exif.jpg", rgb, xmp=xmp.encode(), exif=exif)
+    save("restarts.jpg", rgb, restart_marker_rows=1)
+    save("progressive-restarts-full-chroma.jpg", rgb, progressive=True, restart_marker_rows=1, subsampling=0)
+    rgb.save(out / "progressive-restarts.jpg", progressive=True, restart_marker_rows=1)  # is refused
+    whole = (out / "rgb.jpg").read_bytes()  # its tables stand just before its scan
+    (out / "no-tables.jpg").write_bytes(whole[:whole.index(b"\xff\xc4")] + whole[whole.index(b"\xff\xda"):])
+    want(out / "no-tables.jpg", (16, 12))
 
 
 if __name__ == "__main__":

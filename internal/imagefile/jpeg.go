@@ -1,0 +1,104 @@
+package imagefile
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"image"
+	"image/jpeg"
+	"io"
+)
+
+// Markers of JPEG (ITU T.81, table B.1).
+const (
+	markProgressive  = 0xc2
+	markHuffman      = 0xc4
+	markFirstRestart = 0xd0
+	markStart        = 0xd8
+	markEnd          = 0xd9
+	markScan         = 0xda
+	markInterval     = 0xdd
+	markExif         = 0xe1 // and XMP
+)
+
+// maxScans bounds the time of decoding: a scan of a few bytes can cost a pass over all pixels.
+// Encoders write about ten.
+const maxScans = 64
+
+// eachSegment calls see with the marker and the content of each segment. Like the decoder, it skips
+// what is no marker.
+func eachSegment(file []byte, see func(mark byte, content []byte)) {
+	for b := file[2:]; ; {
+		at := bytes.IndexByte(b, 0xff)
+		if at < 0 || len(b) < at+4 || b[at+1] == markEnd {
+			return
+		}
+		mark := b[at+1]
+		b = b[at+1:]
+		if mark == 0 || mark == 0xff || mark >= markFirstRestart && mark < markStart {
+			continue
+		}
+		end := min(1+max(int(binary.BigEndian.Uint16(b[1:])), 2), len(b))
+		see(mark, b[3:end])
+		b = b[end:]
+	}
+}
+
+// readSegments finds the orientation of a JPEG and how it is coded, and counts its scans.
+func (f *File) readSegments() error {
+	var scans, exif, xmp int
+	eachSegment(f.bytes, func(mark byte, content []byte) {
+		switch {
+		case mark == markExif && has(content, 0, exifMark) && exif == 0:
+			exif = orientationIn(content[len(exifMark):])
+		case mark == markExif && has(content, 0, xmpMark):
+			xmp = xmpOrientation(content)
+		case mark == markProgressive:
+			f.passes = true
+		case mark == markHuffman:
+			f.tables = true
+		case mark == markInterval:
+			f.restarts = true
+		case mark == markScan:
+			scans++
+		}
+	})
+	if f.orientation = cmp.Or(exif, xmp); scans > maxScans {
+		return fmt.Errorf("more than %d scans", maxScans)
+	}
+	return nil
+}
+
+// errRestarts names a limit of image/jpeg: in a scan of one component it counts the units between
+// restart markers as if the scan had all components.
+var errRestarts = errors.New("the JPEG is progressive and has restart markers, which choir " +
+	"cannot read together; convert it without loss: jpegtran -copy all -outfile NEW FILE")
+
+func (f *File) decodeJPEG() (image.Image, error) {
+	var tables []byte
+	if !f.tables { // a frame of Motion JPEG, as webcams give it
+		tables = standardTables()
+	}
+	m, err := jpeg.Decode(io.MultiReader(bytes.NewReader(f.bytes[:2]), bytes.NewReader(tables),
+		bytes.NewReader(f.bytes[2:])))
+	if err != nil && f.passes && f.restarts {
+		return nil, errRestarts
+	}
+	return m, f.damaged(err)
+}
+
+// standardTables returns a segment with the Huffman tables of ITU T.81, annex K.3. The encoder
+// always writes those.
+func standardTables() (segment []byte) {
+	var file bytes.Buffer
+	_ = jpeg.Encode(&file, image.NewRGBA(image.Rect(0, 0, 1, 1)), nil) // a buffer takes it
+	eachSegment(file.Bytes(), func(mark byte, content []byte) {
+		if mark == markHuffman {
+			segment = binary.BigEndian.AppendUint16(append(segment, 0xff, mark), uint16(2+len(content)))
+			segment = append(segment, content...)
+		}
+	})
+	return segment
+}
