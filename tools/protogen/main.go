@@ -1,17 +1,20 @@
 // Command protogen generates the Go code of a proto file with nothing installed but Go: it compiles
 // the file itself and runs the plugins that the tools module pins.
 //
-//	protogen ROOT FILE…    (paths of files below ROOT; the code lands beside them)
+//	protogen [-private] ROOT FILE…    (paths of files below ROOT; the code lands beside them)
 package main
 
 import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
+	"go/format"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/protoutil"
@@ -21,11 +24,17 @@ import (
 )
 
 func main() {
-	if len(os.Args) < 3 {
-		fmt.Fprintln(os.Stderr, "usage: protogen ROOT FILE...")
+	private := flag.Bool("private", false, "keep the names out of protobuf's global registries")
+	if flag.Parse(); flag.NArg() < 2 {
+		fmt.Fprintln(os.Stderr, "usage: protogen [-private] ROOT FILE...")
 		os.Exit(2)
 	}
-	if err := generate(context.Background(), os.Args[1], os.Args[2:]); err != nil {
+	root, names := flag.Arg(0), flag.Args()[1:]
+	err := generate(context.Background(), root, names)
+	for i := 0; *private && i < len(names) && err == nil; i++ {
+		err = unregister(filepath.Join(root, strings.TrimSuffix(names[i], ".proto")+".pb.go"))
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "protogen:", err)
 		os.Exit(1)
 	}
@@ -52,6 +61,30 @@ func generate(ctx context.Context, root string, names []string) error {
 		}
 	}
 	return nil
+}
+
+// unregister gives generated code registries of its own. The global ones panic when a program
+// links two packages of one public protocol. protoc-gen-go has no option for this.
+func unregister(path string) error {
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	code := string(b)
+	for after, line := range map[string]string{
+		"import (\n":               `protoregistry "google.golang.org/protobuf/reflect/protoregistry"`,
+		"protoimpl.TypeBuilder{\n": "TypeRegistry: new(protoregistry.Types),",
+		"protoimpl.DescBuilder{\n": "FileRegistry: new(protoregistry.Files),",
+	} {
+		if strings.Count(code, after) != 1 {
+			return fmt.Errorf("%s: want %q once; has protoc-gen-go changed?", path, after)
+		}
+		code = strings.Replace(code, after, after+line+"\n", 1)
+	}
+	if b, err = format.Source([]byte(code)); err != nil {
+		return err
+	}
+	return os.WriteFile(path, b, 0o644)
 }
 
 // add adds a file after its imports.
