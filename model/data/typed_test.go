@@ -79,7 +79,7 @@ func TestTypedFilesReadLikeTheirCSV(t *testing.T) {
 	s := schemaOf(t, orderSchema)
 	for name, n := range map[string]int{"pandas.parquet": 150, "gzip-groups.parquet": 150,
 		"lz4-plain.parquet": 150, "zstd-pages.parquet": 150, "deltas.parquet": 150,
-		"duckdb.parquet": 150, "pandas.xlsx": 20} {
+		"duckdb.parquet": 150, "fastparquet-lz4.parquet": 150, "pandas.xlsx": 20} {
 		file, text := sample(t, "orders-"+name), orderRows(n)
 		want, _, err := readAll(s, text)
 		if err != nil {
@@ -117,6 +117,7 @@ func TestTypedValues(t *testing.T) {
 		{"int96.parquet", CSV{Zone: "-05:00"}, []string{"at", "2020-03-04T11:30:05.25-05:00"}},
 		{"zone.parquet", CSV{}, []string{"at|id|paid",
 			"2020-03-04T16:30:00+08:00|1234567890123456800|true"}},
+		{"float16.parquet", CSV{}, []string{"x", "1.5", "-0.099975586", "5.9604645e-08", "65504", ""}},
 		{"report.xlsx", CSV{}, report},
 		{"report-1904.xlsx", CSV{Sheet: "三月"}, report},
 		// the setting is for texts, and must not make 1125 of a number
@@ -307,11 +308,15 @@ func readDamaged(t *testing.T, file []byte) {
 
 func FuzzTyped(f *testing.F) {
 	for _, name := range []string{"kinds.parquet", "int96.parquet", "orders-deltas.parquet",
-		"orders-zstd-pages.parquet", "orders-duckdb.parquet", "sheets.xlsx"} {
+		"orders-zstd-pages.parquet", "orders-duckdb.parquet", "sheets.xlsx", "merged.xlsx",
+		"zone-polars.parquet", "float16.parquet"} {
 		f.Add(sample(f, name), "")
 	}
+	f.Add(joinedSample(f, "years"), "")
+	f.Add(joinedSample(f, "pyarrow"), "")
 	f.Add([]byte(`<row r="2"><c r="B2" t="s"><v>0</v></c><c s="1"><f>A1</f><v>1.5</v></c>`+
-		`<c t="inlineStr"><is><t>_x000D_</t></is></c></row>`), "[$€-407]0.0%")
+		`<c t="inlineStr"><is><t>_x000D_</t></is></c></row><row><c><v>1e16</v></c></row>`+
+		`<mergeCell ref="C2:D3"/>`), "[$€-407]0.0%")
 	f.Fuzz(func(t *testing.T, file []byte, format string) {
 		if !isTyped(file) { // checksums would keep changes from reaching the XML
 			file = workbook(t, zip.Store, string(file), "<si><t>a</t></si>",
@@ -324,7 +329,7 @@ func FuzzTyped(f *testing.F) {
 
 func TestEachByteOfParquetDamaged(t *testing.T) {
 	slow.Proof(t)
-	for _, name := range []string{"kinds.parquet", "orders-deltas.parquet"} {
+	for _, name := range []string{"kinds.parquet", "orders-deltas.parquet", "zone-polars.parquet"} {
 		file := sample(t, name)
 		for i := range file {
 			for _, mask := range []byte{0x01, 0x84} {

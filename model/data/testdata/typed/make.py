@@ -1,15 +1,17 @@
 #!/usr/bin/env python3
 """Writes the Parquet files and workbooks of typed_test.go, as people do.
 
-Needs pandas, pyarrow, duckdb, openpyxl and xlsxwriter. All rows are made up.
+Needs pandas, pyarrow, polars, fastparquet, duckdb, openpyxl and xlsxwriter. All rows are made up.
 """
 import datetime as dt
 import os
 from decimal import Decimal
 
 import duckdb
+import numpy as np
 import openpyxl
 import pandas as pd
+import polars as pl
 import pyarrow as pa
 import pyarrow.parquet as pq
 import xlsxwriter
@@ -103,3 +105,47 @@ for name, rows in {"Formula": [["id", "paid"], ["=1+1", True]],
     for line in rows:
         sheet.append(line)
 book.save("sheets.xlsx")
+
+# Zones that only Arrow's schema notes, older codecs, and floats of 16 bits.
+noon = pa.array([dt.datetime(2026, 3, 3, 23, tzinfo=dt.timezone.utc)])
+zones = pa.table({"ids": [[1]], "tokyo": noon.cast(pa.timestamp("us", "Asia/Tokyo")), "utc": noon})
+pq.write_table(zones.append_column("offset", noon.cast(pa.timestamp("ms", "-03:30"))), "zone-pyarrow.parquet",
+               write_statistics=False)
+pl.from_arrow(zones).write_parquet("zone-polars.parquet", statistics=False)
+orders.to_parquet("orders-fastparquet-lz4.parquet", engine="fastparquet", compression="lz4", index=False)
+pq.write_table(pa.table({"x": np.array([1.5, -0.1, 6e-8, 65504, np.nan], np.float16)}), "float16.parquet", **small)
+
+# pandas merges the cells of an index with several levels.
+pd.DataFrame({"customer": list("aaabcc"), "order": [1, 1, 2, 3, 4, 4], "line": [1, 2, 1, 1, 1, 2],
+              "price": [1, None, 3, 4, None, 6]}).set_index(["customer", "order", "line"]).to_excel("merged.xlsx")
+
+book = xlsxwriter.Workbook("cells.xlsx")
+book.set_properties({"created": at})
+sheet = book.add_worksheet("Merged")  # a title, a header of two rows, and cells merged both ways
+sheet.merge_range("A1:D2", "Sales")
+sheet.merge_range("A3:A4", "shop")
+sheet.merge_range("B3:C3", "money")
+sheet.merge_range("D3:D4", "paid")
+sheet.write_row("B4", ["net", "tax"])
+sheet.merge_range("A5:A6", "Ulm")
+sheet.merge_range("B5:C6", 7)
+sheet.write_column("D5", [True, False])
+for row in range(7, 15):
+    sheet.write_row(row - 1, 0, ["Jena", row, 1, True])
+for name, values in {
+    "Placeholders": ["=6*7", "=5*7"],
+    "Results": [("=1-1", 0), ("=6*7", 42)],
+    "Kept": [4826300012345670, 4826300012345671],
+    "Fifteen": [4826300012345670, 4826300012345680],
+    "Double": [4826300012345671, 2**53 + 3],
+}.items():
+    sheet = book.add_worksheet(name)
+    sheet.write_formula("A1", "=TODAY()")
+    sheet.write_row("A2", ["id", "paid"])
+    for row, value in enumerate(values, 2):
+        if isinstance(value, tuple):
+            sheet.write_formula(row, 0, value[0], None, value[1])
+        else:
+            sheet.write(row, 0, value)
+        sheet.write(row, 1, row == 2)
+book.close()
