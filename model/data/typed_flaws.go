@@ -112,3 +112,20 @@ func (t *table) describeCells(columns []*observed) {
 }
 
 const calculateCure = "open the workbook in a spreadsheet program, recalculate it and save it"
+
+// blameFormula adds to the error of the last row that one of its formulas was never calculated.
+// That is the likelier cause of a missing label, or of a 0 out of range. columns is below 0 for
+// the fields that are not read.
+func (t *table) blameFormula(err error, columns []int) error {
+	if err == nil || t.typed == nil {
+		return err
+	}
+	for _, cell := range t.typed.last.marked {
+		if cell.field < len(columns) && columns[cell.field] >= 0 && (cell.Formula == grid.NoResult ||
+			cell.Formula == grid.Placeholder && !t.marksOf(cell.field).calculated) {
+			return fmt.Errorf("%w; the formula in column %s was never calculated: %s", err,
+				t.header[cell.field], calculateCure)
+		}
+	}
+	return err
+}
