@@ -144,6 +144,7 @@ type csvFile struct {
 	columns []int // for each field its column in the schema; -1 if ignored
 	image   int   // the field with the row's image; -1 if there is none
 	lacks   []int // the optional columns of the schema that it does not have
+	part    partRead
 }
 
 func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
@@ -183,8 +184,10 @@ func (f *csvFile) next() (line int, row Row, err error) {
 		return line, nil, err
 	}
 	row = f.empty()
-	f.absent = f.lacks
-	for _, k := range f.lacks {
+	if f.absent, err = f.lacksAt(line); err != nil {
+		return line, nil, err
+	}
+	for _, k := range f.absent {
 		if f.schema.Columns[k].Of == "" {
 			_ = f.setText(row, k, "") // the column is optional
 		}

@@ -114,7 +114,7 @@ func (c CSV) openTyped(in *io.SectionReader, packed int64, name string, s *Schem
 
 func (c CSV) openParquet(t *table, file grid.File, s *Schema) error {
 	zone, _ := parseZone(c.Zone) // Check reports the error
-	r, err := parquet.OpenTable(file, zone)
+	r, err := parquet.OpenTable(file, zone, sameColumn(s))
 	if err != nil {
 		return t.typed.wrong(err)
 	}
@@ -136,9 +136,6 @@ func (c CSV) openParquet(t *table, file grid.File, s *Schema) error {
 		case slices.Contains(s.Ignore, name):
 			column.Skip = !strings.EqualFold(name, core.Composed(c.wanted))
 		case k < 0 && s.Grow: // a further column
-		case k >= 0 && column.AbsentFrom != "" && (s.Columns[k].Key || s.Columns[k].Owner):
-			return t.typed.wrong(fmt.Errorf("part %.200q lacks column %s, which tells rows or their "+
-				"owners apart; write the part again with it", column.AbsentFrom, core.Quoted(name)))
 		case column.Unreadable != "":
 			return t.typed.wrong(fmt.Errorf("column %s holds %s; list it under ignore in the schema, "+
 				"or export the file without it", core.Quoted(name), column.Unreadable))

@@ -1,8 +1,12 @@
 package data
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
 	"strings"
 
+	core "choir.example/model/internal/data"
 	"choir.example/model/internal/parquet"
 )
 
@@ -38,4 +42,63 @@ func (p parts) badRow(name string, line int, faults []Fault) *BadRow {
 		bad.Part, _ = p.folder.Place(line)
 	}
 	return bad
+}
+
+// sameColumn returns a function that gives all names of one column the same text. Between parts,
+// a name may change its case, as in Spark, or become an alias. The schema may be nil.
+func sameColumn(s *Schema) func(name string) string {
+	aliases := map[string]string{}
+	for k := 0; s != nil && k < len(s.Columns); k++ {
+		for _, alias := range s.Columns[k].Aliases {
+			aliases[strings.ToLower(alias)] = strings.ToLower(s.Columns[k].Name)
+		}
+	}
+	return func(name string) string {
+		name = strings.ToLower(core.Composed(strings.TrimSpace(name)))
+		return cmp.Or(aliases[name], name)
+	}
+}
+
+// lacksAt returns the schema's columns that the row in a line does not have. A part may lack
+// columns of the folder as a file may lack those of a schema that grows.
+func (f *csvFile) lacksAt(line int) ([]int, error) {
+	if f.parts.folder == nil || !f.parts.folder.Folder {
+		return f.lacks, nil
+	}
+	part, _ := f.parts.folder.Place(line)
+	if part == f.part.name {
+		return f.part.lacks, nil
+	}
+	s, has := f.schema, make([]bool, len(f.columns))
+	for _, field := range f.parts.folder.ColumnsAt(line) {
+		has[field] = true
+	}
+	var absent []int
+	var unknown []string
+	for i, k := range f.columns {
+		if name := f.table.header[i]; has[i] && k < 0 && slices.Contains(f.skipped.Further, name) {
+			unknown = append(unknown, name)
+		} else if !has[i] && k >= 0 && !(k == f.label && f.fields.how.Unlabelled) {
+			absent = append(absent, k)
+		}
+	}
+	file, _ := f.table.place(line)
+	if len(absent) > 0 && len(unknown) > 0 {
+		return nil, fmt.Errorf("%s: %w; %s", file, unknownColumns(s, unknown),
+			aliasCure(s, absent, unknown))
+	}
+	f.part = partRead{part, slices.Clone(f.lacks)}
+	for _, k := range absent {
+		if !mayLack(s, &s.Columns[k]) {
+			return nil, fmt.Errorf("%s: %w", file, missingColumn(s, k))
+		}
+		f.part.lacks = withParts(s, f.part.lacks, k)
+	}
+	return f.part.lacks, nil
+}
+
+// partRead is the part of a folder that the last row came from.
+type partRead struct {
+	name  string
+	lacks []int // columns of the schema
 }

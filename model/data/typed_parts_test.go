@@ -3,6 +3,7 @@ package data
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -141,8 +142,31 @@ func TestErrorsNameThePart(t *testing.T) {
 	owned := strings.Replace(partsSchema, `"ignore":["town"],"columns":[`,
 		`"columns":[{"name":"town","kind":"id","hashed":true,"min":1,"max":99,"owner":true},`, 1)
 	_, err = rowsOf(stream(file), schemaOf(t, owned), CSV{})
-	if err == nil || !strings.Contains(err.Error(), `part "1.parquet" lacks column "town"`) {
+	if err == nil || !strings.Contains(err.Error(), `f/1.parquet: column "town" of`) {
 		t.Error(err)
+	}
+}
+
+// The second part has town where the first has price.
+func TestColumnsThatPartsLack(t *testing.T) {
+	const schema = `{"name":"s","unit":"u","label":"paid","grow":true,%s"columns":[
+		{"name":"id","kind":"numeric","max":9},{"name":"price","kind":%s},
+		{"name":"paid","kind":"boolean"}]}`
+	const words = `"category","categories":["1.5","2.5","Ulm","Jena"]`
+	for _, c := range [][3]string{
+		{`"ignore":["town"],`, words, "0[] 1[] NaN[1] NaN[1] <nil>"},
+		{"", words + `,"aliases":["Town"]`, "0[] 1[] 2[] 3[] <nil>"},
+		{"", words, `0[] 1[] f/3: column "town" is not in schema s, nor in its ignore; column price`},
+	} {
+		s := schemaOf(t, fmt.Sprintf(schema, c[0], c[1]))
+		how, got := CSV{Growth: NewGrowth(s)}, ""
+		_, err := how.Read(stream(joinedSample(t, "years")), "f", s, func(_ int, row Row) error {
+			got += fmt.Sprintf("%v%v ", row[1], how.Growth.Absent())
+			return nil
+		})
+		if got += fmt.Sprint(err); !strings.HasPrefix(got, c[2]) {
+			t.Errorf("%s, want %s", got, c[2])
+		}
 	}
 }
 

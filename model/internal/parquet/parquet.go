@@ -32,7 +32,6 @@ type Column struct {
 	List       bool
 	Unreadable string // what it holds, if that is not read; its cells are then empty
 	Zone       string // of its instants, if the file notes another one than UTC
-	AbsentFrom string // a part of the folder that has rows, and not this column
 	Skip       bool   // leave its cells empty, which saves its memory and time
 }
 

@@ -27,27 +27,29 @@ type Table struct {
 
 	file   grid.File
 	zone   *time.Location
+	same   func(name string) string
 	parts  []part
 	exact  map[string]int // columns by name
-	folded map[string]int // and by name in lower case
+	folded map[string]int // and by what same makes of it
 
-	next    int // part
-	reader  *reader
-	columns []int // for each column of the reader, the table's
-	cells   []grid.Cell
+	next   int // part
+	reader *reader
+	cells  []grid.Cell
 }
 
 type part struct {
 	entry
-	at     int64 // its place in the file
-	before int   // rows of the parts before it
+	at      int64 // its place in the file
+	before  int   // rows of the parts before it
+	columns []int // for each of its columns, the table's
 }
 
 // OpenTable reads the descriptions of all parts. Instants are shown in zone; if it is nil, in the
-// zone that the file notes, or else in UTC.
-func OpenTable(file grid.File, zone *time.Location) (_ *Table, err error) {
+// zone that the file notes, or else in UTC. Columns of different parts are one if same gives their
+// names one text.
+func OpenTable(file grid.File, zone *time.Location, same func(string) string) (_ *Table, err error) {
 	defer grid.Contain(&err)
-	t := &Table{file: file, zone: zone, exact: map[string]int{}, folded: map[string]int{}}
+	t := &Table{file: file, zone: zone, same: same, exact: map[string]int{}, folded: map[string]int{}}
 	if err := t.readList(); err != nil {
 		return nil, err
 	}
@@ -109,15 +111,18 @@ func (t *Table) describe() error {
 		if p.before, rows = int(rows), rows+r.footer.Rows; r.footer.Rows > maxRows || rows > maxRows {
 			return fmt.Errorf("it has more than %d rows; give them in several files", maxRows)
 		}
-		if err := t.take(r, p, filled); err != nil {
+		if p.columns, err = t.take(r, p); err != nil {
 			return err
+		}
+		if n := len(filled); n > 0 && slices.Equal(p.columns, filled[n-1].columns) {
+			p.columns = filled[n-1].columns // saves their memory
 		}
 		filled = append(filled, p)
 	}
 	for i := 0; i < len(t.parts) && len(t.Columns) == 0; i++ {
 		r, err := t.open(t.parts[i])
 		if err == nil && len(r.Columns) > 0 {
-			err = t.take(r, t.parts[i], nil)
+			_, err = t.take(r, t.parts[i])
 		}
 		if err != nil {
 			return err
@@ -146,32 +151,22 @@ func (p part) wrong(err error) error {
 	return fmt.Errorf("part %.200q: %w", p.Name, err)
 }
 
-// take adds the columns of a part, which comes after the parts earlier.
-func (t *Table) take(r *reader, p part, earlier []part) error {
+// take adds the columns of a part, and returns their places in the table.
+func (t *Table) take(r *reader, p part) ([]int, error) {
 	own, _ := p.withPartitions(r.Columns)
-	known, places := len(t.Columns), t.match(own)
+	places := t.match(own)
 	if len(t.Columns) > maxFields {
-		return fmt.Errorf("its parts have more than %d columns; export fewer", maxFields)
+		return nil, fmt.Errorf("its parts have more than %d columns; export fewer", maxFields)
 	}
-	has := make([]bool, len(t.Columns))
 	for i, k := range places {
 		c := &t.Columns[k]
-		c.List, has[k] = c.List || own[i].List, true
+		c.List = c.List || own[i].List
 		c.Unreadable, c.Zone = cmp.Or(c.Unreadable, own[i].Unreadable), cmp.Or(c.Zone, own[i].Zone)
-		if k >= known && len(earlier) > 0 {
-			c.AbsentFrom = earlier[0].Name
-		}
 	}
-	for k := range has {
-		if !has[k] {
-			t.Columns[k].AbsentFrom = cmp.Or(t.Columns[k].AbsentFrom, p.Name)
-		}
-	}
-	return nil
+	return places, nil
 }
 
-// match returns the table's column for each of a part's, and adds those that are new. As in Spark,
-// the case of a name may differ between parts.
+// match returns the table's column for each of a part's, and adds those that are new.
 func (t *Table) match(own []Column) []int {
 	places, taken := make([]int, len(own)), map[int]bool{}
 	for i, c := range own {
@@ -184,10 +179,10 @@ func (t *Table) match(own []Column) []int {
 		if places[i] >= 0 {
 			continue
 		}
-		k, found := t.folded[strings.ToLower(c.Name)]
+		k, found := t.folded[t.same(c.Name)]
 		if !found || taken[k] {
 			k, t.Columns = len(t.Columns), append(t.Columns, Column{Name: c.Name})
-			t.exact[c.Name], t.folded[strings.ToLower(c.Name)] = k, k
+			t.exact[c.Name], t.folded[t.same(c.Name)] = k, k
 		}
 		places[i], taken[k] = k, true
 	}
@@ -243,7 +238,7 @@ func (t *Table) Next() (line int, cells []grid.Cell, err error) {
 			return 0, nil, p.wrong(err)
 		}
 		for i, cell := range cells {
-			t.cells[t.columns[i]] = cell
+			t.cells[p.columns[i]] = cell
 		}
 		return p.before + line, t.cells, nil
 	}
@@ -259,11 +254,11 @@ func (t *Table) nextPart() (err error) {
 		return err
 	}
 	own, fixed := p.withPartitions(r.Columns)
-	if t.columns = t.match(own); len(t.Columns) > len(t.cells) {
+	if len(own) != len(p.columns) {
 		return p.wrong(grid.ErrDamaged) // it has changed since it was described
 	}
 	clear(t.cells)
-	for i, k := range t.columns {
+	for i, k := range p.columns {
 		if i < len(r.Columns) {
 			r.Columns[i].Skip = t.Columns[k].Skip || t.Columns[k].Unreadable != ""
 		} else {
@@ -277,9 +272,18 @@ func (t *Table) nextPart() (err error) {
 // Place returns the part that holds a line, and the line in it. The name is empty for a single
 // file, and for the header.
 func (t *Table) Place(line int) (name string, own int) {
+	p := t.partOf(line)
+	return p.Name, line - p.before
+}
+
+// ColumnsAt returns the indexes of the Columns that the part with a line has. They must not be
+// changed.
+func (t *Table) ColumnsAt(line int) []int { return t.partOf(line).columns }
+
+func (t *Table) partOf(line int) part {
 	i := sort.Search(len(t.parts), func(i int) bool { return t.parts[i].before+2 > line })
 	if i == 0 {
-		return "", line
+		return part{}
 	}
-	return t.parts[i-1].Name, line - t.parts[i-1].before
+	return t.parts[i-1]
 }
