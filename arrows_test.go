@@ -20,7 +20,7 @@ const module = "choir.example/"
 var base = []string{"internal/canon", "internal/capability", "internal/errkind", "internal/family",
 	"internal/format", "internal/imagefile", "internal/intcodec", "internal/mechanism",
 	"internal/metrics", "internal/pause", "internal/platform", "internal/plot", "internal/protocol",
-	"internal/raw", "internal/setting"}
+	"internal/raw", "internal/setting", "internal/timezone"}
 
 // shared is what coordinators, nodes and everything above them have in common.
 var shared = []string{"internal", "model", "fedavg", "privacy", "proto"}

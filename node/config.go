@@ -71,7 +71,7 @@ type Config struct {
 	// jobs train on all.
 	RoundRows int
 
-	// hours of the day in which it trains, in local time, such as "22-6"; empty: all
+	// hours of the day in which it trains, such as "22-6" or "22-6 Asia/Tokyo"; empty: all
 	Hours       string
 	OnlyOnPower bool // train only while the machine is not on battery
 	// serve the owner's commands over the socket Dir/node.sock while running; default true

@@ -53,6 +53,9 @@ func declarations(m *model.Model, fields []field, stack int) string {
 	var members strings.Builder
 	for _, f := range fields {
 		ctype, _, values := f.representation()
+		if zone := m.Schema.Zone(); f.Part != "" && zone != "" {
+			values += "; in the zone " + quoted(zone)
+		}
 		if f.Required {
 			values += "; required"
 		}

@@ -33,7 +33,8 @@ type CSV struct {
 	// the order in dates such as 03/04/2026: "day-first" or "month-first"; if empty, a date such as
 	// 21/04/2026 must show it, earlier in the file or in its first 64 KiB
 	Dates string `json:",omitempty"`
-	// the time zone of dates that name none, such as "Asia/Shanghai" or "+08:00"; empty for UTC
+	// the time zone of dates that name none, such as "Asia/Shanghai" or "+08:00"; empty for that
+	// of the schema's time column, or else UTC
 	Zone string `json:",omitempty"`
 	// words for a missing value, separated by commas, such as "NA,NULL"
 	Missing string `json:",omitempty"`
@@ -57,6 +58,10 @@ type CSV struct {
 	// is set for a folder of Parquet parts, whose lines count on through all of them: it returns the
 	// part that holds a line, and the line in it; may be nil
 	Place *func(line int) (part string, own int) `json:"-"`
+	// how a table's earlier files were written; nil if nothing is remembered
+	Earlier *Dialect `json:"-"`
+	// Zone, or one that the file has noted, replaces the schema's; see Skipped.Zone. UTC replaces none.
+	SetsZone bool `json:"-"`
 
 	// Bad receives every bad row, with all that is wrong in it. The file is then read to the end
 	// before it is rejected for its bad rows. May be nil.
@@ -69,6 +74,8 @@ type CSV struct {
 	clues  *clues    // receives what shows the file's encoding; may be nil
 	wanted string    // an ignored column whose texts are needed
 	images fs.FS     // has the images that rows name by their paths; may be nil
+
+	zoneRecalled bool // whether Zone is from Earlier
 }
 
 // Check returns an error that names the first invalid setting.
@@ -166,11 +173,7 @@ func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
 		}
 		return nil, fmt.Errorf("%s:%d: %w", name, t.last, err)
 	}
-	for i, k := range f.columns {
-		if k >= 0 && s.Columns[k].Kind == Time {
-			t.lookAhead(func(row []string) { f.fields.times.learn(strings.TrimSpace(row[i])) })
-		}
-	}
+	f.examine()
 	return f, nil
 }
 

@@ -146,6 +146,7 @@ func (d *drafting) draft() (*Draft, error) {
 	if !d.recommender(label, out) {
 		d.features(label, out)
 	}
+	d.giveZone(out)
 	out.Schema.Complete()
 	if out.Schema.Features() == 0 {
 		return nil, fmt.Errorf("%s: no column is left to predict %s from%s", d.name, label.name,
@@ -267,6 +268,9 @@ func (d *drafting) readTable(r io.Reader) error {
 	columns := d.columns
 	d.comma = t.comma
 	t.describe(columns)
+	for i, o := range columns {
+		o.zone = t.zoneOf(i)
+	}
 	t.lookAhead(func(row []string) {
 		for i, o := range columns {
 			o.fields.times.learn(strings.TrimSpace(row[i]))

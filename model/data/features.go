@@ -108,7 +108,7 @@ func (d *drafting) parts(when *observed, out *Draft) {
 	var first, last time.Time
 	hours := false
 	for i, x := range sortedNumbers(when.sampled(Time)) {
-		last, _ = core.TimeOf(x)
+		last = d.localTime(when, x)
 		if i == 0 {
 			first = last
 		}

@@ -28,6 +28,8 @@ type fields struct {
 	said     bool    // whether a label had the word yes
 	// the words of a label with its own words: the one for true, and the other one once it occurred
 	yes, no string
+	words   usualWords
+	signs   signs
 }
 
 func newFields(how CSV, s *Schema) fields {
@@ -41,11 +43,12 @@ func newFields(how CSV, s *Schema) fields {
 		f.growth = NewGrowth(s)
 	}
 	f.open = make([][2]int, len(s.Columns))
-	f.times.zone, _ = parseZone(how.Zone) // Check reports the error
+	f.times.settleZone(how, s, "")
 	f.times.order, f.times.given = how.Dates, how.Dates != ""
 	for i := range f.numbers {
 		f.numbers[i].form = form
 	}
+	f.recall(form)
 	if how.Missing != "" {
 		for word := range strings.SplitSeq(how.Missing, ",") {
 			f.missing = append(f.missing, strings.TrimSpace(word))
@@ -65,13 +68,16 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 		(*f.how.texts)[k] = core.Composed(text)
 	}
 	var err error
-	if c.Kind == Numeric && !f.doubting && f.numbers[k].form == "" {
+	if c.Kind == Numeric && !f.doubting && !hasDecimalComma(f.numbers[k].form) {
 		if x, ok := shortNumber(text); ok {
 			if into[0], err = core.InRange(c, x); err != nil {
 				return f.value(s, k, x, into)
 			}
 			return nil
 		}
+	}
+	if c.Kind == Numeric && f.signs.unsure {
+		f.confirmNumbers(text)
 	}
 	written := text
 	if text, err = f.respelt(s, k, text); err != nil {
@@ -167,6 +173,8 @@ func (f *fields) respelt(s *Schema, k int, text string) (string, error) {
 		return f.times.inZone(f.times.yearFirst(text)), nil
 	case c.Kind == Boolean && f.yes != "" && c.Name == s.Label:
 		return f.positive(core.Composed(text))
+	case c.Kind == Boolean && f.words.yes != "" && c.Name == s.Label:
+		return f.words.read(core.Composed(text))
 	case c.Kind != Category && !utf8.ValidString(text):
 		return "", ErrEncoding
 	}

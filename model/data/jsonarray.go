@@ -2,20 +2,23 @@ package data
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 )
 
-// jsonArray reads a file that is one array of objects, object by object.
+// jsonArray reads a file that is one array of objects, object by object. It also reads a file that
+// is one object over several lines.
 type jsonArray struct {
-	d     *json.Decoder
-	lines *lineCounter
-	began bool
+	d      *json.Decoder
+	lines  *lineCounter
+	began  bool
+	single bool
 }
 
-// openArray returns nil if the text does not begin with an array.
+// openArray returns nil if the text is neither.
 func openArray(text *bufio.Reader) *jsonArray {
 	head, _ := text.Peek(readAhead)
 	for _, b := range head {
@@ -25,6 +28,13 @@ func openArray(text *bufio.Reader) *jsonArray {
 		case '[':
 			lines := &lineCounter{r: text}
 			return &jsonArray{d: json.NewDecoder(lines), lines: lines}
+		case '{':
+			// In JSON lines, a first line that is cut is only a bad row.
+			whole := bytes.TrimSpace(head)
+			if len(head) < readAhead && bytes.ContainsRune(whole, '\n') && json.Valid(whole) {
+				lines := &lineCounter{r: text}
+				return &jsonArray{d: json.NewDecoder(lines), lines: lines, began: true, single: true}
+			}
 		}
 		return nil
 	}
@@ -39,6 +49,9 @@ func (a *jsonArray) next(name string) (line int, object []byte, err error) {
 	}
 	var text json.RawMessage
 	if err == nil && !a.d.More() {
+		if a.single {
+			return a.end(name)
+		}
 		if _, err = a.d.Token(); err == nil {
 			return a.end(name)
 		}

@@ -18,6 +18,7 @@ import (
 type observed struct {
 	name     string
 	header   coltype.Header
+	zone     string // that the file has noted for its times
 	fields   fields
 	sampler  *sampler
 	sample   []string // its values in the sample's rows; empty if missing

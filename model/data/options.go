@@ -25,7 +25,7 @@ type Options struct {
 	// utf-8, utf-16, windows-1252 or gbk; default: UTF-8, or UTF-16 or GBK if detected
 	Encoding string `json:"encoding,omitempty" yaml:"encoding"`
 	SkipBad  int    `json:"skip_bad,omitempty" yaml:"skip_bad"` // most bad rows to skip
-	// time zone, or offset such as +08:00, of dates that name none; default: UTC
+	// time zone, or offset such as +08:00, of dates that name none; default: the schema's, or UTC
 	Zone string `json:"zone,omitempty" yaml:"zone"`
 	// the sheet of an Excel workbook; default: the only one with values
 	Sheet string `json:"sheet,omitempty" yaml:"sheet"`

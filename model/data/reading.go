@@ -47,6 +47,7 @@ func (f Format) Read(
 	if how.Growth != nil {
 		s = how.Growth.schema
 	}
+	how = how.recalled()
 	how.clues = &clues{}
 	defer func() { err = how.clues.advise(err) }()
 	f, r = f.detected(r)
@@ -78,6 +79,12 @@ type Skipped struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// says that a boolean label has the same value in many rows, and never the other
 	OneLabel string `json:"one_label,omitempty"`
+
+	// With CSV.Earlier: what the table should remember now, and lines that say what is new in it.
+	Dialect *Dialect `json:"-"`
+	Notes   []string `json:"notes,omitempty"`
+	// the zone that has replaced the schema's, by CSV.SetsZone; empty if none has
+	Zone string `json:"-"`
 }
 
 // manyRows is the number of rows from which a label that never changes is worth a warning.
@@ -144,6 +151,9 @@ func (f *reading) rows(
 		if err != nil {
 			return f.skipped, err
 		}
+	}
+	if err := f.conclude(); err != nil {
+		return f.skipped, err
 	}
 	if f.first != nil && f.skipped.Rows > f.most {
 		return f.skipped, f.tooMany(f.first)
@@ -274,9 +284,10 @@ func (f *reading) setText(row Row, k int, text string) error {
 	}
 	text = f.fields.times.yearFirst(strings.TrimSpace(text))
 	if zoneless := f.fields.how.Zoneless; zoneless != nil {
-		*zoneless = f.fields.times.zone == nil && core.Zoneless(text)
+		*zoneless = f.fields.how.Zone == "" && core.Zoneless(text)
 	}
-	return core.SetParts(f.schema, row, f.places, text)
+	f.fields.times.checkZone(text)
+	return core.SetParts(f.schema, row, f.places, text, f.fields.times.zones)
 }
 
 // doubt checks the whole file after the last row. It returns an error if a column's numbers may all

@@ -96,12 +96,13 @@ func (c CSV) text(in io.Reader, head []byte, name string) (*bufio.Reader, error)
 			return nil, errkind.Of(fmt.Errorf("%s: the text is not utf-16", name), ErrEncoding)
 		}
 		in = unicode.UTF16(byteOrder(head), unicode.UseBOM).NewDecoder().Reader(in)
-	case EncodingWindows:
-		seen.given, in = from, strictly(charmap.Windows1252, seen)
-	case EncodingGBK:
-		seen.given, in = from, strictly(simplifiedchinese.GB18030, seen)
-	default:
+	case "":
 		in = seen
+		if usual := c.earlier().Encoding; usual == EncodingWindows || usual == EncodingGBK {
+			in = newUsualText(seen, usual)
+		}
+	default:
+		in = seen.decoded(from)
 	}
 	text := bufio.NewReaderSize(in, readAhead)
 	head, _ = text.Peek(readAhead)
@@ -115,6 +116,19 @@ func (c CSV) text(in io.Reader, head []byte, name string) (*bufio.Reader, error)
 		return bufio.NewReaderSize(lineFeeds{text}, readAhead), nil
 	}
 	return text, nil
+}
+
+// decoded returns the text that the clues read, as UTF-8.
+func (c *clues) decoded(from string) io.Reader {
+	switch from {
+	case EncodingWindows:
+		c.given = from
+		return strictly(charmap.Windows1252, c)
+	case EncodingGBK:
+		c.given = from
+		return strictly(simplifiedchinese.GB18030, c)
+	}
+	return c
 }
 
 // strictly decodes a text. Bytes that the encoding lacks stay invalid, so their row is refused.
@@ -178,6 +192,8 @@ func (c CSV) encodingOf(head []byte) string {
 	case bytes.HasPrefix(head, mark):
 		return EncodingUTF8
 	case hasMark16(head), zero(0), zero(1):
+		return EncodingUTF16
+	case c.Encoding == "" && c.earlier().Encoding == EncodingUTF16 && bytes.IndexByte(head, 0) >= 0:
 		return EncodingUTF16
 	case c.Encoding == "" && looksLikeGBK(head):
 		return EncodingGBK

@@ -1,26 +1,42 @@
 package data
 
 import (
+	"cmp"
+	"fmt"
 	"time"
 
+	"choir.example/internal/errkind"
 	"choir.example/internal/setting"
+	"choir.example/internal/timezone"
 	core "choir.example/model/internal/data"
 )
 
 // fileTimes applies a file's time zone, and notes what is suspicious about its times.
 type fileTimes struct {
-	zone   *time.Location // nil for UTC
+	zone   *time.Location // of dates that name none; nil for the column's
 	latest time.Time
 	unit   core.TimeUnit // of the last time
 	mixed  bool          // whether the unit has changed
 	order  string        // of day and month; empty while it is unknown
 	given  bool          // whether a setting names the order
+
+	usual    string // the order in earlier files, which holds until a date shows one
+	guessed  bool   // whether a date with two readings was read by it
+	conflict error
+
+	zones     core.Zones
+	parts     bool   // whether the schema has parts of the time
+	checked   int    // times that checkZone has got
+	elsewhere string // its warning
 }
 
 // learn takes the order of day and month from the first date that shows it.
 func (f *fileTimes) learn(text string) {
 	if order, certain := core.DateOrder(text); certain && f.order == "" {
 		f.order = order
+		if f.guessed && order != f.usual {
+			f.conflict = errkind.Of(fmt.Errorf("%s is not %s", core.Quoted(text), f.usual), ErrDates)
+		}
 	}
 }
 
@@ -30,13 +46,17 @@ func (f *fileTimes) yearFirst(text string) string {
 	if len(text) < 3 || digit(text[1]) && digit(text[2]) { // most begin with the year
 		return text
 	}
-	if !f.given {
-		f.learn(text)
-		if order, _ := core.DateOrder(text); order != "" && order != f.order {
-			return text
-		}
+	if f.given {
+		return core.YearFirst(text, f.order)
 	}
-	return core.YearFirst(text, f.order)
+	f.learn(text)
+	order := cmp.Or(f.order, f.usual)
+	if own, _ := core.DateOrder(text); own != "" && own != order {
+		return text
+	}
+	turned := core.YearFirst(text, order)
+	f.guessed = f.guessed || f.order == "" && turned != text && !core.SameEitherWay(text)
+	return turned
 }
 
 // parseZone reads an offset or the name of a zone. It returns nil for an empty one.
@@ -44,14 +64,12 @@ func parseZone(name string) (*time.Location, error) {
 	if name == "" {
 		return nil, nil
 	}
-	if t, err := time.Parse("Z07:00", name); err == nil {
-		_, offset := t.Zone()
-		return time.FixedZone(name, offset), nil
-	}
-	zone, err := time.LoadLocation(name)
+	zone, err := timezone.Load(name)
 	if err != nil {
-		return nil, setting.Errorf("zone", " is %s, want an offset such as +08:00, "+
-			"or a name in this machine's tzdata such as Asia/Shanghai", core.Quoted(name))
+		zone, err = time.LoadLocation(name) // a file may be in a zone of this machine, such as Local
+	}
+	if err != nil {
+		return nil, setting.Errorf("zone", " is %s, %w", core.Quoted(name), timezone.ErrUnknown)
 	}
 	return zone, nil
 }
@@ -84,6 +102,9 @@ func (f *fileTimes) warnings(now time.Time) (all []string) {
 	if f.latest.After(now.Add(skew)) {
 		all = append(all, "its latest time, "+f.latest.Format(time.RFC3339)+
 			", is in the future; if its dates are in local time, give --zone")
+	}
+	if f.elsewhere != "" {
+		all = append(all, f.elsewhere)
 	}
 	if f.mixed {
 		all = append(all, "its times have different units, such as seconds and milliseconds, "+

@@ -98,7 +98,7 @@ func (c CSV) openTyped(in *io.SectionReader, packed int64, name string, s *Schem
 		file.Allowance = grid.Unlimited
 	}
 	t := &table{name: name, last: 1, typed: &typedRows{name: name, allowance: file.Allowance,
-		comma: c.DecimalComma || c.Numbers == NumbersComma || c.Numbers == NumbersGroupedByPoint}}
+		comma: c.DecimalComma || hasDecimalComma(cmp.Or(c.Numbers, c.usualNumbers("")))}}
 	head := make([]byte, 8)
 	_, _ = in.ReadAt(head, 0) // it was read before
 	open := c.openParquet
@@ -113,7 +113,11 @@ func (c CSV) openTyped(in *io.SectionReader, packed int64, name string, s *Schem
 }
 
 func (c CSV) openParquet(t *table, file grid.File, s *Schema) error {
-	zone, _ := parseZone(c.Zone) // Check reports the error
+	name := c.Zone
+	if s != nil {
+		name = cmp.Or(name, s.Zone())
+	}
+	zone, _ := parseZone(name) // Check reports the error
 	r, err := parquet.OpenTable(file, zone, sameColumn(s))
 	if err != nil {
 		return t.typed.wrong(err)

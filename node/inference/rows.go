@@ -101,6 +101,12 @@ func sourceOf(query string, body []byte) (src store.Source, err error) {
 		}
 		*known[name] = values[0]
 	}
+	if len(o.Zone) == len(" 08:00") && o.Zone[0] == ' ' { // a query turns + into a blank
+		o.Zone = "+" + o.Zone[1:]
+	}
+	// JSON comes from an application, and not from the program that exports the files.
+	start := bytes.TrimLeft(body, "\ufeff \t\r\n")
+	src.Unrelated = bytes.HasPrefix(start, []byte("{")) || bytes.HasPrefix(start, []byte("["))
 	src.Name = rowsImport
 	if src.Format, src.CSV, err = o.How(); err != nil {
 		return src, fmt.Errorf("query: %w", err)

@@ -75,6 +75,8 @@ type release struct {
 	wider     widerSchema        // for feedback
 
 	toStore, widerToStore lastTerms // for feedback
+
+	zone atomic.Pointer[tableZone] // of its table, at the last request
 }
 
 // ModelInUse is a release that answers predictions.

@@ -85,7 +85,7 @@ func (s *Server) forRelease(m *release, in inputs) inputs {
 	if !slices.ContainsFunc(in.tensors, further) {
 		return in
 	}
-	wider, rest := s.widerOf(m), inputs{}
+	wider, rest := s.widerOf(m), inputs{zone: in.zone}
 	for i, t := range in.tensors {
 		if wider != nil && further(t) && hasColumn(wider, t.Name) {
 			continue

@@ -166,6 +166,9 @@ func (b *arrivals) store(ctx context.Context, s *Store) error {
 	if len(b.After) > 0 {
 		b.To++
 	}
+	if err := c.keepDialect(b.Skipped); err != nil {
+		return err
+	}
 	c.small = len(b.rows) <= smallRows
 	return c.commit()
 }

@@ -30,6 +30,8 @@ type Source struct {
 	Progress func(done, size int64) // called now and then with the number of bytes read; may be nil
 
 	Overlap Overlap // for a table without a key
+	// the rows are not written like the table's files, so its Dialect neither applies nor changes
+	Unrelated bool
 }
 
 // shares returns how to divide the rows.
@@ -316,7 +318,10 @@ func (f *importWriter) commit(
 	case old != nil && (f.keyed == nil && done.Named == 0 || done.Unchanged == f.file.rows):
 		return Imported{Import: old.Import, Already: true, Unchanged: done.Unchanged}, nil
 	}
-	if err := f.c.commit(); err != nil {
+	if err = f.c.keepDialect(skipped); err == nil {
+		err = f.c.commit()
+	}
+	if err != nil {
 		return Imported{}, fmt.Errorf("%s: %w", f.src.Name, err)
 	}
 	if r != nil {

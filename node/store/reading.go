@@ -10,7 +10,11 @@ import (
 // readRows reads the rows of a source. What a Parquet file or a workbook needs of the disk lies
 // beside the store, because a router's temporary directory is in its memory.
 func (s *Store) readRows(in *input, g *data.Growth, add rowAdder) (data.Skipped, error) {
-	how, schema := in.src.CSV, g.Schema()
+	schema := g.Schema()
+	how, err := s.recall(in.src, schema)
+	if err != nil {
+		return data.Skipped{}, err
+	}
 	how.Growth = g
 	if how.Room == nil {
 		how.Room = &data.Room{Dir: filepath.Dir(s.path), Reserve: s.checkSpace}

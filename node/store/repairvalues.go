@@ -61,6 +61,8 @@ func describeValue(name string) string {
 	switch {
 	case strings.HasPrefix(name, tokenIndexName):
 		return "the list of recent batches"
+	case name == dialectValue:
+		return "the memory of how its files are written"
 	case strings.HasPrefix(name, keyIndexName) || name == keyGapsName:
 		return "the index of keys"
 	}

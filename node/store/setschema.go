@@ -100,7 +100,7 @@ func (c *change) takeSchema(next *schemaChange) (err error) {
 		err = c.putJSON(declaredName, next.declared)
 	}
 	if err == nil && next.schema != nil {
-		err = cmp.Or(c.changeKey(next.schema), c.noteGained(next.schema))
+		err = cmp.Or(c.changeKey(next.schema), c.noteGained(next.schema), c.leaveZone(next.schema))
 		c.setSchema(next.schema)
 	}
 	if err != nil {

@@ -85,6 +85,9 @@ type Table struct {
 	Name    string       `json:"name"`              // of its schema
 	Rows    map[Part]int `json:"rows"`              // by part
 	Damaged string       `json:"damaged,omitempty"` // its damage, and what to do
+
+	Zone    string       `json:"zone,omitempty"`   // of its time column
+	Dialect data.Dialect `json:"dialect,omitzero"` // how its files are written
 }
 
 // tables returns the slots that have a table, sorted by name.
@@ -201,6 +204,10 @@ func (s *slot) describe() Table {
 	}
 	for _, part := range Parts() {
 		table.Rows[part], _ = s.store.Count(part) // it fails only for an unknown part
+	}
+	table.Dialect, _ = s.store.Dialect() // Damage tells
+	if schema := s.store.Schema(); schema != nil {
+		table.Zone = schema.Zone()
 	}
 	table.Damaged = s.store.Damage()
 	return table

@@ -115,8 +115,9 @@ func (s *Schema) ReadInputs(
 				return nil, fmt.Errorf("row %d: input %s: %w", k+1, name, err)
 			}
 		}
+		zones := Zones{Hours: s.Columns[i].Zone}
 		for k := 0; s.Columns[i].Kind == Time && k < min(n, column.Len()); k++ {
-			if err := s.setParts(rows[k], places, column.text(k)); err != nil {
+			if err := s.setParts(rows[k], places, column.text(k), zones); err != nil {
 				return nil, fmt.Errorf("row %d: %w", k+1, err)
 			}
 		}

@@ -54,9 +54,8 @@ func (c *Column) partOf(t time.Time) float64 {
 	return float64(t.Month() - 1)
 }
 
-// setParts writes the parts of a time into a row, in local time if the text has a zone. For numbers
-// see TimeOf.
-func (s *Schema) setParts(row Row, places []int, text string) error {
+// setParts writes the parts of a time into a row, as wallTime finds them.
+func (s *Schema) setParts(row Row, places []int, text string, zones Zones) error {
 	var t time.Time
 	for i := range s.Columns {
 		c := &s.Columns[i]
@@ -68,7 +67,7 @@ func (s *Schema) setParts(row Row, places []int, text string) error {
 				return fmt.Errorf("column %s: %s is a day as spreadsheets number them, "+
 					"or a second of 1970; write dates as 2026-03-14", c.Of, Quoted(text))
 			}
-			t = wallTime(text)
+			t = zones.wallTime(text)
 		}
 		if c.Part != PartHour && ClockOnly(text) {
 			return fmt.Errorf("column %s: %s has no date, and so no %s", c.Of, Quoted(text), c.Part)
@@ -89,16 +88,4 @@ func (s *Schema) setParts(row Row, places []int, text string) error {
 func dayNumber(text string) bool {
 	var x float64
 	return ParseNumber(text, &x) == nil && x >= 20_000 && x < 80_000
-}
-
-// wallTime returns the local time, or zero for an invalid one, which the time column itself
-// reports.
-func wallTime(text string) time.Time {
-	var x float64
-	if ParseNumber(text, &x) == nil {
-		t, _ := TimeOf(x)
-		return t
-	}
-	t, _ := ReadTime(text, time.UTC)
-	return t
 }

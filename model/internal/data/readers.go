@@ -19,8 +19,8 @@ func Places(s *Schema) []int { return s.places() }
 func CheckRow(s *Schema, r Row) error { return s.Check(r) }
 
 // SetParts writes the parts of a time into a row.
-func SetParts(s *Schema, r Row, places []int, text string) error {
-	return s.setParts(r, places, text)
+func SetParts(s *Schema, r Row, places []int, text string, zones Zones) error {
+	return s.setParts(r, places, text, zones)
 }
 
 // Named reports whether a column's ids are texts.

@@ -249,6 +249,8 @@ func (c *Column) validate() error {
 			return fmt.Errorf("it needs min ≥ 1 or required: a missing id is 0")
 		}
 		return c.validateNamed()
+	case Time:
+		return c.checkZone()
 	case Text:
 		return c.validateText()
 	case Sequence:
@@ -577,7 +579,7 @@ func (c *Column) parse(text string) (float64, error) {
 	case Category:
 		return c.category(text)
 	case Time:
-		return parseTime(text)
+		return c.parseTime(text)
 	case Boolean:
 		return parseBoolean(text)
 	}

@@ -25,15 +25,19 @@ var timeForms = []string{
 	"2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07", "2006-01-02T15:04Z07:00",
 }
 
-// parseTime reads a number, or a date and time as seconds since 1970. Without a zone it is UTC.
-func parseTime(text string) (float64, error) {
+// parseTime reads a number, or a date and time as seconds since 1970. A text that names no zone is
+// in the column's, or else in UTC.
+func (c *Column) parseTime(text string) (float64, error) {
 	var x float64
 	if err := ParseNumber(text, &x); err == nil && !math.IsNaN(x) && !math.IsInf(x, 0) {
 		return x, nil
 	}
-	t, err := ReadTime(text, time.UTC)
+	t, err := ReadTime(text, oddZone)
 	if err != nil {
 		return 0, err
+	}
+	if t.Location() == oddZone {
+		t = sameClockIn(t, c.Zone)
 	}
 	return float64(t.Unix()) + float64(t.Nanosecond())/1e9, nil
 }
@@ -58,6 +62,9 @@ func ReadTime(text string, zone *time.Location) (time.Time, error) {
 		return t, nil
 	}
 	if yearLast(text) != nil {
+		if SameEitherWay(text) {
+			return ReadTime(YearFirst(text, DatesDayFirst), zone)
+		}
 		return time.Time{}, fmt.Errorf("%s is a date in which %w", Quoted(text), ErrDates)
 	}
 	return time.Time{},
@@ -123,6 +130,12 @@ func DateOrder(text string) (order string, certain bool) {
 		return DatesMonthFirst, true
 	}
 	return "", false
+}
+
+// SameEitherWay reports whether a text is a date such as 11.11.2026, which needs no order.
+func SameEitherWay(text string) bool {
+	m := yearLast(text)
+	return m != nil && len(m[4]) == 4 && digitsValue(m[1]) == digitsValue(m[3])
 }
 
 // YearFirst rewrites a date with the year last to have the year first, if the order of day and

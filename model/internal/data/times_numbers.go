@@ -32,6 +32,9 @@ func TimeOf(x float64) (time.Time, TimeUnit) {
 	return time.Time{}, TimeUnit{}
 }
 
+// SinceEpoch reports whether numbers count from 1970, and so name an instant.
+func (u TimeUnit) SinceEpoch() bool { return u.perSecond > 0 }
+
 // number converts seconds since 1970 to the unit.
 func (u TimeUnit) number(seconds float64) float64 {
 	if u.layout == "" {

@@ -1,27 +1,41 @@
 package schedule
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
+
+	"choir.example/internal/timezone"
 )
 
 // hours is the part of the day in which a node trains, from the first hour up to but excluding the
 // second. It may span midnight. The zero value is the whole day.
-type hours struct{ from, to int }
+type hours struct {
+	from, to int
+	zone     *time.Location // nil for the machine's
+}
 
-// parseHours parses a range such as "22-6". An empty text is the whole day.
+// parseHours parses a range such as "22-6" or "22-6 Asia/Tokyo". An empty text is the whole day.
 func parseHours(text string) (hours, error) {
 	if text == "" {
 		return hours{}, nil
 	}
 	var h hours
 	var rest string
+	text, zone, named := strings.Cut(text, " ")
 	n, _ := fmt.Sscanf(text+" ", "%d-%d%s", &h.from, &h.to, &rest)
 	if n != 2 || h.from < 0 || h.from > 23 || h.to < 0 || h.to > 24 || h.from == h.to ||
-		strings.ContainsAny(text, "+ ") {
+		strings.Contains(text, "+") {
 		return hours{}, errors.New(`want two different hours of the day such as "22-6"`)
+	}
+	if !named {
+		return h, nil
+	}
+	var err error
+	if h.zone, err = timezone.Load(zone); err != nil {
+		return hours{}, fmt.Errorf("after the hours %w", err)
 	}
 	return h, nil
 }
@@ -31,6 +45,7 @@ func (h hours) contains(t time.Time) bool {
 	if h == (hours{}) {
 		return true
 	}
+	t = t.In(cmp.Or(h.zone, time.Local))
 	if h.from < h.to {
 		return t.Hour() >= h.from && t.Hour() < h.to
 	}
@@ -41,4 +56,12 @@ func (h hours) contains(t time.Time) bool {
 func CheckHours(text string) error {
 	_, err := parseHours(text)
 	return err
+}
+
+// DescribeHours returns the hours with their zone. It is empty for the whole day.
+func (s *Schedule) DescribeHours() string {
+	if h, _ := parseHours(s.Hours); h == (hours{}) || h.zone != nil {
+		return s.Hours
+	}
+	return fmt.Sprintf("%s in this machine's zone, %s", s.Hours, s.Now().Local().Format("MST -07:00"))
 }

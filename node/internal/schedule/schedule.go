@@ -25,7 +25,7 @@ const (
 // Schedule decides when a node trains. Fill in the exported fields before the first call. It is
 // safe for concurrent use.
 type Schedule struct {
-	Hours       string // such as "22-6"; empty: all. See CheckHours.
+	Hours       string // such as "22-6" or "22-6 Asia/Tokyo"; empty: all. See CheckHours.
 	OnlyOnPower bool
 	Now         func() time.Time
 	// Fork describes a fork of the audit log, and is empty without one. A fork stops all training,
@@ -67,7 +67,7 @@ func (s *Schedule) Rests() string {
 	case Ready:
 		return ""
 	}
-	if h, _ := parseHours(s.Hours); !h.contains(s.Now().Local()) {
+	if h, _ := parseHours(s.Hours); !h.contains(s.Now()) {
 		return fmt.Sprintf("it is outside this node's hours, %s", s.Hours)
 	}
 	if s.OnlyOnPower {

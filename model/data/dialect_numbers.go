@@ -1,0 +1,121 @@
+package data
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"choir.example/internal/errkind"
+	core "choir.example/model/internal/data"
+)
+
+// firstValues counts what the first numbers of a file show.
+type firstValues struct {
+	spelling
+	lone int // numbers such as 1,5, which are refused without a setting
+}
+
+func (v *firstValues) seeNumber(text string) {
+	if !strings.ContainsAny(text, ".,") {
+		return
+	}
+	number, _ := core.CutUnit(text)
+	number = joinGroups(number)
+	if strings.Trim(number, "0123456789.,+-") != "" || !strings.ContainsAny(number, "0123456789") {
+		return
+	}
+	before := v.decimalComma
+	v.spelling.seeNumber(number)
+	if v.decimalComma > before && !strings.Contains(number, ".") {
+		v.lone++
+	}
+}
+
+// form returns the form of numbers that all values agree with; empty if they show none.
+func (v *firstValues) form() string {
+	if v.decimalComma > 0 && v.commas == 0 {
+		return "" // 1.249.000 needs no setting, and says little about other numbers
+	}
+	return v.numbers(0)
+}
+
+// signs follows how a file writes its numbers.
+type signs struct {
+	separator string // of the file; empty if it is no CSV
+	form      string // to be remembered
+	given     bool   // by a setting
+	unsure    bool   // the form is from memory, and no number has confirmed it yet
+	guessed   bool   // a number with two readings was read meanwhile
+	conflict  error
+}
+
+func hasDecimalComma(form string) bool {
+	return form == NumbersComma || form == NumbersGroupedByPoint
+}
+
+// usualNumbers returns the form of earlier files with this separator. Another separator means
+// another program or locale, whose 1.249 may be another number.
+func (c CSV) usualNumbers(separator string) string {
+	if d := c.earlier(); d.Separator == separator {
+		return d.Numbers
+	}
+	return ""
+}
+
+// recallNumbers chooses the form of numbers: the setting's, that of the first values, or that of
+// earlier files. A table's first file needs the settings that it would need without a table.
+func (f *fields) recallNumbers(separator string, first firstValues) {
+	s := &f.signs
+	if s.separator = separator; s.given || f.how.Earlier == nil {
+		return
+	}
+	usual, shown := f.how.usualNumbers(separator), first.form()
+	read, isFirst := shown, *f.how.Earlier == Dialect{}
+	switch {
+	case first.decimalComma+first.decimalPoint == 0:
+		read, shown, s.unsure = usual, usual, usual != ""
+	case hasDecimalComma(usual) && first.decimalComma > first.decimalPoint:
+		if shown != NumbersGroupedByPoint {
+			read, shown = usual, usual
+		}
+	case usual == NumbersGroupedByComma && first.decimalComma == 0:
+		read, shown = usual, usual
+	case isFirst && first.lone > 0: // such rows are bad
+		read, shown = "", ""
+	case isFirst && shown == NumbersGroupedByComma, shown == NumbersPoint && usual != NumbersPoint:
+		read = ""
+	}
+	s.form = cmp.Or(shown, usual)
+	f.doubting = f.doubting && read == ""
+	f.readNumbersAs(read)
+}
+
+func (f *fields) readNumbersAs(form string) {
+	if form == NumbersPoint { // without a form, $1,249 is read too
+		form = ""
+	}
+	f.how.Numbers = form
+	for i := range f.numbers {
+		f.numbers[i].form = form
+	}
+}
+
+// confirmNumbers tests the remembered form against a number that is about to be read.
+func (f *fields) confirmNumbers(text string) {
+	var one firstValues
+	one.seeNumber(text)
+	s, comma := &f.signs, one.decimalComma > 0
+	switch {
+	case one.decimalComma+one.decimalPoint == 0:
+		s.guessed = s.guessed || one.commas > 0 || one.points > 0 && hasDecimalComma(s.form)
+		return
+	case comma == hasDecimalComma(s.form):
+	case s.guessed && s.form != NumbersPoint:
+		s.conflict = errkind.Of(fmt.Errorf("%s is not written as %s", core.Quoted(text), s.form),
+			ErrThousands)
+	case !comma:
+		s.form = NumbersPoint
+		f.readNumbersAs(s.form)
+	}
+	s.unsure = false
+}

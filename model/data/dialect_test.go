@@ -1,0 +1,149 @@
+package data
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"testing"
+	"testing/iotest"
+)
+
+func ordersWithTime(t *testing.T, zone string) *Schema {
+	t.Helper()
+	s := &Schema{Name: "orders", Unit: "order", Label: "back", Columns: []Column{
+		{Name: "at", Kind: Time, Zone: zone}, {Name: "price", Kind: Numeric, Max: 1e7},
+		{Name: "city", Kind: Category, Categories: []string{"Ulm", "Köln", "女装", "上海", "Café"}},
+		{Name: "back", Kind: Boolean},
+		{Name: "hour", Part: PartHour, Of: "at"}, {Name: "weekday", Part: PartWeekday, Of: "at"},
+	}}
+	s.Complete()
+	if err := s.Validate(); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// ordersFile returns a file with the values in one column, and plain ones in the others. The value
+// "…" stands for more rows than are looked at in advance.
+func ordersFile(separator, column string, values ...string) string {
+	names := []string{"at", "price", "city", "back"}
+	text := strings.Join(names, separator) + "\n"
+	for _, value := range values {
+		fields, times := []string{"2026-01-01", "7", "Ulm", "1"}, 1
+		if value == "…" {
+			times = readAhead / 10
+		}
+		for i, name := range names {
+			if name == column && times == 1 {
+				fields[i] = `"` + value + `"`
+			}
+		}
+		text += strings.Repeat(strings.Join(fields, separator)+"\n", times)
+	}
+	return text
+}
+
+func TestMemoryDecidesOnlyWhatAFileLeavesOpen(t *testing.T) {
+	t.Parallel()
+	s := ordersWithTime(t, "")
+	dayFirst := Dialect{Separator: ",", Dates: DatesDayFirst}
+	german := Dialect{Separator: ",", Numbers: NumbersGroupedByPoint}
+	point := Dialect{Separator: ",", Numbers: NumbersPoint}
+	english := Dialect{Separator: ",", Numbers: NumbersGroupedByComma}
+	western, chinese := Dialect{Encoding: EncodingWindows}, Dialect{Encoding: EncodingGBK}
+	ja, two := Dialect{Positive: "ja", Negative: "nein"}, Dialect{Positive: "2", Negative: "1"}
+	for _, c := range []struct {
+		earlier           Dialect
+		how               CSV
+		separator, column string
+		values            string // separated by blanks
+		last, remembers   string // the last row's value, and part of the new dialect
+		err               error
+	}{
+		{column: "at", values: "21/12/2026", last: "2026-12-21", remembers: "day-first"},
+		{column: "at", values: "11.11.2026", last: "2026-11-11"},
+		{column: "at", values: "03/12/2026", err: ErrDates},
+		{earlier: dayFirst, column: "at", values: "03/12/2026", last: "2026-12-03"},
+		{earlier: dayFirst, column: "at", values: "12/25/2026 03/12/2026", last: "2026-03-12",
+			remembers: "month-first"},
+		{earlier: dayFirst, how: CSV{Dates: DatesMonthFirst}, column: "at", values: "03/12/2026",
+			last: "2026-03-12", remembers: "month-first"},
+		{earlier: dayFirst, column: "at", values: "11/11/2026 … 12/25/2026", last: "2026-12-25"},
+		{earlier: dayFirst, how: CSV{SkipBad: 9}, column: "at", values: "03/12/2026 … 12/25/2026",
+			err: ErrDates},
+
+		{column: "price", values: "1,5", err: ErrDecimalComma},
+		{column: "price", values: "1,249.5", last: "1249.5", remembers: NumbersGroupedByComma},
+		{column: "price", values: "1.249,5 1.250", last: "1250", remembers: NumbersGroupedByPoint},
+		{earlier: point, column: "price", values: "1,5 1,249", last: "1.249", remembers: NumbersComma},
+		{earlier: point, column: "price", values: "$1,249", last: "1249"},
+		{earlier: point, column: "price", values: "1,249", err: ErrThousands},
+		{earlier: point, column: "price", values: "1,5 2.5", err: ErrDecimalComma},
+		{earlier: point, separator: ";", column: "price", values: "1.249", err: ErrThousands},
+		{earlier: english, column: "price", values: "2.5 1,249", last: "1249"},
+		{earlier: english, how: CSV{SkipBad: 9}, column: "price", values: "1,249 … 1,5",
+			err: ErrThousands},
+		{earlier: german, column: "price", values: "1.249", last: "1249"},
+		{earlier: german, column: "price", values: "2.5 1.249", last: "1.249", remembers: NumbersPoint},
+		{earlier: german, column: "price", values: "… 2.5 1.249", last: "1.249", remembers: NumbersPoint},
+		{earlier: german, separator: "|", column: "price", values: "1.249", last: "1.249"},
+		{earlier: german, how: CSV{SkipBad: 9}, column: "price", values: "1.249 … 2.5",
+			err: ErrThousands},
+
+		{earlier: western, column: "price", values: "… 5\x80", last: "5", remembers: "1252"},
+		{earlier: western, column: "city", values: "… Köln", last: "Köln"},
+		{earlier: western, column: "city", values: "Köln … M\xfcnchen", err: ErrEncoding},
+		{earlier: chinese, column: "city", values: "\xc5\xae\xd7\xb0", last: "女装"},
+		{earlier: chinese, column: "city", values: "上海", last: "上海"},
+		{earlier: chinese, column: "city", values: "Café", last: "Café"},
+
+		{earlier: Dialect{Missing: "-"}, column: "price", values: "-", last: "NaN"},
+		{how: CSV{Positive: "ja"}, column: "back", values: "ja nein", last: "0", remembers: "ja"},
+		{earlier: ja, column: "back", values: "nein nein", last: "0", remembers: "ja"},
+		{earlier: ja, column: "back", values: "no yes", last: "1"},
+		{earlier: ja, column: "back", values: "Ja", err: ErrLabelWords},
+		{earlier: two, column: "back", values: "2 1", last: "0"},
+		{earlier: two, column: "back", values: "1 0 1", last: "1"},
+		{earlier: two, how: CSV{SkipBad: 9}, column: "back", values: "… 0", err: ErrLabelWords},
+	} {
+		file := ordersFile(cmp.Or(c.separator, ","), c.column, strings.Fields(c.values)...)
+		c.how.Earlier = &c.earlier
+		var last Row
+		got, err := c.how.Read(iotest.HalfReader(strings.NewReader(file)), "f", s,
+			func(_ int, row Row) error { last = row; return nil })
+		name := fmt.Sprintf("%q after [%v]", c.values, c.earlier)
+		if !errors.Is(err, c.err) {
+			t.Errorf("%s: error %v, want %v", name, err, c.err)
+		}
+		if err != nil {
+			continue
+		}
+		at, _ := s.Place(c.column)
+		value := fmt.Sprint(last[at])
+		switch {
+		case c.column == "at":
+			value = TimeOf(last[at]).Format("2006-01-02")
+		case c.column == "city" && !math.IsNaN(last[at]):
+			value = s.Columns[at].Categories[int(last[at])]
+		}
+		if value != c.last || !strings.Contains(got.Dialect.String(), c.remembers) {
+			t.Errorf("%s: read %s and remembers [%v], want %s and %s", name, value, got.Dialect, c.last,
+				c.remembers)
+		}
+	}
+}
+
+func TestJSONNumbersKeepTheirSyntax(t *testing.T) {
+	t.Parallel()
+	for _, separator := range []string{"", ";"} {
+		how := CSV{Earlier: &Dialect{Separator: separator, Numbers: NumbersGroupedByPoint}}
+		var price float64
+		got, err := FormatJSONL.Read(strings.NewReader("{\n \"price\": 1.249,\n \"back\": true\n}\n"), "f",
+			ordersWithTime(t, ""), how, func(_ int, row Row) error { price = row[1]; return nil })
+		if err != nil || price != 1.249 || *got.Dialect != *how.Earlier {
+			t.Errorf("price %v, remembers [%v], error %v", price, got.Dialect, err)
+		}
+	}
+}

@@ -1,0 +1,131 @@
+package data
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"choir.example/internal/timezone"
+	core "choir.example/model/internal/data"
+)
+
+// zoneOfFile returns the zone that a file would give its time column: the setting's, or else the
+// one that the file has noted. It is empty if there is none.
+func zoneOfFile(how CSV, noted string) string {
+	if timezone.IsUTC(noted) { // many programs write it wherever they run
+		noted = ""
+	}
+	if how.Zone != "" && !how.zoneRecalled {
+		noted = how.Zone
+	}
+	return knownZone(noted)
+}
+
+// knownZone returns a name that a schema may have, and is empty for any other.
+func knownZone(name string) string {
+	if _, err := timezone.Load(name); err != nil {
+		return ""
+	}
+	return name
+}
+
+// settleZone chooses the zones of a file whose time column has noted one, or none.
+func (f *fileTimes) settleZone(how CSV, s *Schema, noted string) {
+	f.zones = core.Zones{Hours: s.Zone(), Written: knownZone(how.Zone)}
+	own := zoneOfFile(how, noted)
+	timed := slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Kind == Time })
+	if how.SetsZone && timed && own != "" && (f.zones.Hours == "" || !timezone.IsUTC(own)) {
+		f.zones.Hours = own
+	}
+	f.zone, _ = parseZone(how.Zone) // Check reports the error
+	if how.Zone == s.Zone() {       // the column reads them so
+		f.zone = nil
+	}
+	f.parts = hasParts(s)
+}
+
+func hasParts(s *Schema) bool {
+	return slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Part != "" })
+}
+
+// isMidnight reports whether a time may be only a day in UTC, which has no hour to be wrong about.
+func isMidnight(t time.Time) bool { return t.Unix()%(24*60*60) == 0 }
+
+// zoneSample is the distance between the times that checkZone looks at.
+const zoneSample = 61
+
+// checkZone notes a time whose hour is probably not the one at which it happened locally.
+func (f *fileTimes) checkZone(text string) {
+	if f.checked++; f.checked%zoneSample != 1 || !f.parts || f.elsewhere != "" {
+		return
+	}
+	t, named := instant(text)
+	_, offset := t.Zone()
+	switch hours := f.zones.Hours; {
+	case hours == "":
+		if named && offset == 0 && !isMidnight(t) {
+			f.elsewhere = "its times are in UTC, and so are their hours and days, because no zone is " +
+				"known; --zone, or zone in the schema, names the local one"
+		}
+	case !named && (f.zones.Written == "" || timezone.IsUTC(f.zones.Written)):
+	case !named && f.zones.Written != hours:
+		f.elsewhere = movedHours("in "+f.zones.Written, hours)
+	case named && offset != 0:
+		zone, _ := timezone.Load(hours) // it was checked
+		if _, there := t.In(zone).Zone(); there != offset {
+			f.elsewhere = movedHours("at "+t.Format("-07:00"), hours)
+		}
+	}
+}
+
+func movedHours(written, hours string) string {
+	return fmt.Sprintf("its times are written %s, but hours and days are taken in the schema's zone, "+
+		"%s; if they happened elsewhere, set that zone in the schema", written, hours)
+}
+
+// instant returns a time that is one instant wherever it is read, in the zone that it names.
+func instant(text string) (t time.Time, ok bool) {
+	var x float64
+	if core.ParseNumber(text, &x) == nil {
+		t, unit := core.TimeOf(x)
+		return t, unit.SinceEpoch() && t.Year() >= 1980 // smaller numbers are counters
+	}
+	t, err := core.ReadTime(text, time.UTC)
+	return t, err == nil && !core.Zoneless(text)
+}
+
+// giveZone gives a draft's time column its zone, or says why it should have one.
+func (d *drafting) giveZone(out *Draft) {
+	columns := out.Schema.Columns
+	at := slices.IndexFunc(columns, func(c Column) bool { return c.Kind == Time })
+	if at < 0 {
+		return
+	}
+	when := d.columns[slices.IndexFunc(d.columns,
+		func(o *observed) bool { return o.name == columns[at].Name })]
+	columns[at].Zone = zoneOfFile(d.how, when.zone)
+	t, named := instant(when.before)
+	if columns[at].Zone != "" || !hasParts(out.Schema) || !named || isMidnight(t) {
+		return
+	}
+	// An offset does not say when summer time begins, so it is no zone.
+	const cure = "draft again with --zone, such as --zone Europe/Berlin"
+	_, offset := t.Zone()
+	note := "hours are taken as they are written, also in a request in UTC; for one meaning, " + cure
+	if offset == 0 {
+		note = "its times are in UTC, and so are their hours and days; for local ones, " + cure
+		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", when.name, note))
+	}
+	out.Notes[when.name] = join(out.Notes[when.name], note)
+}
+
+// localTime returns a drafted column's time on the clock of its file.
+func (d *drafting) localTime(when *observed, x float64) time.Time {
+	t, unit := core.TimeOf(x)
+	zone, _ := parseZone(zoneOfFile(d.how, when.zone))
+	if !unit.SinceEpoch() {
+		return t
+	}
+	return t.In(cmp.Or(zone, time.UTC))
+}

@@ -1,0 +1,90 @@
+package data
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestATimeHasOneMeaning(t *testing.T) {
+	t.Parallel()
+	const berlin, tokyo, evening = "Europe/Berlin", "Asia/Tokyo", "07-01 18:00 hour 20 wednesday"
+	for _, c := range []struct {
+		zone        string // of the schema
+		how         CSV
+		at          string
+		want        string // the stored time in UTC, and its parts
+		sets, warns string
+	}{
+		{zone: berlin, at: "2026-07-01 20:00", want: evening},
+		{zone: berlin, at: "2026-07-01T18:00:00Z", want: evening},
+		{zone: berlin, at: "1782928800", want: evening},
+		{zone: berlin, at: "1782928800000", want: evening},
+		{zone: berlin, at: "2026-07-02T03:00:00+09:00", want: evening, warns: "written at +09:00"},
+		{zone: berlin, at: "2026-12-01T23:30:00Z", want: "12-01 23:30 hour 0 wednesday"},
+		{zone: berlin, at: "202607012000", want: "07-01 20:00 hour 20 wednesday"},
+		{zone: berlin, how: CSV{Zone: "UTC", SetsZone: true}, at: "2026-07-01 18:00", want: evening},
+		{zone: berlin, how: CSV{Zone: tokyo}, at: "2026-07-02 03:00", want: evening,
+			warns: "written in Asia/Tokyo"},
+		{zone: "-05:00", how: CSV{Zone: "UTC"}, at: "2026-07-01", want: "07-01 00:00 hour 0 wednesday"},
+		{zone: tokyo, how: CSV{Zone: berlin, SetsZone: true}, at: "2026-07-01 20:00", want: evening,
+			sets: berlin},
+		{how: CSV{Zone: berlin, SetsZone: true}, at: "2026-07-01T18:00:00Z", want: evening, sets: berlin},
+		{zone: berlin, how: CSV{Earlier: &Dialect{Zone: "UTC"}}, at: "2026-07-01 18:00", want: evening},
+
+		{at: "2026-07-01 20:00", want: "07-01 20:00 hour 20 wednesday"},
+		{at: "2026-07-01T20:00:00+02:00", want: evening},
+		{at: "2026-07-01T18:00:00Z", want: "07-01 18:00 hour 18 wednesday", warns: "in UTC"},
+	} {
+		s, read := ordersWithTime(t, c.zone), ""
+		describe := func(row Row) string {
+			return fmt.Sprintf("%s hour %v %s", TimeOf(row[0]).Format("01-02 15:04"), row[4],
+				s.Columns[5].Categories[int(row[5])])
+		}
+		got, err := c.how.Read(strings.NewReader(ordersFile(",", "at", c.at)), "f", s,
+			func(_ int, row Row) error { read = describe(row); return nil })
+		warned := strings.Join(got.Warnings, "\n")
+		if err != nil || read != c.want || got.Zone != c.sets || !strings.Contains(warned, c.warns) ||
+			c.warns == "" && strings.Contains(warned, "hours") {
+			t.Errorf("%+v: read %s, zone %q, warnings %q, error %v", c, read, got.Zone, warned, err)
+		}
+		if c.how != (CSV{}) {
+			continue
+		}
+		rows, err := s.RowsFromInputs(1, func(yield func(string, []any) bool) { yield("at", []any{c.at}) })
+		if err != nil || describe(rows[0]) != c.want {
+			t.Errorf("%+v: a request gives %v, %v", c, rows, err)
+		}
+	}
+}
+
+func TestDraftWritesOnlyAZoneThatItKnows(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ flag, layout, zone, note string }{
+		{"Europe/Berlin", time.DateTime, "Europe/Berlin", ""},
+		{"Europe/Berlin", time.DateOnly, "Europe/Berlin", ""},
+		{"Local", time.DateTime, "", ""},
+		{"", time.DateTime, "", ""},
+		{"", "2006-01-02T15:04:05+01:00", "", "as they are written"},
+		{"", time.RFC3339, "", "in UTC, and so"},
+	} {
+		file := "at,price,back\n"
+		for i := range 60 {
+			at := time.Date(2026, 3, 1, 1+23*i, 30, 0, 0, time.UTC) // summer time begins meanwhile
+			file += fmt.Sprintf("%s,%d,%v\n", at.Format(c.layout), i%7, i%3 == 0)
+		}
+		d, err := FormatCSV.Draft(strings.NewReader(file), "f", CSV{Zone: c.flag})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, hasHour := d.Schema.Place("at_hour")
+		if note := d.Notes["at"]; d.Schema.Zone() != c.zone || !strings.Contains(note, c.note) ||
+			c.note == "" && note != "" || (hasHour > 0) == (c.layout == time.DateOnly) {
+			t.Errorf("%+v: drafted %s with the note %q", c, d.Schema.Encode(), note)
+		}
+	}
+	if err := ordersWithTime(t, "").WithZone("Europe/Berln").Validate(); err == nil {
+		t.Error("a schema may have an unknown zone")
+	}
+}
