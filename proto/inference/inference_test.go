@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// A stock client registers the protocol's names when its program starts, and panics if one is taken.
+// A stock client registers the protocol's names at its start, and panics if one is taken.
 func TestAStockClientCanBeLinkedToo(t *testing.T) {
 	described := protodesc.ToFileDescriptorProto(File_inference_inference_proto)
 	described.Name = proto.String("grpc_predict_v2.proto")

@@ -47,7 +47,9 @@ type part struct {
 // OpenTable reads the descriptions of all parts. Instants are shown in zone; if it is nil, in the
 // zone that the file notes, or else in UTC. Columns of different parts are one if same gives their
 // names one text.
-func OpenTable(file grid.File, zone *time.Location, same func(string) string) (_ *Table, err error) {
+func OpenTable(
+	file grid.File, zone *time.Location, same func(name string) string,
+) (_ *Table, err error) {
 	defer grid.Contain(&err)
 	t := &Table{file: file, zone: zone, same: same, exact: map[string]int{}, folded: map[string]int{}}
 	if err := t.readList(); err != nil {

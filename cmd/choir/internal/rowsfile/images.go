@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -24,8 +25,15 @@ func IsFolder(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// IsImageFolder reports whether a path is a directory with images below it.
-func IsImageFolder(path string) bool { return IsFolder(path) && imagefile.AnyIn(os.DirFS(path)) }
+// IsImageFolder reports whether a path is a directory with images below it. A chart beside
+// partitions such as shop=a does not make it one.
+func IsImageFolder(path string) bool {
+	if !IsFolder(path) {
+		return false
+	}
+	parts, _ := fs.Glob(os.DirFS(path), "*=*/*.parquet") // the pattern is valid
+	return len(parts) == 0 && imagefile.AnyIn(os.DirFS(path))
+}
 
 // OpenTable is Open for a file, or for a folder of Parquet files.
 func OpenTable(path string) (io.ReadSeekCloser, error) {

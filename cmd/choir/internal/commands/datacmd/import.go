@@ -23,7 +23,7 @@ import (
 type importCommand struct {
 	localnode.Flag
 	cli.OutputFlag
-	File   string `arg:"" help:"File of rows, folder of images, or an IDX file of images with --labels. - is standard input." type:"path"`
+	File   string `arg:"" help:"File of rows, folder of Parquet parts or of images, or an IDX file of images with --labels. - is standard input." type:"path"`
 	Format string `help:"Format of the file: idx, csv, jsonl or text. Default: idx with --labels, otherwise detected, as Parquet and .xlsx always are." enum:"idx,csv,jsonl,text," default:""`
 	Schema string `help:"The schema: what the columns mean, in YAML or JSON. It names the table, and makes a new one." placeholder:"FILE" type:"path"`
 	tableFlag

@@ -20,7 +20,7 @@ type schemaCommand struct {
 	cli.OutputFlag
 	File string `arg:"" optional:"" help:"Set this schema, in YAML or JSON. If its table holds rows, it may only add to the old one." type:"path"`
 	tableFlag
-	Draft  string `help:"Print a draft schema for this file of rows: CSV, JSON lines, Parquet or .xlsx. It needs no node." placeholder:"FILE" type:"path"`
+	Draft  string `help:"Print a draft schema for this file of rows: CSV, JSON lines, Parquet or .xlsx; or for a folder of Parquet parts or of images. It needs no node." placeholder:"FILE" type:"path"`
 	Format string `help:"Format of the file for --draft: csv or jsonl. Default: detected." enum:"csv,jsonl," default:""`
 
 	Label   string `help:"For --draft: the column to predict. Default: guessed." placeholder:"COLUMN"`

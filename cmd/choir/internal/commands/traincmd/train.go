@@ -25,7 +25,7 @@ const maxEpochs = 1_000_000
 // Command is `choir train`.
 type Command struct {
 	cli.OutputFlag
-	Data   string `help:"What to learn from: shoppers, which is built in; mnist, fashion-mnist, banking77, tinyshakespeare or online-retail, with --from; or a file of rows or a folder of images, with --schema." placeholder:"NAME|FILE" required:""`
+	Data   string `help:"What to learn from: shoppers, which is built in; mnist, fashion-mnist, banking77, tinyshakespeare or online-retail, with --from; or a file of rows or a folder of Parquet parts or of images, with --schema." placeholder:"NAME|FILE" required:""`
 	From   string `help:"Directory with the files of a public data set." placeholder:"DIR" type:"path"`
 	Test   string `help:"File of rows to test with. Default: a fifth of --data." placeholder:"FILE" type:"path"`
 	Schema string `help:"The schema of a file of rows: what the columns mean, in YAML or JSON." placeholder:"FILE" type:"path"`

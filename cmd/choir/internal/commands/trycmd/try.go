@@ -22,7 +22,7 @@ import (
 // Command is `choir try`.
 type Command struct {
 	cli.OutputFlag
-	File    string `arg:"" help:"File of rows: CSV, JSON lines, Parquet or .xlsx, with or without gzip." type:"path"`
+	File    string `arg:"" help:"File of rows: CSV, JSON lines, Parquet or .xlsx, with or without gzip; or a folder of Parquet parts." type:"path"`
 	Label   string `help:"The column to predict. Default: the draft's guess." placeholder:"COLUMN"`
 	NodesBy string `help:"The column that says which node holds a row, such as the shop. Default: 10 nodes at random." placeholder:"COLUMN"`
 	Out     string `help:"Write the files into DIR. Default: the file's name with -try." placeholder:"DIR"`
