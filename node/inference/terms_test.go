@@ -87,7 +87,8 @@ func TestLargeIDsKeepTheirDigits(t *testing.T) {
 	wantItems(t, s, input+"}", `"d"`)
 
 	read := func(datatype string, v data.Values) ([]data.Row, error) {
-		in := inputs{[]Tensor{{Name: "customer", Datatype: datatype, Shape: []int{1}}}, []data.Values{v}}
+		in := inputs{packed: []data.Values{v},
+			tensors: []Tensor{{Name: "customer", Datatype: datatype, Shape: []int{1}}}}
 		return s.models()["toy"].rows(in, &predictor.Warnings{}, new(scratch))
 	}
 	want, _ := read("BYTES", data.Values{Texts: []string{fmt.Sprint(id)}})
