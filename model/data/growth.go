@@ -342,12 +342,13 @@ func (g *Growth) Rebase(onto *Schema) (next *Growth, adopt func(Row) error, err 
 	}, nil
 }
 
-// extends reports whether a Growth can have made one column of the other.
+// extends reports whether other rows can have made one column of the other.
 func extends(c, was Column) bool {
 	if n := len(was.Categories); !c.Hashed && n <= len(c.Categories) {
 		c.Categories, c.LongTail = c.Categories[:n], was.LongTail
 		c.Min, c.Max = max(c.Min, was.Min), min(c.Max, was.Max)
 	}
+	c.Zone = was.Zone // a table learns it from its first rows
 	return reflect.DeepEqual(c, was)
 }
 

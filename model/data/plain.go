@@ -2,6 +2,7 @@ package data
 
 import (
 	"encoding/csv"
+	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -12,6 +13,10 @@ import (
 // Plain converts a file of rows to CSV that every version of choir reads without settings, to pass
 // it on to others. It includes the schema's columns that occur in files, and leaves out the same
 // bad rows as Read.
+//
+// With how.Growth, which itself stays as it is, the rows are meant for an import: values that would
+// grow the schema pass. If the schema has Grow, the result is then JSON lines, in which a row can
+// lack a column.
 func (f Format) Plain(
 	r io.Reader, name string, s *Schema, how CSV, w io.Writer,
 ) (rows int, _ Skipped, err error) {
@@ -21,11 +26,18 @@ func (f Format) Plain(
 	for i := range names {
 		names[i] = inFile.Columns[i].Name
 	}
-	if err := out.Write(names); err != nil {
+	write := out.Write
+	if how.Growth != nil {
+		how.Growth = NewGrowth(inFile)
+		inFile = how.Growth.schema
+	}
+	if how.Growth != nil && s.Grow {
+		write = objectWriter(w, names, how.Growth)
+	} else if err := out.Write(names); err != nil {
 		return 0, Skipped{}, fmt.Errorf("write rows: %w", err)
 	}
 	places, texts := core.Places(inFile), make([]string, len(names))
-	how.texts, how.Growth = &texts, nil
+	how.texts = &texts
 	skipped, err := f.Read(r, name, inFile, how, func(_ int, row Row) error {
 		rows++
 		for i := range inFile.Columns {
@@ -33,13 +45,27 @@ func (f Format) Plain(
 				texts[i] = core.ToText(c, row[places[i]:places[i+1]])
 			}
 		}
-		return out.Write(texts)
+		return write(texts)
 	})
 	out.Flush()
 	if err == nil {
 		err = out.Error()
 	}
 	return rows, skipped, err
+}
+
+// objectWriter returns a function that writes the row which g has just read as a line of JSON.
+func objectWriter(w io.Writer, names []string, g *Growth) func(texts []string) error {
+	out, object := json.NewEncoder(w), map[string]string{}
+	return func(texts []string) error {
+		for i, name := range names {
+			object[name] = texts[i]
+		}
+		for _, k := range g.absent {
+			delete(object, names[k])
+		}
+		return out.Encode(object)
+	}
 }
 
 // Check reads a file of rows as an import would, but keeps none, and grows no schema.

@@ -266,7 +266,7 @@ func putEntry(tx *bbolt.Tx, wrap *seal.Box, e entry) error {
 func (c *change) putMeta(tx *bbolt.Tx, root []byte) error {
 	meta := tx.Bucket(bucketMeta)
 	err := meta.Put(metaRoot, root)
-	if err == nil && c.newSchema {
+	if err == nil && (c.newSchema || c.s.journal.grown) {
 		err = meta.Put(metaSchema, c.s.box.Seal(metaPlace(metaSchema), c.schema.Encode()))
 	}
 	if err == nil && c.also != nil {

@@ -18,6 +18,7 @@ type delta struct {
 	blocks  []blockDelta
 	values  map[string][]byte // nil for a removed one
 	hints   map[digest]uint64
+	growth  []byte // JSON of columnDeltas; nil if the schema stays
 }
 
 // blockDelta leads from one version of a block to the next.
@@ -28,9 +29,16 @@ type blockDelta struct {
 }
 
 // delta describes a change whose state is counted. ok is false if it removes a block or an import,
-// or changes only marks.
+// changes only marks, or changes the schema by more than growth.
 func (c *change) delta() (d *delta, ok bool) {
 	d = &delta{values: map[string][]byte{}, hints: c.hints}
+	if c.newSchema {
+		grown, ok := schemaDelta(c.base.state.schema, c.schema)
+		if !ok {
+			return nil, false
+		}
+		d.growth, _ = json.Marshal(grown) // the numbers of a valid schema always encode
+	}
 	for _, r := range c.allImports() {
 		if c.imports[r.ID] != nil {
 			d.imports = append(d.imports, r)
@@ -112,6 +120,9 @@ func (d *delta) encode() []byte {
 		w.Fixed(answer[:])
 		w.Uint(place)
 	}
+	if d.growth != nil {
+		w.Bytes(d.growth)
+	}
 	return w.Buf
 }
 
@@ -143,11 +154,19 @@ func decodeDelta(encoded []byte) (d *delta, err error) {
 		copy(answer[:], r.Fixed(len(answer)))
 		d.hints[answer] = r.Uint()
 	}
+	if r.More() {
+		d.growth = r.Bytes()
+	}
 	return d, errors.Join(err, r.Close())
 }
 
 // apply makes a delta a part of a change.
 func (c *change) apply(d *delta) error {
+	if d.growth != nil {
+		if err := c.applyGrowth(d.growth); err != nil {
+			return err
+		}
+	}
 	for _, r := range d.imports {
 		if own := c.ownImport(r.ID); own == nil {
 			c.addImport(*r)

@@ -51,6 +51,7 @@ type journal struct {
 
 	entries map[string]entry // by slot; nil for a removed one
 	hints   map[digest]uint64
+	grown   bool // the schema is newer than the file's
 }
 
 func (s *Store) journalPath() string { return s.path + journalSuffix }
@@ -114,7 +115,7 @@ func (c *change) keepsJournal() bool {
 // writeJournal makes a small change durable in the journal, and reports whether it could.
 func (c *change) writeJournal() bool {
 	j := &c.s.journal
-	if !c.small || j.box == nil || c.newSchema || c.destroys || len(c.garbage) > 0 ||
+	if !c.small || j.box == nil || c.destroys || len(c.garbage) > 0 ||
 		len(c.staged) > len(c.pending) || c.s.unsavedSize()+c.bytes > unsavedBytes ||
 		!c.urgent && c.s.checkSpace(c.bytes) != nil {
 		return false
@@ -172,6 +173,7 @@ func (c *change) remember(added, removed []entry) {
 		j.entries[e.slot()] = e
 	}
 	maps.Copy(j.hints, c.hints)
+	j.grown = j.grown || c.newSchema
 	c.s.pins.Lock()
 	defer c.s.pins.Unlock()
 	maps.Copy(c.s.unsaved, c.pending)
@@ -235,6 +237,7 @@ func (s *Store) restartJournal(version uint64, box *seal.Box) {
 		})
 	}
 	j.marked, j.box, j.next, j.entries, j.hints = box != nil, box, 0, nil, nil
+	j.grown = false
 }
 
 // endJournal makes a checkpoint and removes the journal, if there is one.

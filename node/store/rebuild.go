@@ -149,6 +149,8 @@ func (b *rebuilding) beyondRepair(why error) error {
 		"or import the data again", b.path, why, b.Table)
 }
 
+var errEarlierSchema = errors.New("only an earlier schema is left")
+
 // findState finds the directory, and where the blobs are.
 func (b *rebuilding) findState() error {
 	found, st, whole := b.wreck.salvage()
@@ -169,7 +171,7 @@ func (b *rebuilding) findState() error {
 	case b.keys.keys[st.key.String()] == nil:
 		return errors.New("its key no longer exists")
 	case !st.fitsItsSchema():
-		return errors.New("only an earlier schema is left")
+		return errEarlierSchema
 	}
 	if st.schema != nil {
 		b.Table = st.schema.Name
@@ -330,6 +332,9 @@ func (b *rebuilding) replay(ctx context.Context, next *Store) error {
 		return err
 	}
 	defer c.abort()
+	if b.live == nil && c.outgrowsSchema() {
+		return errEarlierSchema
+	}
 	if c.shape != nil && len(c.blocks()) > 0 { // its entry may be lost
 		err = c.put(shapeName(c.shape.id), c.shape.encoded)
 	}

@@ -70,17 +70,22 @@ func NamesImages(file io.ReadSeeker, s *data.Schema) (bool, error) {
 // without access to their files. It is made while it is read.
 type Embedded struct {
 	*pipe
+	Format  data.Format
 	done    chan struct{}
 	skipped data.Skipped
 	err     error
 }
 
-// Embed starts to convert a file to CSV with decimal points. The caller must call End.
+// Embed starts to convert a file to one with decimal points. The caller must call End.
 func Embed(
 	file io.Reader, name string, s *data.Schema, format data.Format, how data.CSV,
 ) *Embedded {
 	out, in := io.Pipe()
-	e := &Embedded{pipe: &pipe{PipeReader: out}, done: make(chan struct{})}
+	e := &Embedded{pipe: &pipe{PipeReader: out}, done: make(chan struct{}), Format: data.FormatCSV}
+	how.Growth = data.NewGrowth(s)
+	if s.Grow {
+		e.Format = data.FormatJSONL
+	}
 	go func() {
 		defer close(e.done)
 		rows, skipped, err := format.Plain(file, name, s, how, in)

@@ -41,6 +41,9 @@ func (importCommand) Help() string {
 	return `Imports all rows or none: a bad row is an error that names its line and column. An empty field is
 a missing value.
 
+A schema with grow: true, as drafts have it, takes new categories and wider ranges, and the result
+names them. It leaves out further columns and rows without an outcome; optional columns may be absent.
+
 If the schema has a key, rows that the table has are skipped, and changed ones are replaced. Without
 a key all rows count: only the same file is skipped, and an overlap gives a warning. See docs/how-to/keys.md.
 

@@ -45,7 +45,7 @@ func (e embedding) Import(
 	ctx context.Context, file io.Reader, src node.Source,
 ) (node.Imported, error) {
 	rows := rowsfile.Embed(file, src.Name, e.schema, src.Format, src.CSV)
-	src.Format, src.CSV, src.Size = data.FormatCSV, data.CSV{Numbers: data.NumbersPoint}, 0
+	src.Format, src.CSV, src.Size = rows.Format, data.CSV{Numbers: data.NumbersPoint}, 0
 	got, err := e.Data.Import(ctx, rows, src)
 	skipped, refused := rows.End()
 	if refused != nil {
