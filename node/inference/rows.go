@@ -154,8 +154,6 @@ var rowRefusals = []struct {
 	{data.ErrMissingWord, 0, "name the words for a missing value, such as ?missing=NA,NULL"},
 	{data.ErrLabelWords, 0, "name the label's word for true, such as ?positive=ja"},
 	{data.ErrEncoding, 0, "send UTF-8, or add ?encoding=windows-1252 or ?encoding=gbk"},
-	{data.ErrStrict, 0, "if the rows are right, give the schema grow: true with choir data schema " +
-		"FILE; it then takes new values, further or absent columns, and rows without an outcome"},
 	{data.ErrUnknownColumn, 0, "correct the name, or list it under ignore in the schema"},
 	{data.ErrNewID, 0, "if the id is new, let the schema grow with choir data schema FILE"},
 	{store.ErrNotImported, 0,
@@ -172,6 +170,9 @@ func refuseRows(w http.ResponseWriter, err error) {
 			code, said.Hint = known.code, known.hint
 			break
 		}
+	}
+	if said.Strict {
+		said.Hint += "; with grow: true in its schema, a table takes such rows"
 	}
 	Reply(w, cmp.Or(code, http.StatusBadRequest), said)
 }

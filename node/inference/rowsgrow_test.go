@@ -19,7 +19,7 @@ func TestRowsGrowATable(t *testing.T) {
 	wantRows(t, s, "shop/rows", "", rows, 200,
 		`"skipped":{"rows":0,"no_outcome":1,"further_columns":["coupon"]},"grown":[`+
 			`{"column":"kind","added":1,"first":["skis"]},{"column":"n","was":[0,7],"range":[0,9]}]`)
-	wantRows(t, s, "strict/rows", "", rows, 400, "give the schema grow: true")
+	wantRows(t, s, "strict/rows", "", rows, 400, "with grow: true")
 	wantRows(t, s, "strict/rows", "", `{"type":"shoes","y":true}`, 200, `"added":1`)
 	for _, path := range []string{"shop/rows", "strict/rows"} {
 		wantRows(t, s, path, "", `{"kind":"shoes","count":1,"y":true}`, 400, `aliases: [\"count\"]`)

@@ -90,8 +90,8 @@ const Growth = "if the id is new, let the schema grow: add it to the column's ca
 	"raise its max, raise the max of a history of it, and give a node that schema with " +
 	"choir data schema FILE; its rows stay"
 
-const strictCure = "if the file is right, give the schema grow: true, and pass it with --schema; " +
-	"it then takes new values, further or absent columns, and rows without an outcome"
+const strictCure = "with grow: true in its schema, a table takes new values, further or absent " +
+	"columns, and days or rows without an outcome"
 
 // Hint returns the hint for an error about a file of rows. It is empty if only another file helps.
 func Hint(err error) string {
@@ -101,14 +101,14 @@ func Hint(err error) string {
 			cures = append(cures, c.cure)
 		}
 	}
+	if len(cures) == 0 && errors.Is(err, data.ErrNewID) { // the causes above are likelier
+		cures = append(cures, Growth)
+	}
 	if errors.Is(err, data.ErrStrict) {
 		cures = append(cures, strictCure)
 	}
 	if len(cures) > 0 {
 		return strings.Join(cures, "; ")
-	}
-	if errors.Is(err, data.ErrNewID) { // NA or another encoding, above, are likelier causes
-		return Growth
 	}
 	if errors.As(err, new(*data.BadRow)) {
 		return "correct the file, or leave bad rows out with --skip-bad N"
