@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/doubt"
 	"choir.example/internal/setting"
 	core "choir.example/model/internal/data"
 	"choir.example/model/internal/grid"
@@ -49,6 +50,8 @@ type CSV struct {
 	// The file is its reader's own, and may unpack to any size that memory and disk allow. Others
 	// may unpack to 16 MiB, or to 200 times their size.
 	Own bool `json:"-"`
+	// is for a node's tables, which compare the file with their earlier rows; may be nil
+	Review *doubt.Review `json:"-"`
 	// rows may lack their label, which is then NaN, and the file its column
 	Unlabelled bool `json:"-"`
 	// limits the memory and temporary files of Parquet files, workbooks and images; may be nil
@@ -174,15 +177,13 @@ func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
 		return nil, fmt.Errorf("%s:%d: %w", name, t.last, err)
 	}
 	f.examine()
+	f.watch.line, f.watch.table, f.watch.fields = &t.last, t, f.columns
 	return f, nil
 }
 
 // next reads one row. After a BadRow the file can be read further; any other error is final.
 func (f *csvFile) next() (line int, row Row, err error) {
 	line, texts, err := f.table.next()
-	if errors.Is(err, io.EOF) {
-		err = cmp.Or(f.flaw(), err)
-	}
 	if err != nil {
 		return line, nil, err
 	}

@@ -95,6 +95,7 @@ type drafting struct {
 	columns []*observed
 	byName  map[string]int
 	rows    int
+	line    int // of the present row
 	sampler sampler
 	skipped Skipped
 }
@@ -156,6 +157,9 @@ func (d *drafting) draft() (*Draft, error) {
 		return nil, fmt.Errorf("%s: cannot draft a schema: %w", d.name, err)
 	}
 	out.Key, out.Owner = d.key(out.Schema), d.owner(out.Schema)
+	if err := d.review(out); err != nil {
+		return nil, err
+	}
 	return out, nil
 }
 
@@ -245,7 +249,7 @@ func (d *Draft) take(o *observed) {
 func (d *drafting) add(name string, among int) *observed {
 	d.byName[name] = len(d.columns)
 	o := newObserved(name, d.how, among, &d.sampler)
-	d.columns = append(d.columns, o)
+	d.columns, o.line = append(d.columns, o), &d.line
 	return o
 }
 
@@ -256,6 +260,9 @@ func (d *drafting) readTable(r io.Reader) error {
 		return err
 	}
 	defer t.close()
+	if err := t.checkHeader(); err != nil {
+		return err
+	}
 	for _, name := range t.header {
 		if _, twice := d.byName[name]; twice && name != "" {
 			return fmt.Errorf("%s:%d: column %s appears twice", d.name, t.last, core.Quoted(name))
@@ -271,6 +278,7 @@ func (d *drafting) readTable(r io.Reader) error {
 	for i, o := range columns {
 		o.zone = t.zoneOf(i)
 	}
+	defer t.note(columns)
 	t.lookAhead(func(row []string) {
 		for i, o := range columns {
 			o.fields.times.learn(strings.TrimSpace(row[i]))
@@ -287,6 +295,7 @@ func (d *drafting) readTable(r io.Reader) error {
 		if err != nil {
 			return line, nil, err
 		}
+		d.line = line
 		for i, text := range fields {
 			if columns[i].name == "" {
 				continue

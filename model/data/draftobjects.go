@@ -29,6 +29,7 @@ func (d *drafting) readObjects(r io.Reader) error {
 		if err != nil {
 			return f.line, nil, err
 		}
+		d.line = f.line
 		if err = d.object(text); err != nil {
 			err = newBadRow(d.name, f.line, Fault{Err: err})
 		}

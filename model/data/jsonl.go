@@ -91,8 +91,10 @@ func (c CSV) openLines(r io.Reader, name string, s *Schema) (*lineFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &lineFile{reading: newReading(name, s, c), r: text, limit: rowLimit(s),
-		array: openArray(text)}, nil
+	f := &lineFile{reading: newReading(name, s, c), r: text, limit: rowLimit(s),
+		array: openArray(text)}
+	f.watch.line = &f.line
+	return f, nil
 }
 
 var errNotUTF8 = errkind.Of(errors.New("the line is not UTF-8"), ErrEncoding)

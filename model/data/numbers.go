@@ -81,17 +81,13 @@ func plainNumber(text string) bool {
 	return points <= 1
 }
 
-// amount is plain for a number that may have a currency or a per cent sign, which it drops. Amounts
-// with different units cannot be compared, so they are an error.
+// amount is plain for a number that may have a currency or a per cent sign, which it drops.
 func (n *numbers) amount(text string) (string, error) {
 	number, unit := core.CutUnit(text)
 	if unit == "" {
 		return n.plain(text)
 	}
-	if n.unit = cmp.Or(n.unit, unit); unit != n.unit {
-		return "", fmt.Errorf("%s is in %s, and earlier values are in %s; convert them to one unit",
-			core.Quoted(text), unit, n.unit)
-	}
+	n.unit = cmp.Or(n.unit, unit)
 	// these currencies have no three decimals, and their countries no decimal comma
 	if n.form == "" && strings.Contains("$£¥₹元円", unit) && inGroups(number, ',') {
 		return n.grouped(number)

@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"choir.example/internal/doubt"
 	"choir.example/model/internal/coltype"
 	core "choir.example/model/internal/data"
 )
@@ -24,6 +25,10 @@ type observed struct {
 	sample   []string // its values in the sample's rows; empty if missing
 	spelling spelling
 	trials   []trial // kinds that all values so far may have
+
+	watch  doubt.Column
+	raised []doubt.Doubt // by the reader of the file
+	line   *int          // of the present row
 
 	values int // number of values that are not missing
 	// number of those that are words such as NA, which count as missing unless the column is a
@@ -86,7 +91,7 @@ const (
 func newObserved(name string, how CSV, among int, s *sampler) *observed {
 	o := &observed{name: name, header: coltype.Of(name), sampler: s, words: map[string]int{},
 		room: min(roomOfOne, roomOfAll/among), unique: true, whole: true, rising: true, bare: true,
-		low: math.Inf(1), high: math.Inf(-1), last: math.Inf(-1)}
+		line: new(int), low: math.Inf(1), high: math.Inf(-1), last: math.Inf(-1)}
 	for _, c := range []Column{
 		{Kind: Boolean}, {Kind: Numeric, Min: -most, Max: most}, {Kind: Time},
 		{Kind: Sequence, Length: 1, Max: core.MaxID},
@@ -119,6 +124,7 @@ func (o *observed) see(text string) error {
 	if isMissingWord(text) {
 		o.nothing++
 	}
+	o.watch.ID(*o.line, text)
 	o.count(text)
 	o.remember(text)
 	o.keep(text)
@@ -198,6 +204,8 @@ func (o *observed) try(t *trial, text string) {
 		t.out = code(text)
 		o.bare = o.bare && plainNumber(text)
 		o.number(into[0])
+		o.watch.Amount(*o.line, text, core.CutUnit)
+		o.watch.Number(*o.line, into[0])
 	case c.Kind == Time:
 		var x float64
 		t.out = core.ParseNumber(text, &x) == nil

@@ -29,12 +29,14 @@ type Options struct {
 	Zone string `json:"zone,omitempty" yaml:"zone"`
 	// the sheet of an Excel workbook; default: the only one with values
 	Sheet string `json:"sheet,omitempty" yaml:"sheet"`
+	// the file is right, although it looks wrong
+	AsIs bool `json:"as_is,omitempty" yaml:"as_is"`
 }
 
 // How converts the options. Its error names the first invalid one.
 func (o Options) How() (Format, CSV, error) {
 	how := CSV{Numbers: o.Numbers, Dates: o.Dates, Missing: o.Missing, Positive: o.Positive,
-		Encoding: o.Encoding, SkipBad: o.SkipBad, Zone: o.Zone, Sheet: o.Sheet}
+		Encoding: o.Encoding, SkipBad: o.SkipBad, Zone: o.Zone, Sheet: o.Sheet, AsIs: o.AsIs}
 	format := Format(o.Format)
 	switch {
 	case format != "" && format != FormatCSV && format != FormatJSONL && format != FormatText:

@@ -75,7 +75,7 @@ type Skipped struct {
 
 	// columns whose numbers may mean a thousand times as much
 	Doubts []string `json:"doubts,omitempty"`
-	// ids and times that may not mean what they were read as
+	// what looks wrong, and values that may not mean what they were read as
 	Warnings []string `json:"warnings,omitempty"`
 	// says that a boolean label has the same value in many rows, and never the other
 	OneLabel string `json:"one_label,omitempty"`
@@ -102,6 +102,7 @@ type reading struct {
 	label   int // index of the label's column
 	most    int // number of bad rows that may be left out
 	fields  fields
+	watch   watch
 	faults  []Fault // in the present row, if how.Bad receives all faults
 	first   error   // error of the first bad row that how.Bad received
 	answers [2]int  // how often a boolean label was false, and true
@@ -112,7 +113,7 @@ type reading struct {
 
 func newReading(name string, s *Schema, how CSV) reading {
 	return reading{name: name, schema: s, places: core.Places(s), label: core.LabelIndex(s),
-		most: how.SkipBad, fields: newFields(how, s)}
+		most: how.SkipBad, fields: newFields(how, s), watch: newWatch(s)}
 }
 
 // rows calls each for every row that next returns until io.EOF. If the schema gathers sequences, it
@@ -158,7 +159,7 @@ func (f *reading) rows(
 	if f.first != nil && f.skipped.Rows > f.most {
 		return f.skipped, f.tooMany(f.first)
 	}
-	if err := f.doubt(); err != nil || g == nil {
+	if err := cmp.Or(f.doubt(), f.review()); err != nil || g == nil {
 		return f.skipped, err
 	}
 	return f.skipped, g.Each(func(line int, row Row) error {
@@ -223,6 +224,9 @@ func (f *reading) set(row Row, k int, read func(c *Column, into []float64) error
 	c, into := &f.schema.Columns[k], row[f.places[k]:f.places[k+1]]
 	f.fields.none = false
 	err := read(c, into)
+	if err == nil {
+		f.watch.value(c, k, into[0])
+	}
 	if err == nil && k == f.label && math.IsNaN(into[0]) {
 		err = errNoLabel
 	}
@@ -272,6 +276,7 @@ func (f *reading) setText(row Row, k int, text string) error {
 	if k == f.label && f.fields.how.Unlabelled && strings.TrimSpace(text) == "" {
 		return nil
 	}
+	f.watch.text(&f.schema.Columns[k], k, text)
 	faults := len(f.faults)
 	err := f.set(row, k,
 		func(_ *Column, into []float64) error { return f.fields.read(f.schema, k, text, into) })
@@ -298,9 +303,6 @@ func (f *reading) doubt() error {
 	if how.Positive != "" && !f.fields.said {
 		return fmt.Errorf("%s: no row has the label %s, which was to count as true",
 			f.name, core.Quoted(how.Positive))
-	}
-	for _, w := range f.fields.warnings(f.schema) {
-		f.skipped.Warnings = append(f.skipped.Warnings, f.name+": "+w)
 	}
 	no, yes := f.answers[0], f.answers[1]
 	oneLabel := (no == 0) != (yes == 0)

@@ -3,6 +3,7 @@ package data
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/csv"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/doubt"
 	core "choir.example/model/internal/data"
 )
 
@@ -31,6 +33,12 @@ type table struct {
 	numbers []int
 	indexes []int      // columns whose names say that they hold row numbers
 	typed   *typedRows // nil for CSV
+
+	whole  bool          // whether head is all of the file
+	asIs   bool          // whether the file is said to be right
+	totals *doubt.Totals // nil if they count as rows
+	first  int           // line of the first row
+	raised []raised
 }
 
 // maxAbove is the largest number of lines above a header, such as a title, a date or an empty line.
@@ -41,7 +49,9 @@ const maxAbove = 20
 func (c CSV) openTable(r io.Reader, name string, s *Schema) (t *table, err error) {
 	defer func() {
 		if err == nil {
+			t.asIs = c.AsIs
 			t.findIndexes(s)
+			t.expectTotals(c)
 		}
 	}()
 	if file := typedFile(r); file != nil && c.Check() == nil {
@@ -75,7 +85,7 @@ func (c CSV) openText(text *bufio.Reader, name string, s *Schema) (*table, error
 	if head, _ = text.Peek(readAhead); len(head) == readAhead {
 		head = head[:bytes.LastIndexByte(head, '\n')+1]
 	}
-	t.head = bytes.Clone(head)
+	t.head, t.whole = bytes.Clone(head), text.Buffered() < readAhead
 	t.limit = newLimit(text, rowLimit(s))
 	t.quotes = newBareQuotes(t.limit, t.comma)
 	t.csv = newRecords(t.quotes, t.comma)
@@ -173,7 +183,13 @@ func (t *table) findHeader(head []byte, s *Schema) (above int) {
 	}
 	t.comma = try[0]
 	most := 0
-	for line := range maxAbove + 1 {
+	var lines [][]string // if the separator is known
+	var scores []int
+	looked := maxAbove + 1
+	if s == nil && len(try) == 1 {
+		looked *= 5
+	}
+	for line := 0; line < looked && len(head) > 0; line++ {
 		for _, comma := range try {
 			quotes := newBareQuotes(bytes.NewReader(head), comma)
 			r := csv.NewReader(quotes)
@@ -183,15 +199,20 @@ func (t *table) findHeader(head []byte, s *Schema) (above int) {
 			if s == nil && len(fields) == width-1 && rowNames(head, comma) {
 				fields = slices.Insert(fields, 0, "")
 			}
-			if n := min(likeHeader(fields, s), width); n > most {
+			n := min(likeHeader(fields, s), width)
+			if n > most {
 				most, above, t.comma = n, line, comma
 			}
+			lines, scores = append(lines, fields), append(scores, n)
 		}
 		end := bytes.IndexByte(head, '\n')
 		if end < 0 {
 			break
 		}
 		head = head[end+1:]
+	}
+	if s == nil && len(try) == 1 && most > 0 {
+		return doubt.HeaderAt(lines, scores)
 	}
 	return above
 }
@@ -243,10 +264,15 @@ func likeHeader(fields []string, s *Schema) (n int) {
 func (t *table) next() (line int, fields []string, err error) {
 	for {
 		if fields, err = t.record(); err != nil {
-			return 0, nil, err
+			return 0, nil, t.end(err)
 		}
 		if !blank(fields) || t.typed != nil && t.typed.columns != nil { // Parquet has no spare rows
 			break
+		}
+	}
+	if t.first = cmp.Or(t.first, t.last); t.totals != nil && !blank(fields) {
+		if err := t.totals.Row(fields); err != nil {
+			return t.last, nil, t.bad(err)
 		}
 	}
 	if more := fields[min(len(fields), len(t.header)):]; len(fields) < len(t.header) || !blank(more) {
@@ -255,7 +281,7 @@ func (t *table) next() (line int, fields []string, err error) {
 	}
 	fields = fields[:len(t.header)]
 	for i, name := range t.header {
-		if name != "" {
+		if name != "" || t.asIs {
 			continue
 		}
 		if _, index := slices.BinarySearch(t.indexes, i); index {
@@ -266,6 +292,18 @@ func (t *table) next() (line int, fields []string, err error) {
 		}
 	}
 	return t.last, fields, nil
+}
+
+// end returns the error with which the rows have ended, unless the first has proved to be a total.
+// That row was passed on, so it cannot be left out any more.
+func (t *table) end(err error) error {
+	if t.totals == nil || !errors.Is(err, io.EOF) {
+		return err
+	}
+	if total := t.totals.End(); total != nil {
+		return fmt.Errorf("%s:%d: %w", t.name, t.first, total)
+	}
+	return err
 }
 
 // record reads the fields of the next line.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/doubt"
 	"choir.example/internal/errkind"
 	core "choir.example/model/internal/data"
 	"choir.example/model/internal/grid"
@@ -31,6 +32,7 @@ type typedRows struct {
 	allowance grid.Allowance
 	comma     bool // whether texts have a decimal comma, which numbers then get too
 	ahead     []typedRow
+	whole     bool // whether ahead had all rows
 	last      typedRow
 	closers   []func()
 	marks     []marks // by field, of the rows below the header
@@ -161,15 +163,15 @@ func (c CSV) openSheet(t *table, file grid.File, s *Schema) error {
 	if len(rows.ahead) == 0 {
 		return fmt.Errorf("%s:1: the sheet is empty", t.name)
 	}
+	var lines [][]string
 	var scores []int
 	for _, row := range rows.ahead {
-		scores = append(scores, likeHeader(row.fields, s))
+		lines, scores = append(lines, row.fields), append(scores, likeHeader(row.fields, s))
 	}
-	enough := slices.Max(scores[:min(len(scores), maxAbove+1)])
-	if s == nil { // a note beside one row must not make it the header
-		enough = min(enough, slices.Sorted(slices.Values(scores))[3*len(scores)/4])
+	at := slices.Index(scores, slices.Max(scores[:min(len(scores), maxAbove+1)]))
+	if s == nil {
+		at = doubt.HeaderAt(lines, scores)
 	}
-	at := slices.IndexFunc(scores, func(score int) bool { return score >= enough })
 	t.setHeader(rows.ahead[at].fields)
 	t.last, rows.ahead = rows.ahead[at].line, rows.ahead[at+1:]
 	return nil
@@ -184,6 +186,7 @@ func (r *typedRows) readAhead() error {
 		}
 		var row typedRow
 		if err := r.read(&row); errors.Is(err, io.EOF) {
+			r.whole = true
 			break
 		} else if err != nil {
 			return err

@@ -3,7 +3,7 @@ package data
 import (
 	"fmt"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/doubt"
 	"choir.example/model/internal/grid"
 )
 
@@ -80,23 +80,19 @@ func (m marks) uncalculated() specimen {
 	return m.zero
 }
 
-// flaw returns, after the last row, an error about cells that the schema reads and that are wrong.
-func (f *csvFile) flaw() error {
-	for i, k := range f.columns {
-		if k < 0 || f.fields.how.AsIs {
-			continue
-		}
-		c, m := &f.schema.Columns[k], f.table.marksOf(i)
+// raiseFlaws raises, after the last row, the doubts about cells that are wrong.
+func (t *table) raiseFlaws() {
+	for i := range t.header {
+		m := t.marksOf(i)
 		if s := m.uncalculated(); s.line != 0 {
-			return fmt.Errorf("%s:%d: column %s: its formula was never calculated; "+
-				"open the workbook in a spreadsheet program and save it", f.name, s.line, c.Name)
+			t.raise(i, doubt.Doubt{Kind: doubt.Formulas, Level: doubt.Sure, Line: s.line,
+				What: "its formula was never calculated", Cure: calculateCure})
 		}
-		if s := m.roundedNumber(); s.line != 0 && c.Kind != Numeric && c.Kind != Time {
-			return fmt.Errorf("%s:%d: column %s: %s has lost its last digits; export long ids as texts",
-				f.name, s.line, c.Name, core.Quoted(s.text))
+		if s := m.roundedNumber(); s.line != 0 {
+			t.raise(i, doubt.Doubt{Kind: doubt.Rounded, Level: doubt.Sure, Line: s.line,
+				What: "this number has lost its last digits", Cure: "export long ids as texts"})
 		}
 	}
-	return nil
 }
 
 // describeCells tells a draft, after the last row, which columns cannot be read as they stand.

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/doubt"
 	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node/store"
@@ -87,9 +88,10 @@ func sourceOf(query string, body []byte) (src store.Source, err error) {
 			"other files need choir data import")
 	}
 	var o data.Options
+	var asIs string
 	known := map[string]*string{"format": &o.Format, "separator": &o.Separator, "numbers": &o.Numbers,
 		"dates": &o.Dates, "zone": &o.Zone, "missing": &o.Missing, "positive": &o.Positive,
-		"encoding": &o.Encoding, "part": (*string)(&src.Part)}
+		"encoding": &o.Encoding, "part": (*string)(&src.Part), "as_is": &asIs}
 	given, err := url.ParseQuery(query)
 	if err != nil {
 		return src, fmt.Errorf("query: %w; write ; as %%3B", err)
@@ -107,6 +109,9 @@ func sourceOf(query string, body []byte) (src store.Source, err error) {
 	// JSON comes from an application, and not from the program that exports the files.
 	start := bytes.TrimLeft(body, "\ufeff \t\r\n")
 	src.Unrelated = bytes.HasPrefix(start, []byte("{")) || bytes.HasPrefix(start, []byte("["))
+	if o.AsIs = given.Has("as_is") && asIs != "false"; o.AsIs && asIs != "" && asIs != "true" {
+		return src, fmt.Errorf("query: as_is is %.40q, want true or false", asIs)
+	}
 	src.Name = rowsImport
 	if src.Format, src.CSV, err = o.How(); err != nil {
 		return src, fmt.Errorf("query: %w", err)
@@ -148,6 +153,8 @@ var rowRefusals = []struct {
 		"make room on the node, and send the batch again"},
 	{store.ErrNotStored, http.StatusServiceUnavailable,
 		"send the batch again later; choir node status names damage"},
+	{doubt.ErrDoubt, 0, "correct the batch; if it is right as it is, add ?as_is"},
+	{doubt.ErrTotals, 0, "send the batch without that row; if it is no total, add ?as_is"},
 	{data.ErrThousands, 0, "say how 1249.5 is written, such as ?numbers=1,249.5"},
 	{data.ErrDecimalComma, 0, "add ?numbers=1249,5"},
 	{data.ErrDates, 0, "add ?dates=day-first or ?dates=month-first"},

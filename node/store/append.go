@@ -103,6 +103,7 @@ func (b *arrivals) read(ctx context.Context, r io.Reader, s *Store) (err error) 
 		return err
 	}
 	s.watchZones(b.src)
+	b.src.CSV.Review = s.reviewBatch()
 	in, most := newInput(ctx, r, b.src, 0), min(batchRows, max(batchValues/schema.Values(), 1))
 	b.growth = data.NewGrowth(schema)
 	b.Skipped, err = s.readRows(in, b.growth,
@@ -169,6 +170,7 @@ func (b *arrivals) store(ctx context.Context, s *Store) error {
 	if err := c.keepDialect(b.Skipped); err != nil {
 		return err
 	}
+	b.keepReview(c)
 	c.small = len(b.rows) <= smallRows
 	return c.commit()
 }

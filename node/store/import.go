@@ -108,12 +108,21 @@ func (i Imported) String() string {
 // from equal rows of the file. A schema with Grow takes the new categories and ranges of the rows
 // that are stored, in the same commit. The result says what happened.
 func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, error) {
+	done, err := s.importFile(ctx, r, src)
+	if err == nil && done.Already && src.CSV.AsIs {
+		err = s.confirm(ctx, done.Import.ID)
+	}
+	return done, err
+}
+
+func (s *Store) importFile(ctx context.Context, r io.Reader, src Source) (Imported, error) {
 	old, err := s.importedBefore(ctx, r)
 	if err != nil || old != nil && !s.mayGainOwners(old) {
 		return s.alreadyImported(old, src, err)
 	}
 	s.watchZones(&src)
 	src.CSV.Own, src.CSV.Place = true, new(func(int) (string, int))
+	src.CSV.Review = s.reviewFile()
 	in := newInput(ctx, r, &src, 0)
 	done, err := s.load(ctx, src, func(g *data.Growth, add rowAdder) (data.Skipped, error) {
 		skipped, err := s.readRows(in, g, add)
@@ -318,6 +327,7 @@ func (f *importWriter) commit(
 	case old != nil && (f.keyed == nil && done.Named == 0 || done.Unchanged == f.file.rows):
 		return Imported{Import: old.Import, Already: true, Unchanged: done.Unchanged}, nil
 	}
+	f.c.keepReview(r, &f.src)
 	if err = f.c.keepDialect(skipped); err == nil {
 		err = f.c.commit()
 	}

@@ -38,6 +38,7 @@ type record struct {
 	// Rows that damage took. The record stays even without rows: it gives those that come back their
 	// first day, and so keeps them from a second privacy budget.
 	Lost int `json:"lost,omitempty"`
+	reviewed
 }
 
 func (r *record) slot() string  { return string(slotImport) + r.ID }

@@ -68,6 +68,7 @@ type Store struct {
 	broken  atomic.Bool
 	damages damages
 	counts  counts
+	stream  stream
 
 	state               atomic.Pointer[state]
 	lastBlob, lastPlace atomic.Uint64 // the highest numbers given out

@@ -85,6 +85,7 @@ type Table struct {
 	Name    string       `json:"name"`              // of its schema
 	Rows    map[Part]int `json:"rows"`              // by part
 	Damaged string       `json:"damaged,omitempty"` // its damage, and what to do
+	Doubts  []string     `json:"doubts,omitempty"`  // with which rows were stored in the last week
 
 	Zone    string       `json:"zone,omitempty"`   // of its time column
 	Dialect data.Dialect `json:"dialect,omitzero"` // how its files are written
@@ -209,7 +210,7 @@ func (s *slot) describe() Table {
 	if schema := s.store.Schema(); schema != nil {
 		table.Zone = schema.Zone()
 	}
-	table.Damaged = s.store.Damage()
+	table.Damaged, table.Doubts = s.store.Damage(), s.store.doubts()
 	return table
 }
 

@@ -69,7 +69,7 @@ func (rs *Rounds) CheckPublicSets(spec *choirv1.JobSpec, sets []PublicSet) error
 // rows reads the set. In a job of no rounds only a student reads public rows, without labels.
 func (s PublicSet) rows(schema *data.Schema, spec *choirv1.JobSpec) (rows []data.Row, err error) {
 	// numbers in a set have a decimal point, whatever format the original file used
-	how := data.CSV{Numbers: data.NumbersPoint,
+	how := data.CSV{Numbers: data.NumbersPoint, AsIs: true, // its submitter has judged it
 		Unlabelled: s.field == "public" && spec.GetRounds() == 0}
 	most := jobspec.MostPublicRows(schema)
 	_, err = how.Read(bytes.NewReader(s.CSV), s.field, schema, func(_ int, row data.Row) error {

@@ -111,7 +111,7 @@ func (p *Pushed) readPublic(req *choirv1.SubmitJobRequest) (err error) {
 
 // rowsOfSet returns the rows of a set that readSet has checked; none if it is empty.
 func rowsOfSet(s *data.Schema, set []byte) (rows []data.Row) {
-	how := data.CSV{Numbers: data.NumbersPoint, Unlabelled: true}
+	how := data.CSV{Numbers: data.NumbersPoint, Unlabelled: true, AsIs: true}
 	_, _ = how.Read(bytes.NewReader(set), "set", s, func(_ int, row data.Row) error {
 		rows = append(rows, row)
 		return nil

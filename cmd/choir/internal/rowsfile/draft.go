@@ -72,6 +72,9 @@ func readFlags(how data.CSV) (text string) {
 			text += fmt.Sprintf(" --%s %s", f[0], f[1])
 		}
 	}
+	if how.AsIs {
+		text += " --as-is"
+	}
 	if how.SkipBad > 0 {
 		text += fmt.Sprint(" --skip-bad ", how.SkipBad)
 	}

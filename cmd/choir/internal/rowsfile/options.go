@@ -27,6 +27,9 @@ func FlagsOf(read data.Options) (flags string) {
 			flags += fmt.Sprintf(" --%s=%s", f[0], cli.ShellWord(f[1]))
 		}
 	}
+	if read.AsIs {
+		flags += " --as-is"
+	}
 	if read.SkipBad > 0 {
 		flags += fmt.Sprintf(" --skip-bad=%d", read.SkipBad)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/doubt"
 	"choir.example/internal/setting"
 	"choir.example/model/data"
 )
@@ -24,12 +25,14 @@ type Flags struct {
 	Encoding     string `help:"Text encoding: utf-8, utf-16, windows-1252 or gbk. Default: detected." placeholder:"NAME"`
 	Sheet        string `help:"xlsx: the sheet to read. Needed if several have values." placeholder:"NAME"`
 	SkipBad      int    `help:"Leave out up to N bad rows. More are an error." placeholder:"N"`
+	AsIs         bool   `help:"The file is right, although it looks wrong: a scale has jumped, say, or a row looks like a total."`
 }
 
 func (f *Flags) options(format string) data.Options {
 	return data.Options{
 		Format: format, Separator: f.Separator, Numbers: f.Numbers, Dates: f.Dates, Missing: f.Missing,
 		Positive: f.Positive, Encoding: f.Encoding, SkipBad: f.SkipBad, Zone: f.Zone, Sheet: f.Sheet,
+		AsIs: f.AsIs,
 	}
 }
 
@@ -68,6 +71,8 @@ var hints = []struct {
 	kind error
 	cure string
 }{
+	{doubt.ErrDoubt, "correct the file; if it is right as it is, say so with --as-is"},
+	{doubt.ErrTotals, "--skip-bad 1 leaves a row of totals out; if it is no total, use --as-is"},
 	{data.ErrThousands,
 		"if the separator is for thousands, use --numbers 1,249.5 or --numbers 1.249,5, otherwise " +
 			"--numbers 1249.5 or --numbers 1249,5"},

@@ -20,7 +20,7 @@ func PrintHiddenRows(w io.Writer, all []store.Expiry) {
 	}
 }
 
-// PrintTableRows prints a line for each of several tables.
+// PrintTableRows prints a line for each of several tables, and the doubts about their rows.
 func PrintTableRows(w io.Writer, tables []store.Table) {
 	for _, table := range tables {
 		switch {
@@ -30,6 +30,13 @@ func PrintTableRows(w io.Writer, tables []store.Table) {
 		default:
 			fmt.Fprintf(w, "table %s: %d rows for training, %d for validation, %d held back\n",
 				table.Name, table.Rows[node.Train], table.Rows[node.Validation], table.Rows[node.Held])
+		}
+		for _, doubt := range table.Doubts {
+			fmt.Fprintf(w, "warning: table %s, %s\n", table.Name, doubt)
+		}
+		if len(table.Doubts) > 0 {
+			fmt.Fprintln(w, "hint: if those rows are wrong, remove their import with choir data delete; "+
+				"if they are right, import the file again with --as-is")
 		}
 	}
 }

@@ -45,11 +45,15 @@ func (e embedding) Import(
 	ctx context.Context, file io.Reader, src node.Source,
 ) (node.Imported, error) {
 	rows := rowsfile.Embed(file, src.Name, e.schema, src.Format, src.CSV)
-	src.Format, src.CSV, src.Size = rows.Format, data.CSV{Numbers: data.NumbersPoint}, 0
+	src.Format, src.Size = rows.Format, 0
+	src.CSV = data.CSV{Numbers: data.NumbersPoint, AsIs: src.CSV.AsIs}
 	got, err := e.Data.Import(ctx, rows, src)
 	skipped, refused := rows.End()
 	if refused != nil {
 		return got, errkind.Of(refused, node.ErrNotImported)
+	}
+	if len(skipped.Warnings) == 0 { // only the node knows the table's earlier rows
+		skipped.Warnings = got.Skipped.Warnings
 	}
 	got.Skipped = skipped
 	return got, err

@@ -1,0 +1,88 @@
+package doubt
+
+import (
+	"math"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+func isDigit(b byte) bool { return '0' <= b && b <= '9' }
+
+func allDigits(text string) bool {
+	for i := range len(text) {
+		if !isDigit(text[i]) {
+			return false
+		}
+	}
+	return true
+}
+
+// number reads a cell whose column has no kind yet, fast and leniently: the value is only compared,
+// never stored. comma says that a lone comma or point is read as in 1.249,5. It also returns the
+// number of decimals.
+func number(text string, comma bool) (x float64, decimals int, ok bool) {
+	if text == "" {
+		return 0, 0, false
+	}
+	sign := 1.0
+	if !isDigit(text[0]) || !isDigit(text[len(text)-1]) {
+		if text, sign = bare(text); text == "" {
+			return 0, 0, false
+		}
+	}
+	var digits uint64
+	var mark byte // the last comma or point
+	marks, dropped, sure := 0, 0, false
+	for i := range len(text) {
+		switch b := text[i]; {
+		case isDigit(b) && digits < 1e18:
+			digits, decimals = 10*digits+uint64(b-'0'), decimals+1
+		case isDigit(b):
+			dropped++
+		case b == '.' || b == ',':
+			sure = marks > 0 && b != mark
+			mark, marks, decimals = b, marks+1, 0
+		case b != ' ' && b != '\'' && (b < utf8.RuneSelf || i+4 > len(text)):
+			return 0, 0, false
+		}
+	}
+	if marks > 1 && !sure && decimals != 3 { // a date
+		return 0, 0, false
+	}
+	if marks == 0 || !sure && decimals == 3 && (marks > 1 || comma != (mark == ',')) {
+		return sign * float64(digits) * math.Pow10(dropped), 0, true
+	}
+	return sign * float64(digits) / math.Pow10(decimals), decimals, true
+}
+
+// bare returns an amount without blanks, sign and unit; empty if the text is no amount.
+func bare(text string) (digits string, sign float64) {
+	if len(text) > 40 {
+		return "", 0
+	}
+	from, to := 0, len(text)
+	for from < to && !isDigit(text[from]) {
+		from++
+	}
+	for from < to && !isDigit(text[to-1]) {
+		to--
+	}
+	if from == to {
+		return "", 0
+	}
+	if before := text[:from]; before == "." || before == "-." {
+		from--
+	}
+	sign = float64(signOf(-count(strings.ContainsAny(text[:from], "-("))))
+	for _, around := range []string{text[:from], text[to:]} {
+		unit := strings.Trim(around, " +-()")
+		code := len(unit) == 3 && strings.ToUpper(unit) == unit && strings.Contains(around, " ")
+		last, _ := utf8.DecodeLastRuneInString(unit)
+		if unit != "" && !code && !unicode.Is(unicode.Sc, last) &&
+			!strings.Contains(" % 元 円 원 kr zł Kč Rs Rs. ", " "+unit+" ") {
+			return "", 0
+		}
+	}
+	return text[from:to], sign
+}

@@ -1,0 +1,90 @@
+package doubt
+
+import "cmp"
+
+// Notes are what a table remembers of an import beside its rows, by column.
+type Notes map[string]Note
+
+// Note is what stored rows cannot tell about the file that they came from. It holds no value.
+type Note struct {
+	Units     string `json:"units,omitempty"`     // separated by blanks
+	Digits    string `json:"digits,omitempty"`    // of long ids: digitsKept or digitsZero
+	Jumped    bool   `json:"jumped,omitempty"`    // the scale was doubted
+	Confirmed bool   `json:"confirmed,omitempty"` // and the owner said that it is right
+	Part      bool   `json:"part,omitempty"`      // only some rows had jumped, so both scales are right
+}
+
+// With returns the notes of an import that has taken further rows. Jumps are left out: they would
+// stand for all its rows. It changes neither argument.
+func (n Notes) With(later Notes) Notes {
+	all := Notes{}
+	for name, note := range n {
+		all[name] = note
+	}
+	for name, note := range later {
+		old := all[name]
+		old.Units, old.Digits = cmp.Or(note.Units, old.Units), cmp.Or(note.Digits, old.Digits)
+		if old != (Note{}) {
+			all[name] = old
+		}
+	}
+	return all
+}
+
+// Past is what earlier imports show of one column. Its numbers are a sample of the stored rows,
+// taken anew for each file, so rows that are erased or deleted leave nothing behind.
+//
+// Call Import for each import from the newest back, and then Number for its values.
+type Past struct {
+	units, digits string
+	// The numbers since the last confirmed jump, and those before it. A confirmed file may be an
+	// exception or the new rule, so both count until later imports have shown which.
+	since, before scale
+	into          *scale // nil while an import does not count
+	imports       int
+	confirmed     bool // whether the imports have reached a confirmed jump
+	settled       bool // whether the imports before that jump are outdated
+}
+
+// settling is the number of imports after a confirmed jump that outdate those before it.
+const settling = 3
+
+// Import starts the next older import.
+func (p *Past) Import(note Note) {
+	p.units, p.digits = cmp.Or(p.units, note.Units), cmp.Or(p.digits, note.Digits)
+	switch {
+	case note.Jumped && !note.Confirmed, p.settled:
+		p.into = nil
+	case p.confirmed:
+		p.into = &p.before
+	default:
+		p.into, p.confirmed = &p.since, note.Confirmed
+		p.settled = note.Confirmed && !note.Part && p.imports >= settling
+	}
+	p.imports++
+}
+
+// Number takes a stored value of the present import.
+func (p *Past) Number(x float64) {
+	if p.into != nil {
+		p.into.see(0, x)
+	}
+}
+
+// enoughPast is the number of earlier values from which they alone say what is usual.
+const enoughPast = 30
+
+// jump returns the doubt about the scale of a file's column, or nil.
+func (p *Past) jump(file *scale, recent []float64) *Doubt {
+	d := file.against(&p.since, &p.before)
+	if d == nil && len(recent) > 0 && file.n > 0 && file.n < len(recent) {
+		d = file.after(recent, &p.since)
+	}
+	if d != nil && p.before.n > 0 && file.against(&p.before, &p.since) == nil {
+		return nil
+	}
+	if d == nil && p.since.n < enoughPast && !p.confirmed {
+		return file.within()
+	}
+	return d
+}

@@ -1,0 +1,260 @@
+package doubt
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"unicode"
+
+	"choir.example/internal/errkind"
+)
+
+// Totals finds rows of totals among the rows of a table, as texts. A total is known by its sums, in
+// any language. Since small numbers add up by chance, it weighs the evidence, in decimal digits of
+// improbability: how many digits of how many rows agree, and what else sets the row apart.
+type Totals struct {
+	names   []string
+	comma   bool
+	columns []sums
+	rows    int // that are no totals
+	seen    int // all rows
+	last    int // number of the last row; 0 if unknown
+	values  []float64
+
+	opening error     // if the first row is a total
+	first   []string  // the first row, if only the end of the file can tell
+	worded  bool      // whether an ordinary row had a word for a total
+	found   bool      // whether there was a total
+	kept    []float64 // by column: the sum at the last total, for subtotals
+}
+
+// sums describe a column.
+type sums struct {
+	sum, size, largest float64 // size and largest are of absolute values
+	n                  int     // numbers but 0
+	filled, digits     int     // cells that are not empty; that begin with a digit
+	words              int     // cells that are no numbers
+}
+
+// The evidence that a total needs, and what its marks count.
+const (
+	needed      = 7
+	forWord     = 5 // such as Total
+	forGap      = 3 // a cell is empty or a word, where all other rows have a value or a number
+	forPosition = 1.5
+)
+
+// NewTotals starts a table. ahead are its first rows that are not blank, and whole says that they
+// are all. comma says that numbers have a decimal comma. With eager, a first row counts as a total
+// if it exceeds the sum of many rows; otherwise End has to confirm that.
+func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) *Totals {
+	fresh := func() *Totals {
+		return &Totals{names: names, comma: comma, columns: make([]sums, len(names)),
+			values: make([]float64, len(names)), kept: make([]float64, len(names))}
+	}
+	t, rest := fresh(), fresh()
+	if whole {
+		t.last = len(ahead)
+	}
+	if len(ahead) < 2 {
+		return t
+	}
+	rest.last = max(0, t.last-1)
+	for _, row := range ahead[1:] {
+		_ = rest.Row(row) // totals among them are not added
+	}
+	rest.read(ahead[0])
+	if whole {
+		if rest.rows > 1 || hasWord(ahead[0]) { // of two equal rows, the second is the total
+			t.opening = rest.judge(ahead[0], true, "below")
+		}
+	} else if k := rest.exceeded(); k >= 0 && (eager || hasWord(ahead[0]) || rest.gap(ahead[0])) {
+		t.opening = total(names[k], "exceeds the sum of the next rows")
+	} else if k >= 0 {
+		t.first = ahead[0]
+	}
+	return t
+}
+
+// Row takes the next row that is not blank. It returns an error if that is a total.
+func (t *Totals) Row(fields []string) error {
+	if t.seen++; t.seen == 1 && (t.opening != nil || t.first != nil) {
+		return t.opening
+	}
+	if edge := t.seen == t.last; t.read(fields) || edge {
+		if err := t.judge(fields, edge, "above"); err != nil {
+			for k := range t.columns {
+				t.kept[k], t.found = t.columns[k].sum, true
+			}
+			return err
+		}
+	}
+	t.add(fields)
+	return nil
+}
+
+// End returns an error if the first row has turned out to be the total of all others.
+func (t *Totals) End() error {
+	if t.first == nil {
+		return nil
+	}
+	first := t.first
+	t.first = nil
+	t.read(first)
+	return t.judge(first, true, "below")
+}
+
+// read sets values, and reports whether one is near its column's sum.
+func (t *Totals) read(fields []string) (near bool) {
+	for k := range t.columns {
+		c := &t.columns[k]
+		t.values[k] = math.NaN()
+		if k >= len(fields) || c.words > 20 && c.n == 0 { // a column of words
+			continue
+		}
+		if x, _, ok := number(fields[k], t.comma); ok {
+			room := .5 + .001*math.Abs(x)
+			t.values[k] = x
+			near = near || x != 0 && (math.Abs(x-c.sum) <= room || t.found)
+		}
+	}
+	return near
+}
+
+func (t *Totals) add(fields []string) {
+	t.rows++
+	t.worded = t.worded || t.last > 0 && t.rows < 100 && hasWord(fields)
+	for k, text := range fields[:min(len(fields), len(t.columns))] {
+		if text == "" {
+			continue
+		}
+		c, x := &t.columns[k], t.values[k]
+		c.filled, c.digits = c.filled+1, c.digits+count(isDigit(text[0]))
+		if size := math.Abs(x); size > 0 {
+			c.sum, c.size, c.n = c.sum+x, c.size+size, c.n+1
+			if size > c.largest {
+				c.largest = size
+			}
+		} else if math.IsNaN(x) {
+			c.words++
+		}
+	}
+}
+
+// judge returns an error if the row that was read is a total. edge says that it is the first or the
+// last, and where the other rows stand.
+func (t *Totals) judge(fields []string, edge bool, where string) error {
+	best, evidence, others, large := -1, 0.0, 0.0, false
+	for k := range t.columns {
+		c, x := &t.columns[k], t.values[k]
+		if math.IsNaN(x) || x == 0 || c.n == 0 {
+			continue
+		}
+		large = large || c.n >= variety && math.Abs(x) > 1.5*c.largest && math.Abs(x) > .9*c.size
+		e := c.evidence(fields[k], t.comma, 0)
+		if t.found { // a subtotal
+			e = max(e, c.evidence(fields[k], t.comma, t.kept[k]))
+		}
+		if others += min(e, evidence); e > evidence {
+			best, evidence = k, e
+		}
+	}
+	if best < 0 && !edge {
+		return nil
+	}
+	word, gap := !t.worded && hasWord(fields), t.gap(fields)
+	evidence += others/2 + // columns such as quantity and amount agree together
+		forWord*float64(count(word)) + forGap*float64(count(gap)) + forPosition*float64(count(edge))
+	switch {
+	// one order of two pieces equals two orders of one, so few rows need a mark
+	case best >= 0 && evidence >= needed && (word || gap && (edge || t.rows > 1) || t.rows > variety):
+		return total(t.names[best], "is the sum of the rows "+where)
+	case word && edge && (gap || large || t.rows == 0 && t.zeros()):
+		return ErrTotals
+	}
+	return nil
+}
+
+// evidence weighs that a cell is the column's sum since base. It is 0 if they differ.
+func (c *sums) evidence(text string, comma bool, base float64) float64 {
+	x, decimals, _ := number(text, comma)
+	sum, unit := c.sum-base, math.Pow10(-decimals)
+	room := unit / 2
+	if decimals > 0 { // the rows may show fewer digits than were added
+		room *= math.Sqrt(float64(c.n))
+	}
+	room = max(room, 1e-9*math.Abs(x))
+	if math.Abs(x-sum) > room*(1+1e-6) || math.Abs(x) >= 1e15 { // or an id
+		return 0
+	}
+	rows := max(1, math.Abs(sum)/c.size*float64(c.n)) // fewer if signs cancel out
+	digits := math.Log10(math.Abs(x) / (2 * room))
+	if c.n > 1 { // one large number explains its own digits, as when it occurs again
+		digits = min(digits, math.Log10((c.size-c.largest)/room))
+	}
+	for round := math.Abs(x); decimals == 0 && round >= 10 && math.Mod(round, 10) == 0; round /= 10 {
+		digits--
+	}
+	if c.size >= c.largest*float64(c.n)*(1-1e-9) { // all are equal, so only their number agrees
+		digits = min(digits, math.Log10(rows))
+	}
+	if base == 0 && c.n > 1 && math.Abs(x) <= c.largest {
+		rows = 1
+	}
+	return max(.5, digits+2*math.Log10(rows))
+}
+
+// exceeded returns a column in which the row that was read exceeds the sum of many others, or -1.
+func (t *Totals) exceeded() int {
+	for k, c := range t.columns {
+		if c.n >= 50 && math.Abs(t.values[k]) >= c.size {
+			return k
+		}
+	}
+	return -1
+}
+
+// gap reports whether a row lacks a value that all others have, or has a word among their numbers
+// or dates.
+func (t *Totals) gap(fields []string) bool {
+	for k, c := range t.columns {
+		text := ""
+		if k < len(fields) {
+			text = strings.TrimSpace(fields[k])
+		}
+		if t.rows > 0 && (text == "" && c.filled == t.rows && (c.words > 0 || t.rows > variety) ||
+			c.digits == t.rows && isWord(text)) {
+			return true
+		}
+	}
+	return false
+}
+
+// zeros reports whether the row that was read has no number but 0.
+func (t *Totals) zeros() bool {
+	return !slices.ContainsFunc(t.values, func(x float64) bool { return math.Abs(x) > 0 })
+}
+
+func total(column, what string) error {
+	return errkind.Of(fmt.Errorf("%v: column %.60s %s", ErrTotals, column, what), ErrTotals)
+}
+
+// totalWords only add to the evidence of sums, where a file has few rows.
+var totalWords = strings.Fields(`total totals totale totales totaal totalt totaux totali subtotal
+	sum summe summa suma soma somme gesamt gesamtsumme gesamtergebnis insgesamt zwischensumme razem
+	celkem összesen yhteensä toplam jumlah tổng итого всего разом σύνολο 合计 总计 小计 合計 總計 総計
+	小計 합계 총계 รวม कुल المجموع الإجمالي`)
+
+// hasWord reports whether a cell is a word for a total, perhaps with one or two others.
+func hasWord(fields []string) bool {
+	return slices.ContainsFunc(fields, func(text string) bool {
+		if len(text) > 40 || len(text) < 3 || isDigit(text[0]) {
+			return false
+		}
+		words := strings.FieldsFunc(strings.ToLower(text),
+			func(r rune) bool { return !unicode.In(r, unicode.L, unicode.M) })
+		return len(words) <= 3 &&
+			slices.ContainsFunc(words, func(w string) bool { return slices.Contains(totalWords, w) })
+	})
+}

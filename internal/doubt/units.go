@@ -1,0 +1,116 @@
+package doubt
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+)
+
+// CutUnit divides an amount into its number and its unit, which is empty if it has none.
+type CutUnit func(text string) (number, unit string)
+
+// units are the units in a column, with the first line of each.
+type units struct {
+	names    []string
+	lines    []int
+	fraction int  // first line with a number up to 1, but not 0, that has no unit
+	larger   bool // whether a larger number has none
+}
+
+const (
+	percent = "%"
+	// fraction stands in a Note for numbers up to 1 without a unit, where percentages were seen.
+	fraction  = "1"
+	mostUnits = 8
+)
+
+func (u *units) see(line int, text string, cut CutUnit) {
+	if text == "" {
+		return
+	}
+	first, last := text[0], text[len(text)-1]
+	if !isDigit(first) || !isDigit(last) {
+		if u.repeats(text) {
+			return
+		}
+		if _, unit := cut(text); unit != "" {
+			if !slices.Contains(u.names, unit) && len(u.names) < mostUnits {
+				u.names, u.lines = append(u.names, strings.Clone(unit)), append(u.lines, line)
+			}
+			return
+		}
+	}
+	if u.larger && (u.fraction > 0 || first > '1' && first <= '9' || len(text) == 1 && first == '0') {
+		return
+	}
+	if x, _, ok := number(text, strings.Contains(text, ",")); ok && math.Abs(x) > 1 {
+		u.larger = true
+	} else if ok && x != 0 && u.fraction == 0 {
+		u.fraction = line
+	}
+}
+
+// repeats is a fast test for an amount in the column's first unit.
+func (u *units) repeats(text string) bool {
+	if len(u.names) == 0 {
+		return false
+	}
+	rest, found := strings.CutPrefix(text, u.names[0])
+	if !found {
+		rest, _ = strings.CutSuffix(text, u.names[0])
+	}
+	rest = strings.TrimSpace(rest)
+	return rest != "" && isDigit(rest[0]) && isDigit(rest[len(rest)-1])
+}
+
+// spellings lists ways to write one currency. ¥ is both the yen and the yuan.
+var spellings = [][]string{{"€", "EUR"}, {"$", "US$", "USD"}, {"£", "GBP"}, {"¥", "JPY", "円"},
+	{"¥", "CNY", "RMB", "元", "CN¥"}, {"₹", "INR", "Rs", "Rs."}, {"R$", "BRL"}, {"₩", "원"}}
+
+func sameUnit(a, b string) bool {
+	return a == b || slices.ContainsFunc(spellings,
+		func(all []string) bool { return slices.Contains(all, a) && slices.Contains(all, b) })
+}
+
+// judge returns the doubt about the units, or nil. Units that the last import had pass, also
+// several: its owner has confirmed them.
+func (u *units) judge(numbers *scale, past *Past, note *Note) *Doubt {
+	names, lines, known := slices.Clone(u.names), slices.Clone(u.lines), strings.Fields(past.units)
+	one := stepOf(1)
+	small := past.since.n > 0 && past.since.top() <= one // all earlier numbers are up to about 1
+	switch {
+	case u.fraction > 0 && slices.Contains(names, percent),
+		u.fraction > 0 && !u.larger && slices.Contains(known, percent) &&
+			(past.since.n == 0 || past.since.all().median > one+drift):
+		at, _ := slices.BinarySearch(lines, u.fraction)
+		names, lines = slices.Insert(names, at, fraction), slices.Insert(lines, at, u.fraction)
+	case len(known) == 0 && small && slices.Contains(names, percent) && numbers.n > 0 &&
+		numbers.all().median > one+drift:
+		known = []string{fraction}
+	}
+	note.Units = strings.Join(names, " ")
+	others := "earlier imports"
+	if len(known) == 0 && len(names) > 0 {
+		known, others = names[:1], "earlier values"
+	}
+	for i, name := range names {
+		if slices.ContainsFunc(known, func(old string) bool { return sameUnit(name, old) }) {
+			continue
+		}
+		d := &Doubt{Kind: Units, Level: Sure, Line: lines[i], Cure: "convert them to one unit",
+			What: fmt.Sprintf("this value is %s, and %s are %s", inUnit(name), others, inUnit(known[0]))}
+		if name == fraction || known[0] == fraction {
+			d.Cure = "10% is read as 10, and 0.1 as 0.1, so write all in one form"
+		}
+		return d
+	}
+	return nil
+}
+
+func inUnit(name string) string {
+	if name == fraction {
+		return "at most 1, without %"
+	}
+	return "in " + name
+}

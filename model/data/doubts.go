@@ -1,0 +1,194 @@
+package data
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"choir.example/internal/doubt"
+	core "choir.example/model/internal/data"
+)
+
+// watch shows the values of a file to package doubt, by column.
+type watch struct {
+	columns []doubt.Column
+	line    *int   // of the present row
+	table   *table // nil for a file of lines
+	fields  []int  // for each field of the table its column; -1 if ignored
+}
+
+func newWatch(s *Schema) watch {
+	return watch{columns: make([]doubt.Column, len(s.Columns)), line: new(int)}
+}
+
+// text takes a field as it is written.
+func (w *watch) text(c *Column, k int, text string) {
+	if c.Kind == Numeric {
+		w.columns[k].Amount(*w.line, strings.TrimSpace(text), core.CutUnit)
+	} else if identifies(c) {
+		w.columns[k].ID(*w.line, strings.TrimSpace(text))
+	}
+}
+
+// value takes what a field was read as.
+func (w *watch) value(c *Column, k int, x float64) {
+	if c.Kind == Numeric {
+		w.columns[k].Number(*w.line, x)
+	}
+}
+
+// identifies reports whether a column tells things apart, so that it needs all its digits.
+func identifies(c *Column) bool {
+	return c.Kind == ID || c.Kind == Key || c.Kind == Category && (c.Key || c.Owner)
+}
+
+// review judges the file after its last row. It returns an error if doubts stop the file, and puts
+// the others among the warnings.
+func (f *reading) review() (err error) {
+	how, w := &f.fields.how, &f.watch
+	r := cmp.Or(how.Review, &doubt.Review{})
+	var all []doubt.Doubt
+	for _, d := range w.table.doubts() {
+		if k := w.fields[d.field]; k >= 0 &&
+			(d.Kind != doubt.Rounded || identifies(&f.schema.Columns[k])) {
+			d.Column = f.schema.Columns[k].Name
+			all = append(all, d.Doubt)
+		}
+	}
+	for k := range w.columns {
+		all = withNew(all, r.Judge(f.schema.Columns[k].Name, &w.columns[k], how.AsIs))
+	}
+	for _, text := range f.fields.warnings(f.schema) {
+		all = append(all, doubt.Doubt{Kind: doubt.Spelling, What: text})
+	}
+	warnings, err := r.Decide(f.name, w.table.placed(all), how.AsIs)
+	f.skipped.Warnings = append(f.skipped.Warnings, warnings...)
+	return err
+}
+
+// review is that of reading, for the columns as the draft has decided them. A column that the
+// schema leaves out stops nothing.
+func (d *drafting) review(out *Draft) error {
+	var r doubt.Review
+	var all []doubt.Doubt
+	for _, o := range d.columns {
+		found := withNew(o.raised, r.Judge(o.name, &o.watch, d.how.AsIs))
+		k := core.ColumnIndex(out.Schema, o.name)
+		suggested := o.name == out.Owner || slices.Contains(out.Key, o.name)
+		for _, one := range found {
+			one.Column = o.name
+			switch {
+			case k >= 0 && (one.Kind == doubt.Formulas ||
+				one.Kind == doubt.Rounded && identifies(&out.Schema.Columns[k]) ||
+				one.Kind != doubt.Rounded && out.Schema.Columns[k].Kind == Numeric):
+			case one.Kind == doubt.Rounded && (suggested || k < 0 && !o.fits(Time)),
+				one.Kind == doubt.Formulas:
+				one.Level = doubt.Possible
+			default:
+				continue
+			}
+			all = append(all, one)
+		}
+	}
+	warnings, err := r.Decide(d.name, all, d.how.AsIs)
+	out.Skipped.Warnings = append(out.Skipped.Warnings, warnings...)
+	return err
+}
+
+// note takes what a table has raised, after its last row. columns are all its fields.
+func (t *table) note(columns []*observed) {
+	for _, d := range t.doubts() {
+		o := columns[d.field]
+		d.Column = o.name
+		o.raised = append(o.raised, d.Doubt)
+	}
+}
+
+// withNew adds the doubts whose kind their column does not have yet.
+func withNew(all, more []doubt.Doubt) []doubt.Doubt {
+	for _, d := range more {
+		if !slices.ContainsFunc(all,
+			func(old doubt.Doubt) bool { return old.Kind == d.Kind && old.Column == d.Column }) {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+// raised is a doubt about a field of a table, which only the reader of its format can have.
+type raised struct {
+	doubt.Doubt
+	field int
+}
+
+// raise notes a doubt about a field, unless that has one of its kind. It counts only if the field
+// is read.
+func (t *table) raise(field int, d doubt.Doubt) {
+	if field < len(t.header) && !slices.ContainsFunc(t.raised,
+		func(old raised) bool { return old.field == field && old.Kind == d.Kind }) {
+		t.raised = append(t.raised, raised{d, field})
+	}
+}
+
+// doubts returns what was raised, after the last row. The table may be nil.
+func (t *table) doubts() []raised {
+	if t == nil {
+		return nil
+	}
+	t.raiseFlaws()
+	return t.raised
+}
+
+// placed names the part for the lines of doubts, if the table is a folder. It may be nil.
+func (t *table) placed(all []doubt.Doubt) []doubt.Doubt {
+	for i := 0; t != nil && i < len(all); i++ {
+		if d := &all[i]; d.Line > 0 {
+			d.Part, d.Line = t.place(d.Line)
+		}
+	}
+	return all
+}
+
+// expectTotals prepares a table that was just opened for rows of totals.
+func (t *table) expectTotals(how CSV) {
+	if !how.AsIs || how.SkipBad > 0 { // who leaves out bad rows does not want a total stored
+		ahead, whole := t.firstRows()
+		comma := how.DecimalComma || how.Numbers == NumbersComma ||
+			how.Numbers == NumbersGroupedByPoint || how.Numbers == "" && t.comma == ';'
+		t.totals = doubt.NewTotals(t.header, comma, ahead, whole, how.SkipBad > 0)
+	}
+}
+
+// checkHeader judges a header that no schema confirms by its names.
+func (t *table) checkHeader() error {
+	if t.typed != nil && t.typed.columns != nil { // Parquet names its columns
+		return nil
+	}
+	ahead, _ := t.firstRows()
+	d := doubt.Header(t.last, t.header, ahead, t.last > 1)
+	if d == nil {
+		return nil
+	}
+	_, err := new(doubt.Review).Decide(t.name, []doubt.Doubt{*d}, t.asIs)
+	return err
+}
+
+// firstRows returns the rows that were read ahead and are not blank, and whether they are all.
+func (t *table) firstRows() (rows [][]string, whole bool) {
+	if t.typed != nil {
+		for _, row := range t.typed.ahead {
+			if !blank(row.fields) {
+				rows = append(rows, slices.Clone(row.fields))
+			}
+		}
+		return rows, t.typed.whole
+	}
+	header := true
+	for row := range records(t.head, t.comma) {
+		if !header && !blank(row) {
+			rows = append(rows, slices.Clone(row))
+		}
+		header = false
+	}
+	return rows, t.whole
+}

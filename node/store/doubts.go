@@ -1,0 +1,265 @@
+package store
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"choir.example/internal/doubt"
+	"choir.example/model/data"
+)
+
+// A file is compared with a sample of the table's newest rows, which is read for the purpose. So
+// the table keeps no summary that could outlive a row, and one of an earlier release needs none.
+const (
+	pastImports = 32     // about a month of nights
+	pastRows    = 12_000 // enough to know what one row in a thousand looks like
+	leastRows   = 1000   // older imports count too, until they have so many
+	recentRows  = 8      // single rows are judged together with so many before them
+
+	// doubtLife is how long a table shows a doubt: until a weekly look has seen it.
+	doubtLife = 7 * 24 * time.Hour
+)
+
+// reviewed is what a record keeps of the review of its file. It holds no value of a row.
+type reviewed struct {
+	Notes   doubt.Notes `json:"notes,omitempty"`
+	Doubts  []string    `json:"doubts,omitempty"`  // those with which its rows were stored
+	Doubted int64       `json:"doubted,omitempty"` // when, in seconds since 1970
+}
+
+// reviewFile returns the review for a file.
+func (s *Store) reviewFile() *doubt.Review {
+	sn := s.Snapshot()
+	defer sn.Close()
+	past, _ := sn.past()
+	return &doubt.Review{Past: past, Strict: sn.Schema() != nil && sn.Schema().Grow}
+}
+
+// past returns what the newest imports show of each column, and the number of rows that it read.
+func (sn *Snapshot) past() (all map[string]*doubt.Past, read int) {
+	schema, all := sn.Schema(), map[string]*doubt.Past{}
+	if schema == nil {
+		return all, 0
+	}
+	for k := range schema.Columns {
+		all[schema.Columns[k].Name] = &doubt.Past{}
+	}
+	var rows Batch
+	sample, numbers := sn.state.sample(), numberColumns(schema, sn.state.shape)
+	for _, r := range slices.Backward(sn.state.imports) {
+		if len(sample[r.ID]) == 0 && len(r.Notes) == 0 && read >= leastRows {
+			continue
+		}
+		for name, past := range all {
+			past.Import(r.Notes[name])
+		}
+		for _, b := range sample[r.ID] {
+			if len(numbers) == 0 || sn.read(b, &rows) != nil { // damage must not stop an import
+				continue
+			}
+			rows.deleteFunc(func(i int) bool { return rows.Meta[i].Hidden != 0 })
+			for name, at := range numbers {
+				for past, i := all[name], 0; i < rows.Len(); i++ {
+					past.Number(rows.Row(i)[at])
+				}
+			}
+			read += rows.Len()
+		}
+	}
+	return all, read
+}
+
+// numberColumns returns the places of a schema's numbers in a row, by name.
+func numberColumns(schema *data.Schema, sh *shape) map[string]int {
+	all := map[string]int{}
+	for k := range schema.Columns {
+		if c := &schema.Columns[k]; c.Kind == data.Numeric && c.Of == "" {
+			all[c.Name] = sh.columns[c.Name][0]
+		}
+	}
+	return all
+}
+
+// sample chooses blocks by import: of the newest imports, and spread over all their rows, because a
+// file may be sorted. Of an import that never ends, only the newest rows count. The owner's last
+// confirmed file is always among them.
+func (st *state) sample() map[string][]*block {
+	of := map[string][]*block{}
+	for _, b := range st.blocks {
+		if b.visible() > 0 {
+			of[b.owner] = append(of[b.owner], b)
+		}
+	}
+	var newest []*record
+	rows, blocks := 0, 0
+	for i, r := range slices.Backward(st.imports) {
+		if !r.Open && len(st.imports)-i > pastImports && rows >= leastRows {
+			continue
+		}
+		if r.Open || r.Feedback {
+			of[r.ID] = of[r.ID][max(0, len(of[r.ID])-pastRows/1024):]
+		}
+		for _, b := range of[r.ID] {
+			rows, blocks = rows+b.visible(), blocks+1
+		}
+		newest = append(newest, r)
+	}
+	// wide rows have smaller blocks, and cost as much
+	every := max(1, rows/pastRows, blocks/(2*pastImports))
+	sample, n := map[string][]*block{}, 0
+	for _, r := range newest {
+		for i, b := range of[r.ID] {
+			if n%every == 0 || i == 0 && r.confirmed() {
+				sample[r.ID] = append(sample[r.ID], b)
+			}
+			n++
+		}
+	}
+	return sample
+}
+
+func (r *reviewed) confirmed() bool {
+	for _, note := range r.Notes {
+		if note.Confirmed {
+			return true
+		}
+	}
+	return false
+}
+
+// keepReview writes the results of a file's review into its record. That is nil if the file has
+// only replaced rows; the newest import then stands for it.
+func (c *change) keepReview(r *record, src *Source) {
+	review := src.CSV.Review
+	if review == nil || len(review.Notes)+len(review.Warned) == 0 {
+		return
+	}
+	if all := c.allImports(); r == nil && len(all) > 0 {
+		r = c.ownImport(all[len(all)-1].ID)
+	}
+	if r == nil {
+		return
+	}
+	notes := doubt.Notes{}
+	maps.Copy(notes, r.Notes)
+	maps.Copy(notes, review.Notes)
+	r.Notes = notes
+	r.keepDoubts(src, c.s.now())
+}
+
+// keepDoubts replaces the doubts of a record, if a review has any.
+func (r *reviewed) keepDoubts(src *Source, now time.Time) {
+	const most = 3 // a record is written again with each single row
+	var kept []string
+	for _, d := range src.CSV.Review.Warned {
+		if d.Kind != doubt.Spelling && len(kept) < most { // those quote values
+			d.Cure = ""
+			kept = append(kept, d.In(src.Name))
+		}
+	}
+	if kept != nil {
+		r.Doubts, r.Doubted = kept, now.Unix()
+	}
+}
+
+// confirm ends the doubts about an import whose file has come again, and is said to be right.
+func (s *Store) confirm(ctx context.Context, id string) error {
+	c, err := s.edit(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.abort()
+	r := c.ownImport(id)
+	if r == nil || r.Doubts == nil {
+		return nil
+	}
+	r.reviewed = reviewed{Notes: maps.Clone(r.Notes)}
+	for name, note := range r.Notes {
+		note.Confirmed = note.Jumped
+		r.Notes[name] = note
+	}
+	return c.commit()
+}
+
+// doubts returns the doubts with which rows were stored lately.
+func (s *Store) doubts() (all []string) {
+	for _, r := range s.state.Load().imports {
+		at := time.Unix(r.Doubted, 0).UTC()
+		if s.now().Sub(at) >= doubtLife || r.Rows == 0 {
+			continue
+		}
+		for _, text := range r.Doubts {
+			all = append(all, "import "+r.public().ID+" of "+at.Format(time.DateOnly)+": "+text)
+		}
+	}
+	return all
+}
+
+// stream is what the reviews of batches share, so that a single row reads no others. It is in
+// memory only, and ends with any erasure.
+type stream struct {
+	mu      sync.Mutex
+	past    map[string]*doubt.Past
+	recent  map[string][]float64 // replaced, never changed
+	imports int                  // number of them when past was read
+	left    int                  // rows until it is read again
+	stop    func() bool          // of waiting for an erasure
+}
+
+// reviewBatch returns the review for a batch.
+func (s *Store) reviewBatch() *doubt.Review {
+	sn, m := s.Snapshot(), &s.stream
+	defer sn.Close()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.left <= 0 || m.imports != len(sn.state.imports) {
+		var read int
+		m.past, read = sn.past()
+		m.imports, m.left = len(sn.state.imports), max(recentRows, read/2)
+		if m.stop != nil {
+			m.stop()
+		}
+		m.stop = sn.AfterErase(m.forget)
+	}
+	return &doubt.Review{Past: m.past, Recent: m.recent}
+}
+
+func (m *stream) forget() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.past, m.recent, m.left = nil, nil, 0
+}
+
+// keepReview writes the results of a batch's review into its import, and notes its last rows.
+func (b *arrivals) keepReview(c *change) {
+	review, m := b.src.CSV.Review, &c.s.stream
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if r := b.ownImport(c); r != nil && len(b.After) > 0 {
+		notes := r.Notes.With(review.Notes)
+		changed := !maps.Equal(notes, r.Notes)
+		if changed {
+			m.left = 0
+		}
+		if changed || len(review.Warned) > 0 {
+			r = c.ownImport(r.ID)
+			r.Notes = notes
+			r.keepDoubts(b.src, c.s.now())
+		}
+	}
+	recent := map[string][]float64{}
+	for name, at := range numberColumns(c.schema, c.shape) {
+		values := slices.Clone(m.recent[name])
+		for _, row := range b.After[max(0, len(b.After)-recentRows):] {
+			if math.Abs(row[at]) > 0 {
+				values = append(values, row[at])
+			}
+		}
+		recent[name] = values[max(0, len(values)-recentRows):]
+	}
+	m.recent, m.left = recent, m.left-len(b.After)
+}
