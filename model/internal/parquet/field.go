@@ -1,9 +1,11 @@
 package parquet
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
+	"choir.example/internal/timezone"
 	"choir.example/model/internal/grid"
 
 	"github.com/parquet-go/parquet-go/deprecated"
@@ -100,8 +102,9 @@ func (f *field) choose(zone *time.Location, noted string) (unreadable string) {
 		f.width = int(e.TypeLength.V)
 	}
 	if zone == nil {
-		if zone = zoneOf(noted); zone == nil {
-			return fmt.Sprintf("times in zone %.40q, which this machine lacks; --zone reads them", noted)
+		var err error
+		if zone, err = timezone.Load(cmp.Or(noted, "UTC")); err != nil {
+			return fmt.Sprintf("times in the unknown zone %.40q; --zone reads them", noted)
 		}
 	}
 	switch f.cell = cellsOf(e, zone); {
@@ -111,16 +114,4 @@ func (f *field) choose(zone *time.Location, noted string) (unreadable string) {
 		return "lists of other things than ids"
 	}
 	return ""
-}
-
-// zoneOf returns the zone with a name or an offset, UTC for none, and nil if it is unknown.
-func zoneOf(name string) *time.Location {
-	for _, form := range []string{"Z07:00", "UTCZ07:00"} {
-		if t, err := time.Parse(form, name); err == nil {
-			_, offset := t.Zone()
-			return time.FixedZone(name, offset)
-		}
-	}
-	zone, _ := time.LoadLocation(name)
-	return zone
 }

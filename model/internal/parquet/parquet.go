@@ -12,9 +12,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
+	"choir.example/internal/timezone"
 	"choir.example/model/internal/grid"
 
 	"github.com/klauspost/compress/zstd"
@@ -69,7 +69,7 @@ func open(file grid.File, zone *time.Location) (_ *reader, err error) {
 	for i := range r.fields {
 		f := &r.fields[i]
 		c := Column{Name: f.name, List: f.lists > 0, Unreadable: f.choose(zone, zones[f.name])}
-		if !slices.Contains([]string{"UTC", "Etc/UTC", "+00:00", "Z"}, zones[f.name]) {
+		if !timezone.IsUTC(zones[f.name]) {
 			c.Zone = zones[f.name]
 		}
 		r.Columns = append(r.Columns, c)

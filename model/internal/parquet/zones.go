@@ -1,9 +1,11 @@
 package parquet
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
+	"strings"
 
 	"choir.example/model/internal/grid"
 )
@@ -33,8 +35,8 @@ func pandasZones(note string, zones map[string]string) {
 	}
 	_ = json.Unmarshal([]byte(note), &pandas)
 	for _, c := range pandas.Columns {
-		if c.Metadata.Timezone != "" {
-			zones[c.Name] = c.Metadata.Timezone
+		if zone := c.Metadata.Timezone; zone != "" { // an offset may be written as UTC+08:00
+			zones[c.Name] = cmp.Or(strings.TrimPrefix(zone, "UTC"), zone)
 		}
 	}
 }
