@@ -48,7 +48,7 @@ type container struct {
 	Command, Args   []string
 	Env             []variable
 	SecurityContext userKeys
-	VolumeMounts    []struct{ Name, MountPath string }
+	VolumeMounts    []struct{ Name, MountPath, SubPath string }
 	StartupProbe    probe
 	ReadinessProbe  probe
 	LivenessProbe   probe

@@ -41,7 +41,13 @@ func (p *pod) start(c *cluster) error {
 	}
 	main := p.spec.Containers[0]
 	for _, m := range main.VolumeMounts {
-		if err := p.mount(c, m.Name, filepath.Join(p.root, m.MountPath)); err != nil {
+		at, err := filepath.Join(p.root, m.MountPath), error(nil)
+		if m.SubPath != "" {
+			err = p.mountFile(c, m.Name, m.SubPath, at)
+		} else {
+			err = p.mount(c, m.Name, at)
+		}
+		if err != nil {
 			return fmt.Errorf("pod %s, volume %s: %w", p.name, m.Name, err)
 		}
 	}
@@ -103,6 +109,21 @@ func (p *pod) mount(c *cluster, name, at string) error {
 		}
 	}
 	return fmt.Errorf("the pod has none")
+}
+
+// mountFile puts one file of a ConfigMap where the container sees it. It adds to a file that is
+// there, because /etc/hosts also stands for the cluster's DNS.
+func (p *pod) mountFile(c *cluster, name, file, at string) error {
+	for _, v := range p.spec.Volumes {
+		if v.Name != name || v.ConfigMap == nil {
+			continue
+		}
+		if text, has := c.configs[v.ConfigMap.Name][file]; has {
+			before, _ := os.ReadFile(at) // there need be none
+			return os.WriteFile(at, append([]byte(text), before...), 0o644)
+		}
+	}
+	return fmt.Errorf("no ConfigMap of the pod has the file %s", file)
 }
 
 // open gives the pod's group access to a claimed volume, as the kubelet does: to all files in it,

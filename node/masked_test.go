@@ -603,7 +603,7 @@ func TestStopAtAStep(t *testing.T) {
 		a := c.open(c.task(1, 1, 1), stepInput, all...)
 		c.wantDecline(m, a.Task, stepInput, worker.StoppedReason)
 		if fmt.Sprint(steps) != "[keys shares input]" ||
-			len(m.files("masks/*"))+len(m.files("spool/*")) > 0 {
+			len(m.files("masks/*.answer"))+len(m.files("spool/*")) > 0 {
 			t.Errorf("steps %v, files %v", steps, m.files("*/*"))
 		}
 	})

@@ -68,6 +68,6 @@ func notEnrolled(ctx context.Context, file File, err error) error {
 		return cli.WithHint(said, "start the coordinators, or check the addresses and the proxy; the "+
 			"node waits until its token expires")
 	}
-	return cli.WithHint(err, "if it runs with a token, it still waits for a coordinator, and its "+
-		"log says why. Otherwise, "+whichNode)
+	return cli.WithHint(err, "if it was started with a token, it still waits for a coordinator, and "+
+		"its log says why. Otherwise, "+whichNode)
 }
