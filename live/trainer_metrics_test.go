@@ -4,7 +4,7 @@ package live_test
 
 import (
 	"fmt"
-	"strings"
+	"regexp"
 	"testing"
 
 	"choir.example/internal/testutil/freeport"
@@ -30,7 +30,7 @@ func TestTrainerSettingsAndMetrics(t *testing.T) {
 	lacks := func(out string, texts ...string) {
 		t.Helper()
 		for _, text := range texts {
-			if strings.Contains(out, text) {
+			if regexp.MustCompile(`\b` + text + `\b`).MatchString(out) { // a digest may have f1
 				t.Errorf("%q is in:\n%s", text, out)
 			}
 		}
