@@ -14,6 +14,7 @@ step() {
   # What tests say may stand far above the end.
   report=$(
     grep -aE '^ *(--- FAIL|[a-z_0-9]+_test\.go:[0-9]+: )' "$log" | cut -c1-500 | head -n 40
+    grep -aE -B 8 '^ *FAIL: testdata/' "$log" | cut -c1-500 | head -n 60
     tail -n 120 "$log"
   )
   printf 'FAIL %s  %s: %s\n%s\n' "$took" "$stage" "$title" "$report"
