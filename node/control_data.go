@@ -34,6 +34,8 @@ type Order struct {
 	Size     int64 `json:"size,omitempty"` // size of the file in bytes; 0 if unknown
 	// length of an IDX label file in bytes; it comes before the images
 	Labels int64 `json:"labels,omitempty"`
+	// in a dry run: length of a schema in bytes; it comes first
+	Schema int64 `json:"schema,omitempty"`
 
 	Overlap store.Overlap `json:"overlap,omitempty"` // empty: as the node's policy says
 }
@@ -53,6 +55,7 @@ func (n *Node) serveData(mux *http.ServeMux) {
 		mux.HandleFunc("GET"+at+"list", jsonHandler(n.listImports))
 		mux.HandleFunc("POST"+at+"delete", jsonHandler(n.deleteImport))
 		mux.HandleFunc("POST"+at+"import", jsonHandler(n.takeImport))
+		mux.HandleFunc("POST"+at+"dry-run", jsonHandler(n.dryRun))
 		mux.HandleFunc("POST"+at+"backup", n.giveBackup)
 		mux.HandleFunc("POST"+at+"backup-sound", n.giveBackup)
 		mux.HandleFunc("POST"+at+"repair", jsonHandler(n.repairTables))
@@ -76,12 +79,16 @@ func (n *Node) giveSchema(r *http.Request) (any, error) {
 	return table.Schema(), nil
 }
 
-func (n *Node) takeSchema(r *http.Request) (any, error) {
-	b, err := io.ReadAll(io.LimitReader(r.Body, inference.MaxBody))
+func readSchema(r io.Reader) (*data.Schema, error) {
+	b, err := io.ReadAll(io.LimitReader(r, inference.MaxBody))
 	if err != nil {
 		return nil, err
 	}
-	schema, err := data.ParseSchema(b)
+	return data.ParseSchema(b)
+}
+
+func (n *Node) takeSchema(r *http.Request) (any, error) {
+	schema, err := readSchema(r.Body)
 	if err == nil {
 		_, err = n.tables.SetSchema(tableOf(r), schema)
 	}
@@ -165,6 +172,31 @@ func (n *Node) takeImport(r *http.Request) (any, error) {
 		return table.ImportIDX(r.Context(), file, bytes.NewReader(labels), o.source())
 	}
 	return table.Import(r.Context(), file, o.source())
+}
+
+func (n *Node) dryRun(r *http.Request) (any, error) {
+	var o Order
+	file, drain, err := ordered(r, &o)
+	defer drain()
+	if err != nil {
+		return nil, err
+	}
+	var schema *data.Schema
+	if o.Schema > 0 {
+		if schema, err = readSchema(io.LimitReader(file, o.Schema)); err != nil {
+			return nil, err
+		}
+	}
+	var labels io.Reader
+	if o.Labels > 0 {
+		b, err := readLabels(io.LimitReader(file, o.Labels))
+		if err != nil {
+			return nil, err
+		}
+		labels = bytes.NewReader(b)
+	}
+	o.Overlap = n.cfg.Policy.Overlap(o.Overlap)
+	return n.tables.DryRun(r.Context(), tableOf(r), schema, file, labels, o.source())
 }
 
 // maxLabels is the maximum size of a label file. It is kept in memory, because images and labels

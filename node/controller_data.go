@@ -94,7 +94,7 @@ func (c *Controller) Delete(ctx context.Context, id string) (store.Import, error
 func (c *Controller) Import(
 	ctx context.Context, file io.Reader, src store.Source,
 ) (store.Imported, error) {
-	return c.transfer(ctx, file, src, 0)
+	return c.transfer(ctx, "import", orderOf(src), file)
 }
 
 // ImportIDX imports images and their labels. length is the size of the images in bytes. See
@@ -111,20 +111,44 @@ func (c *Controller) ImportIDX(
 			errkind.Of(fmt.Errorf("import %s: the label file %s is empty", src.Name, src.Labels),
 				store.ErrNotImported)
 	}
-	return c.transfer(ctx, io.MultiReader(bytes.NewReader(b), io.LimitReader(images, length)), src,
-		int64(len(b)))
+	o := orderOf(src)
+	o.Labels = int64(len(b))
+	return c.transfer(ctx, "import", o,
+		io.MultiReader(bytes.NewReader(b), io.LimitReader(images, length)))
+}
+
+// DryRun says what an import would do. See Tables.DryRun.
+func (c *Controller) DryRun(
+	ctx context.Context, schema *data.Schema, file, labels io.Reader, src store.Source,
+) (store.Imported, error) {
+	o, first := orderOf(src), []byte(nil)
+	if schema != nil {
+		first = schema.Encode()
+		o.Schema = int64(len(first))
+	}
+	if labels != nil {
+		b, err := readLabels(labels)
+		if err != nil {
+			return store.Imported{}, err
+		}
+		first, o.Labels = append(first, b...), int64(len(b))
+	}
+	return c.transfer(ctx, "dry-run", o, io.MultiReader(bytes.NewReader(first), file))
+}
+
+func orderOf(src store.Source) Order {
+	return Order{Name: src.Name, LabelsName: src.Labels, Part: src.Part, Shares: src.Shares,
+		Format: src.Format, CSV: src.CSV, Positive: src.Positive, Size: src.Size, Overlap: src.Overlap}
 }
 
 func (c *Controller) transfer(
-	ctx context.Context, file io.Reader, src store.Source, labels int64,
+	ctx context.Context, command string, o Order, file io.Reader,
 ) (out store.Imported, err error) {
-	body, err := order(Order{Name: src.Name, LabelsName: src.Labels, Part: src.Part,
-		Shares: src.Shares, Format: src.Format, CSV: src.CSV, Positive: src.Positive, Size: src.Size,
-		Labels: labels, Overlap: src.Overlap}, file)
+	body, err := order(o, file)
 	if err != nil {
 		return out, err
 	}
-	return out, c.call(ctx, http.MethodPost, c.path("import"), body, &out)
+	return out, c.call(ctx, http.MethodPost, c.path(command), body, &out)
 }
 
 // Backup writes a backup of the store to w. See Store.Backup.

@@ -50,6 +50,7 @@ type change struct {
 	urgent          bool                     // it may use the disk's reserve
 	also            func(tx *bbolt.Tx) error // a conversion's work in the last transaction
 	done            bool
+	dry             bool // commit only ends it
 
 	small       bool // it may go into the journal
 	replayed    bool // it comes from there

@@ -30,6 +30,8 @@ type Source struct {
 	Progress func(done, size int64) // called now and then with the number of bytes read; may be nil
 
 	Overlap Overlap // for a table without a key
+
+	dry *dryRun // nil for a real import
 	// the rows are not written like the table's files, so its Dialect neither applies nor changes
 	Unrelated bool
 }
@@ -117,7 +119,7 @@ func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, 
 
 func (s *Store) importFile(ctx context.Context, r io.Reader, src Source) (Imported, error) {
 	old, err := s.importedBefore(ctx, r)
-	if err != nil || old != nil && !s.mayGainOwners(old) {
+	if err != nil || old != nil && !s.mayGainOwners(old) && !src.dry.identifies() {
 		return s.alreadyImported(old, src, err)
 	}
 	s.watchZones(&src)
@@ -196,7 +198,7 @@ func (s *Store) load(
 	ctx context.Context, src Source, read func(*data.Growth, rowAdder) (data.Skipped, error),
 	digest func() string,
 ) (_ Imported, err error) {
-	f, err := s.beginImport(src)
+	f, err := s.beginImport(ctx, src)
 	if err != nil {
 		return Imported{},
 			errkind.Of(fmt.Errorf("import %s into %s: %w", src.Name, s.path, err), ErrNotImported)
@@ -248,12 +250,15 @@ type importWriter struct {
 }
 
 // beginImport starts a change for a new import. The caller must close it.
-func (s *Store) beginImport(src Source) (*importWriter, error) {
+func (s *Store) beginImport(ctx context.Context, src Source) (*importWriter, error) {
 	shares, err := src.shares()
 	if err != nil {
 		return nil, err
 	}
-	c := s.begin()
+	c, err := s.beginFor(ctx, src.dry)
+	if err != nil {
+		return nil, err
+	}
 	if c.schema == nil {
 		c.abort()
 		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)

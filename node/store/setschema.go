@@ -93,7 +93,14 @@ func (s *Store) successor(held, given *data.Schema, record *declared) (*data.Sch
 	return schema, nil
 }
 
-func (c *change) takeSchema(next *schemaChange) (err error) {
+func (c *change) takeSchema(next *schemaChange) error {
+	if err := c.stageSchema(next); err != nil {
+		return err
+	}
+	return c.commit()
+}
+
+func (c *change) stageSchema(next *schemaChange) (err error) {
 	if next.declared == nil {
 		c.remove(declaredName)
 	} else {
@@ -103,8 +110,5 @@ func (c *change) takeSchema(next *schemaChange) (err error) {
 		err = cmp.Or(c.changeKey(next.schema), c.noteGained(next.schema), c.leaveZone(next.schema))
 		c.setSchema(next.schema)
 	}
-	if err != nil {
-		return err
-	}
-	return c.commit()
+	return err
 }

@@ -262,27 +262,39 @@ func (t *Tables) noteChange() {
 // the columns of another one, because tomorrow's draft of an export has another name than today's.
 // The error is ErrWhichTable in that case.
 func (t *Tables) SetSchema(name string, schema *data.Schema) (*Store, error) {
-	renamed := *schema
-	renamed.Name = cmp.Or(name, schema.Name)
-	if err := renamed.Validate(); err != nil {
-		return nil, err
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	all, known := t.tables(), t.named(renamed.Name)
-	if err := checkOwners(&renamed, known); err != nil {
+	known, renamed, err := t.target(name, schema)
+	if err != nil {
 		return nil, err
 	}
-	empty := !slices.ContainsFunc(all, (*slot).hasRows)
-	if twins := twinsOf(schema, all); known == nil && name == "" && !empty && len(twins) > 0 {
-		return nil, errkind.Of(fmt.Errorf("schema %s would start a new table with the columns of table %s",
-			short(schema.Name), namesOf(twins)), ErrWhichTable)
-	}
-	s, err := t.set(known, &renamed)
+	empty := !slices.ContainsFunc(t.tables(), (*slot).hasRows)
+	s, err := t.set(known, renamed)
 	if err == nil && empty && name == "" && len(t.tables()) > 1 {
 		err = t.setLatest(renamed.Name)
 	}
 	return s, err
+}
+
+// target returns the table that a schema is for, nil if it would be new, and the schema under that
+// table's name. The caller holds mu.
+func (t *Tables) target(name string, schema *data.Schema) (*slot, *data.Schema, error) {
+	renamed := *schema
+	renamed.Name = cmp.Or(name, schema.Name)
+	if err := renamed.Validate(); err != nil {
+		return nil, nil, err
+	}
+	all, known := t.tables(), t.named(renamed.Name)
+	if err := checkOwners(&renamed, known); err != nil {
+		return nil, nil, err
+	}
+	empty := !slices.ContainsFunc(all, (*slot).hasRows)
+	if twins := twinsOf(schema, all); known == nil && name == "" && !empty && len(twins) > 0 {
+		return nil, nil, errkind.Of(fmt.Errorf(
+			"schema %s would start a new table with the columns of table %s", short(schema.Name),
+			namesOf(twins)), ErrWhichTable)
+	}
+	return known, &renamed, nil
 }
 
 // set sets the schema of a table. It makes one if known is nil. The caller holds mu.

@@ -32,6 +32,8 @@ type Data interface {
 	Import(ctx context.Context, file io.Reader, src node.Source) (node.Imported, error)
 	ImportIDX(ctx context.Context, images io.Reader, length int64, labels io.Reader,
 		src node.Source) (node.Imported, error)
+	DryRun(ctx context.Context, schema *data.Schema, file, labels io.Reader,
+		src node.Source) (node.Imported, error)
 	// Budget opens the privacy ledger. Backups and restores carry it only after this call.
 	Budget() (Budget, error)
 	Backup(ctx context.Context, w io.Writer, lock seal.Lock) error
@@ -171,6 +173,13 @@ func (s stoppedStore) ImportIDX(
 	}
 	src.Overlap = s.policy.Overlap(src.Overlap)
 	return table.ImportIDX(ctx, io.LimitReader(images, length), labels, src)
+}
+
+func (s stoppedStore) DryRun(
+	ctx context.Context, schema *data.Schema, file, labels io.Reader, src node.Source,
+) (node.Imported, error) {
+	src.Overlap = s.policy.Overlap(src.Overlap)
+	return s.tables.DryRun(ctx, s.name, schema, file, labels, src)
 }
 
 func (s stoppedStore) Backup(ctx context.Context, w io.Writer, lock seal.Lock) error {

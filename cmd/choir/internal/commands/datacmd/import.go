@@ -34,6 +34,7 @@ type importCommand struct {
 	rowsfile.BadRowsFlag
 
 	AllowOverlap bool `help:"Import a file that repeats earlier rows without a key, although the node has a privacy policy."`
+	DryRun       bool `help:"Show what the import would do, or why it would be refused, and change nothing."`
 }
 
 // Help is the text of --help.
@@ -143,6 +144,9 @@ func (c *importCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if err != nil {
 		return err
 	}
+	if c.DryRun {
+		h = newDryData(h)
+	}
 	h, schema, err := c.choose(ctx, t, h)
 	if err != nil {
 		return tableHint(err)
@@ -152,7 +156,11 @@ func (c *importCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	} else {
 		err = c.load(ctx, t, h, schema, file, src)
 	}
-	reportNewTable(ctx, t, h, schema.Name, before, err != nil)
+	if !c.DryRun {
+		reportNewTable(ctx, t, h, schema.Name, before, err != nil)
+	} else if err == nil && !hasTable(before, schema.Name) {
+		fmt.Fprintf(t.Err, "table %s would be new\n", schema.Name)
+	}
 	return err
 }
 
@@ -201,14 +209,18 @@ func (c *importCommand) report(
 		return cli.PrintJSON(t.Out, struct {
 			Node string `json:"node"`
 			node.Imported
-			Table string `json:"table"`
-		}{file.Name, got, table})
+			Table  string `json:"table"`
+			DryRun bool   `json:"dry_run,omitempty"`
+		}{file.Name, got, table, c.DryRun})
 	}
 	where := "node " + file.Name
 	all, _ := h.Tables(ctx) // an error here does not undo the import
 	if slices.ContainsFunc(all,
 		func(t store.Table) bool { return t.Name != table && rowsIn(t) > 0 }) {
 		where += ", table " + table
+	}
+	if c.DryRun {
+		where += ", dry run (nothing is stored)"
 	}
 	_, err = fmt.Fprintf(t.Out, "%s: %s\n", where, got)
 	return err
@@ -259,6 +271,8 @@ func importHint(err error) error {
 	switch {
 	case errors.As(err, new(*cli.Hinted)):
 		return err
+	case errors.Is(err, store.ErrWhichTable):
+		return tableHint(err)
 	case errors.Is(err, node.ErrDiskFull):
 		cure = "free disk space and import the file again"
 	case errors.Is(err, store.ErrTooLarge):

@@ -1,0 +1,116 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+
+	"choir.example/model/data"
+)
+
+// dryRun marks an import whose change is never committed.
+type dryRun struct {
+	schema *data.Schema // the table would get it first; may be nil
+}
+
+// identifies reports whether the schema has a key or an owner, which a known file could bring.
+func (d *dryRun) identifies() bool {
+	return d != nil && d.schema != nil &&
+		slices.ContainsFunc(d.schema.Columns, func(c data.Column) bool { return c.Key || c.Owner })
+}
+
+// DryRun returns what SetSchema and then an import would do, or why they would fail, and changes
+// nothing. With a nil schema the table keeps its own. With labels the file is that of ImportIDX.
+func (t *Tables) DryRun(
+	ctx context.Context, name string, schema *data.Schema, file, labels io.Reader, src Source,
+) (done Imported, err error) {
+	load := func(s *Store, schema *data.Schema) (err error) {
+		if src.dry = (&dryRun{schema}); labels != nil {
+			done, err = s.ImportIDX(ctx, file, labels, src)
+		} else {
+			done, err = s.Import(ctx, file, src)
+		}
+		if !done.Already {
+			done.Import = Import{}
+		}
+		return err
+	}
+	var table *Store
+	if schema == nil {
+		table, err = t.Find(name)
+	} else {
+		table, schema, err = t.wouldSet(name, schema, load)
+	}
+	if err == nil && table != nil {
+		err = load(table, schema)
+	}
+	return done, err
+}
+
+// wouldSet returns the table that SetSchema would give a schema, and that schema. If there is none
+// yet, it calls load with a table that nobody else sees, and removes that again.
+func (t *Tables) wouldSet(
+	name string, schema *data.Schema, load func(*Store, *data.Schema) error,
+) (_ *Store, _ *data.Schema, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	known, schema, err := t.target(name, schema)
+	if err != nil {
+		return nil, nil, err
+	}
+	if known = cmp.Or(known, t.unused()); known != nil {
+		table, err := known.open()
+		return table, schema, err
+	}
+	fresh, err := t.beginTables()
+	if err != nil {
+		return nil, nil, err
+	}
+	table, err := fresh.add(schema.Name)
+	if err == nil {
+		err = load(table, schema)
+	}
+	return nil, nil, errors.Join(err, fresh.abort())
+}
+
+// beginFor starts the change of an import. A dry run with a new schema holds the edit lock from the
+// start, and sees the table as if it had got that schema.
+func (s *Store) beginFor(ctx context.Context, dry *dryRun) (*change, error) {
+	if dry == nil {
+		return s.begin(), nil
+	}
+	var next *schemaChange
+	var err error
+	if dry.schema != nil {
+		s.mu.Lock()
+		next, err = s.nextSchema(dry.schema)
+		s.mu.Unlock()
+	}
+	if err != nil {
+		return nil, err
+	}
+	c := s.begin()
+	c.dry = true
+	if next == nil || next.schema == nil {
+		return c, nil
+	}
+	if err = c.lock(ctx); err == nil && c.base.state.schema != c.schema {
+		err = errors.New("the table has changed in the meantime; try again")
+	}
+	if err == nil {
+		err = c.stageSchema(next)
+	}
+	if err != nil {
+		c.abort()
+		return nil, err
+	}
+	st := c.base.state
+	s.pins.Lock()
+	defer s.pins.Unlock()
+	c.base.state = &state{root: st.root, version: st.version, revision: st.revision,
+		restores: st.restores, schema: c.schema, shape: c.shape, imports: st.imports,
+		blocks: st.blocks, values: st.values}
+	return c, nil
+}
