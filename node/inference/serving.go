@@ -70,9 +70,9 @@ func newCounted(r *release, canary uint64) *counted {
 
 // Servings returns what Measure has counted, sorted by model.
 func (s *Server) Servings() []Serving {
-	out := []Serving{}
-	for _, name := range slices.Sorted(maps.Keys(s.models())) {
-		s.servings.count(s.models()[name], func(c *counted) {
+	out, models := []Serving{}, s.models()
+	for _, name := range slices.Sorted(maps.Keys(models)) {
+		s.servings.count(models[name], func(c *counted) {
 			one := c.Serving
 			one.Latency = slices.Clone(one.Latency)
 			out = append(out, one)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"choir.example/node/internal/nodetest"
+	"choir.example/privacy/audit"
 )
 
 // ten asks for a prediction of ten rows.
@@ -69,5 +70,30 @@ func TestServings(t *testing.T) {
 	s.Measure(nil)
 	if len(s.Servings()) > 0 {
 		t.Error("it goes on counting after the canary")
+	}
+}
+
+// A poll asks for the servings while another goroutine carries out a recall.
+func TestServingsDuringRecalls(t *testing.T) {
+	s := answeringServer(t)
+	m, version := s.Model("toy")
+	s.Measure(map[string]uint64{"toy": 9})
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for range 2000 {
+			s.Recall(&audit.Order{Action: audit.OrderRecall, Model: "toy", Version: version})
+			s.Swap(m, version, [32]byte{})
+		}
+	}()
+	for {
+		if got := s.Servings(); len(got) > 1 {
+			t.Fatalf("%+v", got)
+		}
+		select {
+		case <-done:
+			return
+		default:
+		}
 	}
 }
