@@ -43,6 +43,7 @@ const (
 	Names                // the header is missing, or has two rows
 	Formulas             // a workbook's formulas were never calculated
 	Spelling             // values may not mean what they were read as
+	Keys                 // equal keys may stand for different rows
 )
 
 // Level says how strong the evidence is.

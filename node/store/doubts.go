@@ -36,7 +36,7 @@ func (s *Store) reviewFile() *doubt.Review {
 	sn := s.Snapshot()
 	defer sn.Close()
 	past, _ := sn.past()
-	return &doubt.Review{Past: past, Strict: sn.Schema() != nil && sn.Schema().Grow}
+	return &doubt.Review{Past: past}
 }
 
 // past returns what the newest imports show of each column, and the number of rows that it read.

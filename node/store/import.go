@@ -111,7 +111,7 @@ func (i Imported) String() string {
 // that are stored, in the same commit. The result says what happened.
 func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, error) {
 	done, err := s.importFile(ctx, r, src)
-	if err == nil && done.Already && src.CSV.AsIs {
+	if err == nil && done.Already && src.CSV.AsIs && src.dry == nil {
 		err = s.confirm(ctx, done.Import.ID)
 	}
 	return done, err
@@ -127,6 +127,7 @@ func (s *Store) importFile(ctx context.Context, r io.Reader, src Source) (Import
 	src.CSV.Review = s.reviewFile()
 	in := newInput(ctx, r, &src, 0)
 	done, err := s.load(ctx, src, func(g *data.Growth, add rowAdder) (data.Skipped, error) {
+		src.CSV.Review.Strict = g.Schema().Grow
 		skipped, err := s.readRows(in, g, add)
 		if err == nil { // the digest covers what follows the last row, too
 			_, err = io.Copy(io.Discard, in)
@@ -319,7 +320,7 @@ func (f *importWriter) commit(
 	old := f.c.base.state.byDigest(digest)
 	switch {
 	case f.keyed != nil:
-		r, err = f.keyed.mergeFile(ctx, &f.file, &done)
+		r, err = f.keyed.mergeFile(ctx, &f.src, &f.file, &done)
 	case old != nil && old.Lost > 0:
 		r, done.Added, err = f.c.refill(ctx, &f.file, old)
 		done.Unchanged, old = f.file.rows-done.Added, nil

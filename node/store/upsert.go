@@ -35,6 +35,7 @@ type upsert struct {
 	histories *forget.Histories
 	index     *keyIndex // nil before match
 	absences  absences
+	moved     movedTimes
 
 	// row returns an arriving row by its number from 0, valid until the next call. It is fast for
 	// rising numbers.
@@ -53,6 +54,7 @@ type upsert struct {
 func (c *change) newUpsert(name string) *upsert {
 	return &upsert{c: c, name: name, keys: data.NewKeys(c.schema), byKey: c.newSorter(),
 		times: forget.TimesOf(c.schema), histories: forget.HistoriesOf(c.schema),
+		moved:     newMovedTimes(c.schema, c.shape),
 		absences:  absences{shape: c.shape, schema: c.schema},
 		returning: c.newSorter(), content: newContent(c.schema, func(*data.Column) bool { return true })}
 }
@@ -230,6 +232,7 @@ func (u *upsert) replace(newKeys bool) error {
 		for ; err == nil && len(all) > 0 && all[0].place == place; all = all[1:] {
 			r := &all[0]
 			u.absences.fill(r.absent, r.row, rows.Row(r.i))
+			u.moved.see(r.n, rows.Row(r.i), r.row)
 			if u.replaced != nil {
 				u.replaced(slices.Clone(rows.Row(r.i)), r.row, rows.Meta[r.i].Hidden != 0)
 			}
