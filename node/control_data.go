@@ -51,6 +51,7 @@ func (o Order) source() store.Source {
 func (n *Node) serveData(mux *http.ServeMux) {
 	for _, at := range []string{" /v1/data/", " /v1/table/"} {
 		mux.HandleFunc("GET"+at+"schema", jsonHandler(n.giveSchema))
+		mux.HandleFunc("GET"+at+"schema-to-share", jsonHandler(n.giveSchemaToShare))
 		mux.HandleFunc("POST"+at+"schema", jsonHandler(n.takeSchema))
 		mux.HandleFunc("GET"+at+"list", jsonHandler(n.listImports))
 		mux.HandleFunc("POST"+at+"delete", jsonHandler(n.deleteImport))
@@ -77,6 +78,14 @@ func (n *Node) giveSchema(r *http.Request) (any, error) {
 		return nil, err
 	}
 	return table.Schema(), nil
+}
+
+func (n *Node) giveSchemaToShare(r *http.Request) (any, error) {
+	table, err := n.tables.Find(tableOf(r))
+	if err != nil {
+		return nil, err
+	}
+	return table.SchemaToShare()
 }
 
 func readSchema(r io.Reader) (*data.Schema, error) {

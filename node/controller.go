@@ -109,8 +109,21 @@ func (c *Controller) Status(ctx context.Context) (*Status, error) {
 
 // Schema returns the schema of the node's data, nil if there is none.
 func (c *Controller) Schema(ctx context.Context) (*data.Schema, error) {
+	return c.schemaAt(ctx, "schema")
+}
+
+// SchemaToShare returns the schema without the rare and personal values that came with rows.
+func (c *Controller) SchemaToShare(ctx context.Context) (*data.Schema, error) {
+	s, err := c.schemaAt(ctx, "schema-to-share")
+	if errors.Is(err, errOlderNode) { // its tables do not grow
+		return c.Schema(ctx)
+	}
+	return s, err
+}
+
+func (c *Controller) schemaAt(ctx context.Context, command string) (*data.Schema, error) {
 	var raw json.RawMessage
-	if err := c.call(ctx, http.MethodGet, c.path("schema"), nil, &raw); err != nil ||
+	if err := c.call(ctx, http.MethodGet, c.path(command), nil, &raw); err != nil ||
 		string(raw) == "null" {
 		return nil, err
 	}

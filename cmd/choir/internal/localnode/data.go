@@ -27,6 +27,7 @@ type Data interface {
 	DropEmpty(ctx context.Context) (store.Table, error)
 	SetSchema(ctx context.Context, s *data.Schema) error
 	Schema(ctx context.Context) (*data.Schema, error)
+	SchemaToShare(ctx context.Context) (*data.Schema, error)
 	List(ctx context.Context) ([]node.Import, error)
 	Delete(ctx context.Context, id string) (node.Import, error)
 	Import(ctx context.Context, file io.Reader, src node.Source) (node.Imported, error)
@@ -125,6 +126,14 @@ func (s stoppedStore) DropEmpty(ctx context.Context) (store.Table, error) {
 func (s stoppedStore) SetSchema(_ context.Context, schema *data.Schema) error {
 	_, err := s.tables.SetSchema(s.name, schema)
 	return err
+}
+
+func (s stoppedStore) SchemaToShare(context.Context) (*data.Schema, error) {
+	table, err := s.tables.Find(s.name)
+	if err != nil {
+		return nil, err
+	}
+	return table.SchemaToShare()
 }
 
 func (s stoppedStore) Schema(context.Context) (*data.Schema, error) {

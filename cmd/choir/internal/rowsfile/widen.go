@@ -56,3 +56,39 @@ func widened(c data.Column, draft *data.Column) data.Column {
 	}
 	return c
 }
+
+// KeepReading returns a schema with which a table goes on reading what it does: with its aliases,
+// and without an open that it has dropped. So a nightly import under the first draft undoes no
+// later change. The store keeps the table's values and columns.
+func KeepReading(held, schema *data.Schema) *data.Schema {
+	kept := *schema
+	kept.Columns = slices.Clone(schema.Columns)
+	named := map[string]bool{} // the fields of which the schema says something
+	for _, name := range schema.Ignore {
+		named[name] = true
+	}
+	for _, c := range schema.Columns {
+		for _, name := range append([]string{c.Name}, c.Aliases...) {
+			named[name] = true
+		}
+	}
+	for i := range kept.Columns {
+		c := &kept.Columns[i]
+		k := slices.IndexFunc(held.Columns, func(old data.Column) bool { return old.Name == c.Name })
+		if k < 0 {
+			continue
+		}
+		c.Open = c.Open && held.Columns[k].Open
+		for _, alias := range held.Columns[k].Aliases {
+			if !named[alias] {
+				c.Aliases = append(slices.Clip(c.Aliases), alias)
+			}
+		}
+	}
+	for _, name := range held.Ignore {
+		if !named[name] {
+			kept.Ignore = append(slices.Clip(kept.Ignore), name)
+		}
+	}
+	return &kept
+}

@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/format"
 	"choir.example/model/data"
 )
 
@@ -20,6 +21,7 @@ type schemaCommand struct {
 	cli.OutputFlag
 	File string `arg:"" optional:"" help:"Set this schema, in YAML or JSON. If its table holds rows, it may only add to the old one." type:"path"`
 	tableFlag
+	All    bool   `help:"Also show the rare and personal values that a table with grow has taken from its rows."`
 	Draft  string `help:"Print a draft schema for this file of rows: CSV, JSON lines, Parquet or .xlsx; or for a folder of Parquet parts or of images. It needs no node." placeholder:"FILE" type:"path"`
 	Format string `help:"Format of the file for --draft: csv or jsonl. Default: detected." enum:"csv,jsonl," default:""`
 
@@ -32,8 +34,9 @@ type schemaCommand struct {
 func (schemaCommand) Help() string {
 	return `--draft reads a file as choir data import does, with the same flags, and prints a schema that its
 rows fit. Comments mark what only you can decide. FILE sets the schema of the table with its
-name, or makes that table. While a table holds rows, a new schema may only add categories, ids, a key
-or an owner, and widen ranges. --table gives the schema another name.
+name, or makes that table. While a table holds rows, a new schema may only add categories, ids,
+optional columns, a key or an owner, and widen ranges. A table with grow keeps what the schema
+lacks. --table gives the schema another name.
 
 Example: choir data schema --draft visits.csv --label bought > visits.yaml`
 }
@@ -68,7 +71,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	_, schema, err := c.schemaOf(ctx, t, h, c.File, false)
+	h, schema, err := c.schemaOf(ctx, t, h, c.File, false)
 	if err != nil {
 		return tableHint(err)
 	}
@@ -76,13 +79,18 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return cli.WithHint(errors.New("the store has no schema yet"),
 			"choir data schema FILE sets one; so does choir data import --schema FILE")
 	}
+	if !c.All {
+		if schema, err = toShare(ctx, t, h, schema); err != nil {
+			return cli.WithHint(err, "--all shows the schema without reading its rows")
+		}
+	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, schema)
 	}
 	fmt.Fprintf(t.Out, "schema %s: a row is a %s; %s is predicted; digest %x\n", schema.Name,
 		schema.Unit, schema.Label, schema.Digest())
 	if schema.Grow {
-		fmt.Fprintln(t.Out, "it grows: values that came with rows may be personal; do not share them unread")
+		fmt.Fprintln(t.Out, "grow: true; the table takes new categories and wider ranges from its rows")
 	}
 	tab := cli.NewTable("COLUMN", "KIND", "VALUES", "REQUIRED")
 	pixels := schema.Image != nil &&
@@ -98,4 +106,31 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 			map[bool]string{true: "yes", false: ""}[col.Required])
 	}
 	return tab.Print(t.Out, "no columns")
+}
+
+// toShare returns a table's schema as it may go into a job, and says what that leaves out.
+func toShare(
+	ctx context.Context, t *cli.Terminal, h localnode.Data, whole *data.Schema,
+) (*data.Schema, error) {
+	shared, err := h.SchemaToShare(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if left := listed(whole) - listed(shared); left > 0 {
+		fmt.Fprintf(t.Err, "note: the table also has %s that came with rows; --all shows them\n",
+			format.Count(left, "rare or personal value"))
+	}
+	if shared.Grow && listed(shared) > 0 {
+		fmt.Fprintln(t.Err, "note: in a job, every value listed here reaches all nodes and "+
+			"coordinators; check that none is personal")
+	}
+	return shared, nil
+}
+
+// listed counts the categories and listed ids of a schema.
+func listed(s *data.Schema) (n int) {
+	for i := range s.Columns {
+		n += len(s.Columns[i].Categories)
+	}
+	return n
 }

@@ -34,7 +34,8 @@ func tableHint(err error) error {
 
 // schemaOf returns the chosen table and its schema, which is nil if the node has none. If path is
 // not empty, it first sets the schema in that file, and the schema's name chooses the table unless
-// --table does. With widen, a schema with another name only adds categories and ranges.
+// --table does. With widen, a schema with another name only adds categories and ranges, and one with
+// the name of a growing table takes nothing away from it.
 func (f tableFlag) schemaOf(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, path string, widen bool,
 ) (localnode.Data, *data.Schema, error) {
@@ -60,16 +61,9 @@ func (f tableFlag) setSchema(
 		return nil, err
 	}
 	name := cmp.Or(f.Table, schema.Name)
-	if widen && hasTable(all, name) && name != schema.Name {
-		held, err := h.Schema(ctx)
-		if err != nil {
+	if widen && hasTable(all, name) {
+		if schema, err = widened(ctx, t, h, all, name, schema); err != nil {
 			return nil, err
-		}
-		if store.SameColumns(held, schema) {
-			fmt.Fprintf(t.Err,
-				"table %s keeps its schema; only new categories and wider ranges of %s are added\n",
-				name, schema.Name)
-			schema = rowsfile.Widen(held, schema)
 		}
 	}
 	if err := h.SetSchema(ctx, schema); errors.Is(err, store.ErrWhichTable) {
@@ -82,6 +76,33 @@ func (f tableFlag) setSchema(
 		return h, err // an older node knows no names
 	}
 	return h.WithTable(name), nil
+}
+
+// widened returns the schema that an import sets for an existing table.
+func widened(
+	ctx context.Context, t *cli.Terminal, h localnode.Data, all []store.Table, name string,
+	schema *data.Schema,
+) (*data.Schema, error) {
+	if len(all) > 1 { // an older node has one table, and knows no names
+		h = h.WithTable(name)
+	}
+	held, err := h.Schema(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case name != schema.Name && store.SameColumns(held, schema):
+		fmt.Fprintf(t.Err,
+			"table %s keeps its schema; only new categories and wider ranges of %s are added\n",
+			name, schema.Name)
+		if held, err = h.SchemaToShare(ctx); err != nil { // what is set counts as read by a person
+			return nil, err
+		}
+		return rowsfile.Widen(held, schema), nil
+	case held.Grow && slices.ContainsFunc(all,
+		func(table store.Table) bool { return table.Name == name && rowsIn(table) > 0 }):
+		return rowsfile.KeepReading(held, schema), nil
+	}
+	return schema, nil
 }
 
 // reportNewTable tells the user if an import has added a table to a node that had others. If the
