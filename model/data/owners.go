@@ -26,6 +26,9 @@ func (f Format) ColumnOf(
 	r io.Reader, name string, s *Schema, how CSV, column string,
 	each func(line int, text string) error,
 ) error {
+	if table := core.ForFiles(s); table != nil {
+		s = table
+	}
 	f, r = f.detected(r)
 	switch f {
 	case FormatCSV:

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
@@ -70,7 +71,7 @@ func objectWriter(w io.Writer, names []string, g *Growth) func(texts []string) e
 
 // Check reads a file of rows as an import would, but keeps none, and grows no schema.
 func (f Format) Check(r io.Reader, name string, s *Schema, how CSV) (Skipped, error) {
-	s = fileSchema(s)
+	s = fileSchema(cmp.Or(core.ForFiles(s), s))
 	how.Growth = NewGrowth(s)
 	return f.Read(r, name, s, how, func(int, Row) error { return nil })
 }

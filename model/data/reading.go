@@ -44,6 +44,9 @@ func (f Format) detected(r io.Reader) (Format, io.Reader) {
 func (f Format) Read(
 	r io.Reader, name string, s *Schema, how CSV, each func(line int, row Row) error,
 ) (_ Skipped, err error) {
+	if table := core.ForFiles(s); table != nil && how.Growth == nil {
+		return f.readForJob(r, name, s, table, how, each)
+	}
 	if how.Growth != nil {
 		s = how.Growth.schema
 	}

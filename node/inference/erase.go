@@ -52,6 +52,7 @@ func (m *recentPredictions) erase(of func(*model.Model) bool) {
 		delete(m.order, id)
 		if r.width > 0 {
 			clear(m.values(&r))
+			clear(m.sentBy(&r))
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -39,6 +40,8 @@ type FeedbackTaken struct {
 	Corrected int `json:"corrected,omitempty"`
 	Expired   int `json:"expired,omitempty"` // rows left out, because they are older than keep
 	Blocked   int `json:"blocked,omitempty"` // rows left out, because their customer was erased
+
+	Grown data.Grown `json:"grown,omitempty"` // what a table with Grow has taken from the rows
 }
 
 // ErrUnknownPrediction says that the server does not remember a prediction.
@@ -72,32 +75,40 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 		return nil, fmt.Errorf("model %s is for schema %s, which does not match this node's data", m.Name,
 			m.Schema.Name)
 	}
-	outcomes, err := f.outcomes(own, examples, p.resent)
+	growth := data.NewGrowth(own)
+	sent, err := newAsSent(growth, p)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.deps.checkKeys(own, outcomes); err != nil {
+	outcomes, err := f.outcomes(sent, examples)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.deps.checkKeys(growth.Schema(), outcomes); err != nil {
 		return nil, err
 	}
 	for i, o := range outcomes {
 		outcomes[i].Undated, outcomes[i].Zoneless = p.resent && p.undated[o.row], p.zoneless
 	}
-	taken, err := s.addOutcomes(table, own, outcomes, f.Replace, now)
+	taken, err := s.addOutcomes(table, own, growth, outcomes, f.Replace, now)
 	if errors.Is(err, store.ErrAnswered) {
 		err = fmt.Errorf("%w; to correct it, send it with replace", err)
 	}
 	if err != nil {
 		return nil, err
 	}
+	own = cmp.Or(taken.Schema, own)
 	s.judge(p, own, outcomes, taken, table.Suspended(own))
 	added := len(slices.Concat(taken.Added...))
 	return &FeedbackTaken{f.PredictionID, m.Name, added, taken.Corrected, taken.Expired,
-		taken.Blocked}, nil
+		taken.Blocked, taken.Grown}, nil
 }
 
-// addOutcomes stores rows of the store's schema, and changes the histories of all models likewise.
+// addOutcomes stores rows of the store's schema as it has grown for them, and changes the histories
+// of all models likewise.
 func (s *Server) addOutcomes(
-	table *store.Store, own *data.Schema, outcomes []outcome, replace bool, now time.Time,
+	table *store.Store, own *data.Schema, growth *data.Growth, outcomes []outcome, replace bool,
+	now time.Time,
 ) (store.Taken, error) {
 	defer s.feederOf(own).write()()
 	var all []store.Outcome
@@ -105,10 +116,10 @@ func (s *Server) addOutcomes(
 		all = append(all, o.Outcome)
 	}
 	models, before := s.models(), table.Revision()
-	taken, err := table.AddOutcomes(all, replace, now)
+	taken, err := table.GrowByOutcomes(growth, all, replace, now)
 	if len(taken.After) > 0 {
 		for _, m := range models {
-			m.histories.stored(table, own, taken, before)
+			m.histories.stored(table, cmp.Or(taken.Schema, own), taken, before)
 		}
 	}
 	return taken, err
@@ -172,7 +183,7 @@ func (s *Server) predicted(f Feedback, id [16]byte, now time.Time) (*prediction,
 	}
 	p = &prediction{model: m.outline, rows: rows, resent: true,
 		undated: undated(m.model.Schema, rows), zoneless: zoneless(m.model.Schema, in, space)}
-	if err := s.readWider(p, m, all, in, odd); err != nil {
+	if err := s.readWider(p, m, all, in, odd, space); err != nil {
 		return nil, err
 	}
 	_, err = m.histories.complete(rows, now, odd)

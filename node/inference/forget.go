@@ -84,6 +84,7 @@ func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 			r.orphans = uint16(min(o.OwnerlessPredictions-before, math.MaxUint16))
 			delete(m.order, r.id)
 			clear(m.values(r))
+			clear(m.sentBy(r))
 		}
 	}
 }

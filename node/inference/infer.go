@@ -176,7 +176,7 @@ func (s *Server) answer(m *release, req *inferRequest) (_ *inferReply, err error
 	}
 	p.rows, p.count = rows, n
 	p.zoneless = rows != nil && zoneless(m.model.Schema, in, space)
-	if err := s.readWider(&p, m, all, in, &odd); err != nil { // the store must not fail a prediction
+	if err := s.readWider(&p, m, all, in, &odd, space); err != nil { // it must not fail a prediction
 		odd.Note(err.Error() + "; feedback will have no key and no owner")
 	}
 	if _, err := io.ReadFull(s.deps.Rand, p.id[copy(p.id[:], m.mark[:]):]); err != nil {

@@ -19,11 +19,12 @@ type outcome struct {
 	labels []any // as they were sent, one for each of Rows
 }
 
-// outcomes gives a prediction's rows their labels. The rows are in the store's schema. resent says
-// that they came with the feedback.
-func (f *Feedback) outcomes(own *data.Schema, rows []data.Row, resent bool) ([]outcome, error) {
+// outcomes gives a prediction's rows their labels. The rows are in the store's schema, which only
+// those with an outcome may grow.
+func (f *Feedback) outcomes(sent *asSent, rows []data.Row) ([]outcome, error) {
+	own := sent.growth.Schema()
 	first, number := 0, max(f.Row, 1) // of the first row with an outcome: index, and place from 1
-	switch alone := resent && len(rows) == 1; {
+	switch alone := sent.p.resent && len(rows) == 1; {
 	case f.Row < 0 || f.Row > maxRows || f.Row > len(rows) && !alone:
 		return nil, fmt.Errorf("row is %d, and the prediction has %d rows, from 1", f.Row, len(rows))
 	case f.Row > 0 && !alone:
@@ -44,7 +45,10 @@ func (f *Feedback) outcomes(own *data.Schema, rows []data.Row, resent bool) ([]o
 		if number+i > 1 {
 			o.ID = fmt.Sprintf("%s/%d", f.PredictionID, number+i)
 		}
-		if err := o.label(own, rows[i], v); err != nil {
+		if err := sent.restore(o.row, rows[i]); err != nil {
+			return nil, err
+		}
+		if err := o.label(sent, rows[i], v); err != nil {
 			return nil, fmt.Errorf("outcome: %w", err)
 		}
 		if all, labels = append(all, o), labels+len(o.labels); labels > maxRows {
@@ -71,7 +75,7 @@ func (f *Feedback) byRow(n int, baskets bool) ([]any, error) {
 }
 
 // label makes the rows of an outcome from a label or a basket.
-func (o *outcome) label(own *data.Schema, row data.Row, v any) error {
+func (o *outcome) label(sent *asSent, row data.Row, v any) error {
 	items, several := v.([]any)
 	switch {
 	case !several:
@@ -82,7 +86,7 @@ func (o *outcome) label(own *data.Schema, row data.Row, v any) error {
 		return fmt.Errorf("a basket of %d items, want 1 to %d", len(items), maxBasket)
 	}
 	for _, item := range items {
-		labelled, err := own.WithLabel(row, item)
+		labelled, err := sent.withLabel(row, item)
 		if err != nil {
 			return err
 		}

@@ -15,6 +15,7 @@ const (
 	recentTime = 24 * time.Hour
 	// bytes for all predictions while some are of large images, unless the server has another limit
 	recentImages = 128 << 20
+	recentSent   = 32 << 20 // bytes for the values that no schema knows
 )
 
 // prediction is one remembered request.
@@ -32,6 +33,7 @@ type prediction struct {
 
 	wider     *data.Schema // nil unless readWider read the inputs again
 	widerRows []data.Row
+	sent      data.Row // see packSent
 }
 
 // recentPredictions remembers the latest predictions in memory; a restart forgets them. Its entries
@@ -47,6 +49,7 @@ type recentPredictions struct {
 	first  uint64       // number of the oldest
 	next   uint64       // number of the next one to come
 	rows   int
+	sent   int64        // values that the predictions have beside their rows
 	models []knownModel // an unused element has no model
 	blocks []*block     // values of rows, oldest first
 	held   int64        // capacity of all blocks, in values
@@ -71,6 +74,7 @@ type remembered struct {
 	block  uint32
 	offset uint32
 	width  int32 // values in a row; 0 if the inputs are unknown
+	sent   int32 // further values behind its rows
 
 	zoneless bool   // as in prediction
 	orphans  uint16 // rows without an owner that went with an erased owner's; see search
@@ -95,8 +99,13 @@ func (m *recentPredictions) remember(p *prediction) {
 	r := remembered{id: p.id, at: p.at.UnixNano(), model: m.known(p), count: int32(p.count),
 		zoneless: p.zoneless}
 	if len(p.rows) > 0 {
-		r.width = int32(len(p.rows[0]))
-		r.block, r.offset = m.keep(append(slices.Clip(p.rows), p.widerRows...))
+		rows := append(slices.Clip(p.rows), p.widerRows...)
+		if p.sent != nil {
+			rows = append(rows, p.sent)
+		}
+		r.width, r.sent = int32(len(p.rows[0])), int32(len(p.sent))
+		r.block, r.offset = m.keep(rows)
+		m.sent += int64(r.sent)
 	}
 	if m.next-m.first == uint64(len(m.ring)) {
 		m.grow()
@@ -187,7 +196,7 @@ func (m *recentPredictions) fit() bool {
 	if room == 0 && slices.ContainsFunc(m.models, knownModel.hasImageColumn) {
 		room = recentImages
 	}
-	return room == 0 || n <= 1 || n*entry+8*(m.held-blockValues) <= room
+	return n <= 1 || 8*m.sent <= recentSent && (room == 0 || n*entry+8*(m.held-blockValues) <= room)
 }
 
 func (k knownModel) hasImageColumn() bool {
@@ -201,7 +210,7 @@ func (k knownModel) hasImageColumn() bool {
 // drop forgets one prediction.
 func (m *recentPredictions) drop(r *remembered) {
 	delete(m.order, r.id)
-	m.rows -= int(r.count)
+	m.rows, m.sent = m.rows-int(r.count), m.sent-int64(r.sent)
 	if k := &m.models[r.model]; k.live == 1 {
 		*k = knownModel{}
 	} else {
@@ -233,6 +242,7 @@ func (m *recentPredictions) find(id [16]byte, now time.Time) *prediction {
 		return p
 	}
 	values := data.Row(slices.Clone(m.values(&r))) // the block may be reused
+	p.sent = slices.Clone(m.sentBy(&r))
 	own := p.count * int(r.width)
 	p.rows = slices.Collect(slices.Chunk(values[:own], int(r.width)))
 	if p.wider = m.models[r.model].wider; p.wider != nil {
@@ -241,11 +251,16 @@ func (m *recentPredictions) find(id [16]byte, now time.Time) *prediction {
 	return p
 }
 
-// values returns all values of a prediction with known inputs. The caller holds m.mu.
+// values returns the rows of a prediction with known inputs. The caller holds m.mu.
 func (m *recentPredictions) values(r *remembered) []float64 {
 	n := int(r.count) * int(r.width)
 	if wider := m.models[r.model].wider; wider != nil {
 		n += int(r.count) * wider.Values()
 	}
 	return m.blocks[r.block-m.gone].values[r.offset:][:n]
+}
+
+// sentBy returns the values that follow those rows. The caller holds m.mu.
+func (m *recentPredictions) sentBy(r *remembered) []float64 {
+	return m.blocks[r.block-m.gone].values[int(r.offset)+len(m.values(r)):][:r.sent]
 }

@@ -10,11 +10,12 @@ import (
 )
 
 // A release replaces values that it does not know. The store's schema may have grown to know them,
-// and may have a key and an owner that the release lacks. Feedback must store all these as an
-// import would. So such inputs are read twice.
+// and may have a key, an owner and other columns that the release lacks. Feedback must store all
+// these as an import would. So such inputs are read twice. For values that neither knows, see
+// sent.go.
 
 // widerSchema caches a release's schema with the columns that have grown in the store, followed by
-// the store's further keys and owners.
+// the store's further columns.
 type widerSchema struct {
 	once  sync.Once
 	known map[string]bool // the release's columns
@@ -39,7 +40,7 @@ func (w *widerSchema) of(release, own *data.Schema) *data.Schema {
 	for _, c := range own.Columns {
 		i := slices.IndexFunc(release.Columns, func(old data.Column) bool { return old.Name == c.Name })
 		if i < 0 {
-			if c.Kind == data.Key || c.Owner {
+			if c.Kind == data.Key || c.Owner || c.By == "" && own.Image == nil {
 				c.Required = false
 				wider.Columns, w.wider = append(wider.Columns, c), &wider
 			}
@@ -47,7 +48,7 @@ func (w *widerSchema) of(release, own *data.Schema) *data.Schema {
 		}
 		old := &release.Columns[i]
 		c.Key = old.Key
-		if c.Covers(old) && !old.Covers(&c) {
+		if (c.Covers(old) || c.Owner && own.Grow) && !old.Covers(&c) {
 			wider.Columns[i], w.wider = c, &wider
 		}
 	}
@@ -67,13 +68,15 @@ func (s *Server) widerOf(m *release) *data.Schema {
 func (s *Server) furtherInputs(m *release) (names []string) {
 	if wider := s.widerOf(m); wider != nil {
 		for _, c := range wider.Columns[len(m.model.Schema.Columns):] {
-			names = append(names, c.Name)
+			if c.Key || c.Owner {
+				names = append(names, c.Name)
+			}
 		}
 	}
 	return names
 }
 
-// forRelease returns the inputs without the table's keys and owners that the release lacks.
+// forRelease returns the inputs without the table's columns that the release lacks.
 func (s *Server) forRelease(m *release, in inputs) inputs {
 	m.wider.once.Do(func() {
 		m.wider.known = map[string]bool{}
@@ -99,25 +102,34 @@ func (s *Server) forRelease(m *release, in inputs) inputs {
 }
 
 // readWider reads all inputs of a prediction again, if the release has read only some, or if the
-// store may know values that were replaced. It returns an error for a bad key or owner.
+// store may know values that were replaced. space has what the release has read. It returns an
+// error for a bad value of a further column.
 func (s *Server) readWider(
-	p *prediction, m *release, all, read inputs, odd *predictor.Warnings,
-) error {
-	further := len(all.tensors) > len(read.tensors)
-	if p.rows == nil || odd.Empty() && !further {
+	p *prediction, m *release, all, read inputs, odd *predictor.Warnings, space *scratch,
+) (err error) {
+	table, _ := s.deps.table(m.model.Schema) // feedback reports the error
+	if p.rows == nil || table == nil || table.Schema() == nil {
 		return nil
 	}
-	schema := s.widerOf(m)
-	if schema == nil {
-		return nil
+	own, further := table.Schema(), len(all.tensors) > len(read.tensors)
+	schema, rows := m.model.Schema, p.rows
+	if wider := m.wider.of(schema, own); wider != nil &&
+		(further || !odd.Empty() || hasPart(wider.Columns[len(schema.Columns):])) {
+		again, warned := new(scratch), new(predictor.Warnings)
+		if p.widerRows, err = readRows(wider, all, warned.Add, again); err == nil {
+			p.wider, schema, rows, read, odd, space = wider, wider, p.widerRows, all, warned, again
+		} else if !further {
+			err = nil // without these rows, feedback uses the first ones
+		}
 	}
-	rows, err := readRows(schema, all, new(predictor.Warnings).Add, new(scratch))
-	if err == nil {
-		p.wider, p.widerRows = schema, rows
-	} else if further {
-		return err
+	if own.Grow {
+		p.sent = packSent(replacedValues(schema, read, space.columns, rows, !odd.Empty()))
 	}
-	return nil // without these rows, feedback uses the first ones
+	return err
+}
+
+func hasPart(columns []data.Column) bool {
+	return slices.ContainsFunc(columns, func(c data.Column) bool { return c.Part != "" })
 }
 
 // rowsForStore converts a prediction's rows to the store's schema; nil if that is unrelated.

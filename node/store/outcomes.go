@@ -31,6 +31,9 @@ type Taken struct {
 	Before, After []data.Row
 	// rows that were left out: older than Keep allows, or of an erased owner
 	Expired, Blocked int
+
+	Grown  data.Grown   // what the table has taken from the rows
+	Schema *data.Schema // of the rows above; nil unless they needed a growth
 }
 
 // AddOutcomes stores outcomes as training rows of the import FeedbackID, all of them or none. It
@@ -41,16 +44,29 @@ type Taken struct {
 // contradicts an earlier one. With replace, each outcome takes the place of the earlier one. If
 // another row of the table has an outcome's key, its label counts as the earlier outcome.
 func (s *Store) AddOutcomes(outcomes []Outcome, replace bool, at time.Time) (Taken, error) {
+	return s.GrowByOutcomes(nil, outcomes, replace, at)
+}
+
+// GrowByOutcomes is AddOutcomes for rows of a growth of the table's schema, which may be nil. The
+// table grows only if rows are stored, and not by those that are expired or blocked.
+func (s *Store) GrowByOutcomes(
+	g *data.Growth, outcomes []Outcome, replace bool, at time.Time,
+) (Taken, error) {
 	c, err := s.edit(context.Background())
 	if err != nil {
 		return Taken{}, err
 	}
 	defer c.abort()
-	plan := &feedbackPlan{schema: c.schema, keys: c.newFeedbackKeys()}
-	defer plan.keys.close()
-	err = c.planOutcomes(plan, outcomes, replace)
+	plan := &feedbackPlan{}
+	if outcomes, err = c.admitOutcomes(g, outcomes, &plan.Taken); err == nil {
+		plan.schema, plan.keys = c.schema, c.newFeedbackKeys()
+		defer plan.keys.close()
+		err = c.planOutcomes(plan, outcomes, replace)
+	}
 	if err == nil && len(plan.writes)+plan.Corrected > 0 {
 		err = c.carryOut(plan, s.forgetting.arrival(at))
+	} else {
+		plan.Grown = nil
 	}
 	if err != nil {
 		return Taken{}, fmt.Errorf("add feedback to %s: %w", s.path, err)
@@ -84,20 +100,45 @@ func itemKey(id string, i int) digest {
 	return answerKey(id)
 }
 
-func (c *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace bool) error {
-	if plan.schema == nil {
-		return fmt.Errorf("%w; set one first", ErrNoSchema)
+// admitOutcomes returns copies of the outcomes in the table's schema, which it grows for them. One
+// that the gate refuses has no rows.
+func (c *change) admitOutcomes(g *data.Growth, outcomes []Outcome, t *Taken) (_ []Outcome, err error) {
+	if c.schema == nil {
+		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)
 	}
+	grows := g != nil && g.Changed()
+	if grows {
+		c.schema = g.Schema()
+	}
+	gate, seen := c.gate(), map[string]bool{}
+	outcomes = slices.Clone(outcomes)
+	var rows []data.Row
+	for i := range outcomes {
+		o := &outcomes[i]
+		if err := o.check(c.schema, seen); err != nil {
+			return nil, err
+		}
+		if !o.admit(gate) {
+			o.Rows = nil
+		}
+		rows = append(rows, o.Rows...)
+	}
+	t.Expired, t.Blocked = gate.Expired, gate.Blocked
+	if grows {
+		t.Grown, err = c.grow(g, rows)
+		t.Schema = c.schema
+	} else if g != nil {
+		t.Grown = g.Grown() // values that count as unknown
+	}
+	return outcomes, err
+}
+
+func (c *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace bool) error {
 	if err := c.s.mendAnswers(); err != nil {
 		return err
 	}
-	gate := c.gate()
-	seen := map[string]bool{}
 	for _, o := range outcomes {
-		if err := o.check(plan.schema, seen); err != nil {
-			return err
-		}
-		if !o.admit(gate) {
+		if o.Rows == nil {
 			plan.Added = append(plan.Added, nil)
 			continue
 		}
@@ -112,7 +153,6 @@ func (c *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace bo
 			return err
 		}
 	}
-	plan.Expired, plan.Blocked = gate.Expired, gate.Blocked
 	return onlyIf(!replace && len(plan.writes)+plan.Expired+plan.Blocked == 0, ErrAnswered)
 }
 

@@ -70,6 +70,9 @@ func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if taken.Blocked > 0 {
 		did += fmt.Sprintf(", %d of erased customers blocked", taken.Blocked)
 	}
+	if taken.Grown != nil {
+		did += "; " + taken.Grown.String()
+	}
 	_, err = fmt.Fprintf(t.Out, "prediction %s of model %s: %s\n", taken.PredictionID, taken.Model,
 		did)
 	return err

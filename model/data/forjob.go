@@ -1,0 +1,55 @@
+package data
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	core "choir.example/model/internal/data"
+)
+
+// readForJob reads a file as a table would, and passes on its rows as a job gets them from that
+// table. The job's schema does not grow.
+func (f Format) readForJob(
+	r io.Reader, name string, job, table *Schema, how CSV, each func(line int, row Row) error,
+) (Skipped, error) {
+	if !table.Grow {
+		return f.Read(r, name, table, how, each)
+	}
+	how.Growth = NewGrowth(table)
+	terms, left := core.Confining(job), 0
+	skipped, err := f.Read(r, name, table, how, func(line int, row Row) error {
+		confined := make(Row, len(row))
+		if !terms.Into(confined, row) && !how.Unlabelled { // a prediction answers all rows
+			left++
+			return nil
+		}
+		return each(line, confined)
+	})
+	if beyond := beyondSchema(how.Growth.Grown(), left); err == nil && beyond != "" {
+		skipped.Warnings = append(skipped.Warnings, name+": "+beyond)
+	}
+	return skipped, err
+}
+
+// beyondSchema says what has become of the values that a job's schema lacks; empty if none.
+func beyondSchema(grown Grown, left int) (text string) {
+	var columns []string
+	for _, c := range grown {
+		if c.Added > 0 || c.Range != nil {
+			columns = append(columns, c.Column)
+		}
+	}
+	if columns == nil {
+		return ""
+	}
+	text = fmt.Sprintf("the schema lacks values of %.200s; new words count as missing, and numbers "+
+		"as the end of their range", strings.Join(columns, ", "))
+	switch left {
+	case 0:
+		return text
+	case 1:
+		return text + "; 1 row is left out for its label or a required value"
+	}
+	return fmt.Sprintf("%s; %d rows are left out for their label or a required value", text, left)
+}

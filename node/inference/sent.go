@@ -1,0 +1,212 @@
+package inference
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"choir.example/model/data"
+)
+
+// A table with Grow takes values that no schema knows yet, and that no row can hold. A prediction
+// keeps them as they were sent. Only its feedback, which needs the token, grows the table.
+
+// sentValue is an input that a row does not have as it was sent.
+type sentValue struct {
+	Row    int    `json:"r"`
+	Column string `json:"c"`
+	Value  any    `json:"v"` // as JSON has it
+}
+
+// longestSent is the number of bytes up to which a text is kept. No table lists a longer word.
+const longestSent = 256
+
+// replacedValues returns the inputs that rows of a schema have lost: unknown words and ids, and
+// numbers beyond a range. columns are the values of the inputs. odd says that reading them has
+// warned, as it does of all but an open category.
+func replacedValues(
+	s *data.Schema, in inputs, columns []data.Values, rows []data.Row, odd bool,
+) (sent []sentValue) {
+	for k := range s.Columns {
+		c := &s.Columns[k]
+		if !odd && !c.Open || c.Of != "" || c.Name == s.Label {
+			continue
+		}
+		i := slices.IndexFunc(in.tensors, func(t Tensor) bool { return t.Name == c.Name })
+		if i < 0 {
+			continue
+		}
+		at, _ := s.Place(c.Name)
+		for n, row := range rows {
+			if !mayBeReplaced(c, row[at]) {
+				continue
+			}
+			if v := valueAt(&columns[i], n, c.Kind == data.Sequence); v != nil && v != row[at] {
+				sent = append(sent, sentValue{n, c.Name, v})
+			}
+		}
+	}
+	return sent
+}
+
+// mayBeReplaced reports whether a column's first value in a row may stand for another one.
+func mayBeReplaced(c *data.Column, x float64) bool {
+	switch c.Kind {
+	case data.Numeric:
+		return x == c.Min || x == c.Max
+	case data.Category, data.ID:
+		return math.IsNaN(x)
+	}
+	return c.Kind == data.Sequence
+}
+
+// valueAt returns value n of an input; nil if it is missing, or no table could take it.
+func valueAt(v *data.Values, n int, list bool) (value any) {
+	switch {
+	case v.Mixed != nil:
+		value = v.Mixed[n]
+	case v.Texts != nil:
+		value = v.Texts[n]
+	case v.Numbers != nil && !math.IsNaN(v.Numbers[n]) && !math.IsInf(v.Numbers[n], 0):
+		value = v.Numbers[n]
+	}
+	text, is := value.(string)
+	if !is {
+		return value
+	}
+	text = strings.TrimSpace(text)
+	if text == "" || len(text) > longestSent && !list || !utf8.ValidString(text) {
+		return nil
+	}
+	return text
+}
+
+// packSent returns values as numbers, in which remembered predictions keep them beside their rows.
+func packSent(sent []sentValue) (packed data.Row) {
+	if sent == nil {
+		return nil
+	}
+	b, err := json.Marshal(sent)
+	if err != nil { // no request has such a value
+		return nil
+	}
+	b = append(b, "       "...) // fills the last number
+	for ; len(b) >= 8; b = b[8:] {
+		packed = append(packed, math.Float64frombits(binary.LittleEndian.Uint64(b)))
+	}
+	return packed
+}
+
+// unpackSent reads what packSent wrote.
+func unpackSent(packed data.Row) (sent []sentValue, err error) {
+	if len(packed) == 0 {
+		return nil, nil
+	}
+	var b []byte
+	for _, x := range packed {
+		b = binary.LittleEndian.AppendUint64(b, math.Float64bits(x))
+	}
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.UseNumber()
+	return sent, d.Decode(&sent)
+}
+
+// asSent gives the rows of a prediction, converted to a growing table's schema, the values that
+// they have lost on the way.
+type asSent struct {
+	growth *data.Growth
+	p      *prediction
+	byRow  map[int][]sentValue
+}
+
+func newAsSent(g *data.Growth, p *prediction) (*asSent, error) {
+	sent, err := unpackSent(p.sent)
+	if err != nil {
+		return nil, fmt.Errorf("read the remembered inputs: %w", err)
+	}
+	a := &asSent{growth: g, p: p, byRow: map[int][]sentValue{}}
+	for _, v := range sent {
+		a.byRow[v.Row] = append(a.byRow[v.Row], v)
+	}
+	return a, nil
+}
+
+// restore edits row n. The table has no use for a column that it lacks.
+func (a *asSent) restore(n int, row data.Row) error {
+	own := a.growth.Schema()
+	if !own.Grow {
+		return nil
+	}
+	for _, v := range slices.Concat(a.onlyInRelease(n, row), a.byRow[n]) {
+		if !hasColumn(own, v.Column) {
+			continue
+		}
+		if err := a.growth.Set(row, v.Column, v.Value); err != nil {
+			return fmt.Errorf("row %d: input %s: %w", n+1, v.Column, err)
+		}
+	}
+	return nil
+}
+
+// onlyInRelease returns the values of row n that the release knows, and the table does not yet.
+func (a *asSent) onlyInRelease(n int, row data.Row) (lost []sentValue) {
+	release, own := a.p.model.Schema, a.growth.Schema()
+	end := 0
+	for k := range release.Columns {
+		c, one := &release.Columns[k], data.Schema{Columns: release.Columns[k : k+1]}
+		values := a.p.rows[n][end:][:one.Values()]
+		end += len(values)
+		if c.Of != "" || c.Name == release.Label || math.IsNaN(values[0]) || release.Image != nil {
+			continue
+		}
+		switch from, to := own.Place(c.Name); {
+		case from == to:
+		case c.Kind == data.Sequence:
+			lost = append(lost, sentValue{n, c.Name, idsIn(values)})
+		case !math.IsNaN(row[from]):
+		case c.Kind == data.Category:
+			lost = append(lost, sentValue{n, c.Name, c.Categories[int(values[0])]})
+		case len(c.Categories) > 0:
+			lost = append(lost, sentValue{n, c.Name, c.Categories[int(values[0])-1]})
+		default:
+			lost = append(lost, sentValue{n, c.Name, values[0]})
+		}
+	}
+	return lost
+}
+
+// idsIn returns a sequence as JSON has it.
+func idsIn(values []float64) any {
+	var ids []any
+	for _, id := range values {
+		if id != 0 {
+			ids = append(ids, id)
+		}
+	}
+	if ids == nil {
+		return nil
+	}
+	return ids
+}
+
+// withLabel is Schema.WithLabel for a table that may take a new class, or a wider range.
+func (a *asSent) withLabel(row data.Row, v any) (data.Row, error) {
+	own := a.growth.Schema()
+	labelled, err := own.WithLabel(row, v)
+	if err == nil || !own.Grow || v == nil {
+		return labelled, err
+	}
+	labelled = slices.Clone(row)
+	if err := a.growth.Set(labelled, own.Label, v); err != nil {
+		return nil, fmt.Errorf("label %s: %w", own.Label, err)
+	}
+	if err := own.Check(labelled); err != nil {
+		return nil, fmt.Errorf("the row cannot be an example: %w", err)
+	}
+	return labelled, nil
+}

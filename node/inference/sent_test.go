@@ -1,0 +1,151 @@
+package inference
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/model/data"
+	"choir.example/node/internal/nodetest"
+	"choir.example/node/store"
+
+	"google.golang.org/grpc/credentials/insecure"
+)
+
+// growTable gives the server's table the toy schema with Grow, after an edit that may be nil.
+func growTable(t *testing.T, s *Server, edit func(*data.Schema)) {
+	t.Helper()
+	schema := nodetest.Schema(t)
+	schema.Grow = true
+	if edit != nil {
+		edit(schema)
+	}
+	if err := s.deps.Store.SetSchema(schema); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// stored returns the table's colours and rows.
+func stored(s *Server) string {
+	rows, err := s.deps.Store.Rows(store.Train)
+	return fmt.Sprint(s.deps.Store.Schema().Columns[2].Categories, rows, err)
+}
+
+func TestFeedbackGrowsTheTableByItsValuesAsSent(t *testing.T) {
+	request := strings.NewReplacer("[30,", "[140,", `"red"`, `" Pink"`, `"id":"mine",`, "").
+		Replace(nodetest.Request)
+	coupon := strings.Replace(request, `"inputs":[`,
+		`"inputs":[{"name":"coupon","datatype":"FP32","shape":[2],"data":[70,2]},`, 1)
+	for name, c := range map[string]struct {
+		table         func(*data.Schema)
+		open          bool // the release's colour
+		request, want string
+	}{
+		"the release's schema": {nil, false, request,
+			"[red green blue Pink] [[140 100.5 3 1 1] [NaN 20 2 0 0]] <nil>"},
+		"an open release": {nil, true, strings.Replace(request, "140", "30", 1),
+			"[red green blue Pink] [[30 100.5 3 1 1] [NaN 20 2 0 0]] <nil>"},
+		"another draft": {func(s *data.Schema) {
+			s.Columns[1].Max, s.Columns[2].Categories = 50, []string{"pink"}
+		}, false, request, "[pink blue] [[140 100.5 0 1 1] [NaN 20 1 0 0]] <nil>"},
+		"a further column": {func(s *data.Schema) {
+			s.Columns = append(s.Columns, data.Column{Name: "coupon", Kind: data.Numeric, Max: 10})
+		}, false, coupon, "[red green blue Pink] [[140 100.5 3 1 1 70] [NaN 20 2 0 0 2]] <nil>"},
+	} {
+		for _, remembered := range []bool{true, false} {
+			s := answeringServer(t)
+			s.models()["toy"].model.Schema.Columns[2].Open = c.open
+			growTable(t, s, c.table)
+			before := s.deps.Store.Schema()
+			id, rest := otherID, ","+c.request[1:]
+			if remembered {
+				id, rest = predictionOf(t, s, c.request), "}"
+			}
+			body := fmt.Sprintf(`{"prediction_id":%q,"outcome":[true,false]%s`, id, rest)
+			if ask(s.handler(), "POST", feedbackPath, body, nil); s.deps.Store.Schema() != before {
+				t.Errorf("%s: the table grew without the token", name)
+			}
+			w := ask(s.handler(), "POST", feedbackPath, body, s.token.show)
+			if got := stored(s); got != c.want || !strings.Contains(w.Body.String(), `"grown":[`) {
+				t.Errorf("%s, remembered %v: %s stored %s, want %s", name, remembered, w.Body, got, c.want)
+			}
+			_, err := s.DeleteImport(store.FeedbackID)
+			if remembered && (err != nil || slices.ContainsFunc(s.recent.blocks[0].values,
+				func(x float64) bool { return x != 0 })) {
+				t.Errorf("%s: after the deletion the server remembers inputs, %v", name, err)
+			}
+		}
+	}
+}
+
+func TestOnlyStoredFeedbackGrowsTheTable(t *testing.T) {
+	s := answeringServer(t)
+	growTable(t, s, nil)
+	request := strings.NewReplacer("red", "pink", "blue", "teal").Replace(nodetest.Request)
+	f := Feedback{PredictionID: predictionOf(t, s, request), Outcome: []any{"perhaps", true}}
+	if _, err := s.addFeedback(f); err == nil {
+		t.Error("a bad outcome was taken")
+	}
+	f.Outcome = []any{nil, true}
+	if _, err := s.addFeedback(f); err != nil || stored(s) != "[red green blue teal] [[NaN 20 3 0 1]] <nil>" {
+		t.Errorf("stored %s, %v", stored(s), err)
+	}
+}
+
+func TestFeedbackGrowsTheLabel(t *testing.T) {
+	s := shopServer(t)
+	own := *s.models()["toy"].model.Schema
+	own.Grow = true
+	importText(t, s, &own, "customer,order,item\n7,1,b\n")
+	for _, item := range []string{"new", "New"} { // classes are never folded
+		if err := buy(s, item); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := fmt.Sprint(s.deps.Store.Schema().LabelColumn().Categories); got != "[a b c d e new New]" {
+		t.Errorf("the catalogue is %s", got)
+	}
+	wantItems(t, s, askCustomer+"}", `"c"`)
+
+	income := nodetest.Schema(t)
+	income.Label, income.Grow = "income", true
+	sent := &asSent{growth: data.NewGrowth(income)}
+	if row, err := sent.withLabel(data.Row{1, 1, 0, 0, 0}, 3e6); err != nil || row[1] != 3e6 {
+		t.Errorf("a label beyond the range: %v, %v", row, err)
+	}
+}
+
+func TestPredictionOverGRPCKeepsItsValues(t *testing.T) {
+	cfg := Config{Dir: t.TempDir()}
+	cfg.HTTP, cfg.GRPC = "127.0.0.1:0", "127.0.0.1:0"
+	s, c := startGRPC(t, cfg, insecure.NewCredentials())
+	s.deps.Store = answeringServer(t).deps.Store
+	s.Swap(nodetest.Model(t, "toy", 1), 1, [32]byte{})
+	growTable(t, s, nil)
+	var reply struct {
+		Parameters map[string]struct{ StringParam string }
+	}
+	err := c.ask(t.Context(), t, "ModelInfer", `{"modelName":"toy","inputs":[
+		{"name":"income","datatype":"FP64","shape":[1],"contents":{"fp64Contents":[-5]}},
+		{"name":"colour","datatype":"BYTES","shape":[1],"contents":{"bytesContents":["cGluaw=="]}}]}`,
+		&reply)
+	if err == nil {
+		_, err = s.addFeedback(Feedback{PredictionID: reply.Parameters["prediction_id"].StringParam,
+			Outcome: true})
+	}
+	if err != nil || stored(s) != "[red green blue pink] [[NaN -5 3 NaN 1]] <nil>" {
+		t.Errorf("stored %s, %v", stored(s), err)
+	}
+}
+
+func TestValuesAsSentHaveBoundedMemory(t *testing.T) {
+	m, p := newRecentPredictions(), prediction{rows: []data.Row{{1}}, count: 1}
+	p.model, p.sent = nodetest.Model(t, "toy", 1), make(data.Row, recentSent/8/4)
+	for p.id[0] = range 6 {
+		m.remember(&p)
+	}
+	if len(m.order) != 4 {
+		t.Errorf("%d predictions are remembered, want 4", len(m.order))
+	}
+}

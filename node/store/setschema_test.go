@@ -1,0 +1,186 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/model/data"
+	"choir.example/node/internal/nodetest"
+)
+
+// firstDraft returns the schema of a growing shop, after some edits of its text.
+func firstDraft(t *testing.T, edits ...string) *data.Schema {
+	t.Helper()
+	return nodetest.ParseSchema(t, strings.NewReplacer(edits...).Replace(
+		`{"name":"shop","unit":"row","label":"y","grow":true,"ignore":["who"],"columns":[`+
+			`{"name":"n","kind":"numeric","max":1000},`+
+			`{"name":"pay","kind":"category","categories":["card","cash"]},`+
+			`{"name":"y","kind":"boolean"}]}`))
+}
+
+// Edits of firstDraft.
+var (
+	withCoupon = []string{`{"name":"pay"`, `{"name":"coupon","kind":"boolean"},{"name":"pay"`}
+	withOwner  = []string{`"ignore":["who"],"columns":[`,
+		`"columns":[{"name":"who","kind":"id",` + hashedOwner + `},`}
+	strict = []string{`"grow":true,`, ""}
+)
+
+func (f *forgetful) shop(schema *data.Schema, text string) (*Store, Imported) {
+	f.t.Helper()
+	s, err := f.SetSchema("", schema)
+	f.ok(err)
+	got, err := s.Import(f.t.Context(), strings.NewReader(text), Source{Name: "day.csv", Part: Train})
+	f.ok(err)
+	return s, got
+}
+
+func wantRowsAs(t *testing.T, s *Store, job *data.Schema, want string) {
+	t.Helper()
+	if rows, err := s.RowsAs(job.WithoutKeys(), Train); err != nil || fmt.Sprint(rows) != want {
+		t.Errorf("the job reads %v, %v; want %s", rows, err, want)
+	}
+}
+
+func TestFirstDraftNeverShrinksItsTable(t *testing.T) {
+	f := newForgetful(t)
+	f.shop(firstDraft(t), "n,pay,y\n5000,Voucher,1\n")
+	later := firstDraft(t, slices.Concat(withCoupon, withOwner)...)
+	s, _ := f.shop(later, "who,n,coupon,pay,y\nann,-3,1,cash,0\n")
+	grown, revision := string(s.Schema().Encode()), s.Revision()
+	f.ok(s.SetSchema(firstDraft(t, `["who"]`, `[]`)))
+	f.ok(s.SetSchema(firstDraft(t)))
+	if got := string(s.Schema().Encode()); got != grown || s.Revision() != revision {
+		t.Errorf("the table had\n%s\nand has\n%s", grown, got)
+	}
+	for range 2 { // also once the table is strict
+		f.ok(s.SetSchema(firstDraft(t, strict...)))
+	}
+	if got := string(s.Schema().Encode()); got != strings.Replace(grown, `,"grow":true`, "", 1) {
+		t.Errorf("without grow the table has %s", got)
+	}
+	nodetest.WantError(t, s.SetSchema(firstDraft(t, `"pay"`, `"payment"`)), "column pay is missing")
+	nodetest.WantError(t, s.SetSchema(firstDraft(t, `"numeric"`, `"id","min":1`)), "column n is id")
+}
+
+func TestJobsSchemaDecidesWhatAGrownRowMeans(t *testing.T) {
+	job := firstDraft(t, `["card","cash"]`, `["gift card","Gift Card","cash"]`, "1000", "100")
+	for _, first := range []string{"Gift Card", "gift card", "GIFT  CARD"} { // the table keeps it
+		s, _ := newForgetful(t).shop(firstDraft(t),
+			"n,pay,y\n5000,"+first+",1\n-1,Gift Card,0\n,card,0\n7,Cash,1\n")
+		wantRowsAs(t, s, job, "[[100 0 1] [0 0 0] [NaN NaN 0] [7 2 1]]")
+	}
+}
+
+func TestWhichJobsAGrowingTableFits(t *testing.T) {
+	own := firstDraft(t)
+	const pay = `,{"name":"pay","kind":"category","categories":["card","cash"]}`
+	for _, c := range []struct {
+		want  string
+		edits []string
+	}{
+		{"", []string{`["card","cash"]`, `["bill","card"],"open":true`, "1000", `9e9,"longTail":true`}},
+		{"", []string{pay, "", `"boolean"}`, `"boolean"}` + pay}},
+		{"", []string{pay, ""}},
+		{"", withCoupon},
+		{"", []string{`"pay"`, `"payment"`, `["who"]`, `["pay"]`}},
+		{"column payment is missing, and the job does not know column pay", []string{`"pay"`, `"payment"`}},
+		{"column who is missing", withOwner},
+		{"column x is missing", []string{pay, pay + `,{"name":"x","kind":"boolean","required":true}`}},
+		{"column n is numeric, the job wants id", []string{`"numeric"`, `"id","min":1`}},
+		{"the label is y, the job wants n", []string{`"label":"y"`, `"label":"n"`}},
+	} {
+		got := Misfit(own, firstDraft(t, c.edits...).WithoutKeys())
+		if !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%q: got %q, want %q", c.edits, got, c.want)
+		}
+	}
+	if got := Misfit(firstDraft(t, strict...), firstDraft(t, "1000", "2000")); got == "" {
+		t.Error("a strict table fits a wider job")
+	}
+}
+
+func TestTableGainsAnOptionalColumn(t *testing.T) {
+	day := func(header, more string) string {
+		text := header + "\n"
+		for n := range 200 {
+			text += fmt.Sprintf("u%d,%d,card,1%s\n", n, n, more)
+		}
+		return text
+	}
+	withKey := []string{`"max":1000`, `"max":1000,"key":true`}
+	for name, c := range map[string]struct {
+		before, after []string
+		rows          int
+	}{
+		"keyless":       {nil, nil, 400},
+		"keyed":         {withKey, withKey, 200},
+		"with a key":    {nil, withKey, 200},
+		"with an owner": {nil, withOwner, 200},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f, older := newForgetful(t), firstDraft(t, slices.Concat(strict, c.before)...)
+			s, _ := f.shop(older, day("who,n,pay,y", ""))
+			newer := firstDraft(t, slices.Concat(strict, c.after, withCoupon)...)
+			f.ok(s.SetSchema(newer))
+
+			lock, unlock := nodetest.LockPair(t) // a restore forgets the shapes of blocks
+			var saved bytes.Buffer
+			f.ok(s.Backup(t.Context(), &saved, lock, nil))
+			f = newForgetful(t)
+			_, err := f.Main().Restore(t.Context(), &saved, unlock, 0, nil)
+			f.ok(err)
+			job := firstDraft(t, withCoupon...).WithoutKeys()
+			if rows, err := f.Main().RowsAs(job, Train); err != nil || fmt.Sprint(rows[3]) != "[3 NaN 0 1]" {
+				t.Fatalf("a new job reads %.60s, %v", fmt.Sprint(rows), err)
+			}
+
+			s, got := f.shop(newer, day("who,n,pay,y,coupon", ",1"))
+			rows, err := s.RowsAs(older.WithoutKeys(), Train)
+			if err != nil || len(rows) != c.rows || fmt.Sprint(rows[3]) != "[3 0 1]" ||
+				(got.Overlap != "") != (c.rows == 400) {
+				t.Errorf("%s; an older job reads %d rows, %v", got, len(rows), err)
+			}
+		})
+	}
+}
+
+func TestGainedColumnIsShownAndErased(t *testing.T) {
+	f := newForgetful(t)
+	f.shop(firstDraft(t, withOwner...), "who,n,pay,y\nann,1,card,1\nbob,2,card,1\n")
+	newer := firstDraft(t, slices.Concat(withOwner, withCoupon)...)
+	f.shop(newer, "who,n,pay,y,coupon\nann,3,card,1,1\nbob,4,cash,1,0\n")
+	f.restart()
+	if shown := fmt.Sprintf("%+v", f.erase("ann").Tables); !strings.Contains(shown, "coupon:<nil>") ||
+		!strings.Contains(shown, "coupon:true") {
+		t.Errorf("the owner sees %s", shown)
+	}
+	flipBlock(t, f.Main(), 0)
+	f.repaired()
+	wantRowsAs(t, f.Main(), firstDraft(t, withCoupon...), "[[2 NaN 0 1] [4 0 1 1]]")
+}
+
+func TestSchemaToShareFollowsTheDraftsRules(t *testing.T) {
+	text := "who,n,pay,y\nu1,1,barter,1\n"
+	for n := range 200 {
+		text += fmt.Sprintf("u%d,1,voucher,1\nu%[1]d,1,ann@example.com,1\nu%[1]d,1,John Smith,1\n"+
+			"u1,1,my tab,1\n", n)
+	}
+	f := newForgetful(t)
+	s, _ := f.shop(firstDraft(t, withOwner...), text)
+	want := func(words string) {
+		t.Helper()
+		shared, err := s.SchemaToShare()
+		f.ok(err)
+		f.ok(shared.Validate())
+		if got := fmt.Sprint(shared.Columns[2].Categories); got != words {
+			t.Errorf("to share: %s, want %s", got, words)
+		}
+	}
+	want("[card cash voucher]")
+	f.ok(s.SetSchema(firstDraft(t, append(withOwner, `"cash"`, `"Barter"`)...))) // a person's choice
+	want("[card cash barter voucher]")
+}
