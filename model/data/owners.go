@@ -40,6 +40,15 @@ func (f Format) ColumnOf(
 		column, name, f)
 }
 
+// namesOf returns the names that a column may have in a file. It need not be the schema's.
+func namesOf(s *Schema, column string) []string {
+	names := []string{column, core.Composed(column)}
+	if k := core.FieldIndex(s, column); k >= 0 {
+		names = append(append(names, s.Columns[k].Name), s.Columns[k].Aliases...)
+	}
+	return names
+}
+
 func csvColumn(
 	r io.Reader, name string, s *Schema, how CSV, column string,
 	each func(line int, text string) error,
@@ -50,7 +59,8 @@ func csvColumn(
 		return err
 	}
 	defer f.table.close()
-	at := slices.Index(f.table.header, core.Composed(column))
+	names := namesOf(s, column)
+	at := slices.IndexFunc(f.table.header, func(h string) bool { return slices.Contains(names, h) })
 	if at < 0 {
 		at = slices.IndexFunc(f.table.header, func(h string) bool { return strings.EqualFold(h, column) })
 	}
@@ -83,6 +93,7 @@ func jsonColumn(
 	if err != nil {
 		return err
 	}
+	names := namesOf(s, column)
 	for {
 		line, err := f.full()
 		if errors.Is(err, io.EOF) {
@@ -97,8 +108,10 @@ func jsonColumn(
 		}
 		if err == nil {
 			text := ""
-			if v := object[column]; v != nil {
-				text = core.Composed(fmt.Sprint(v))
+			for _, key := range names {
+				if v := object[key]; v != nil {
+					text = core.Composed(fmt.Sprint(v))
+				}
 			}
 			err = each(f.line, text)
 		}

@@ -158,16 +158,16 @@ func TestGainedColumnIsShownAndErased(t *testing.T) {
 		!strings.Contains(shown, "coupon:true") {
 		t.Errorf("the owner sees %s", shown)
 	}
-	flipBlock(t, f.Main(), 0)
+	flipBlock(t, f.Main(), 1)
 	f.repaired()
-	wantRowsAs(t, f.Main(), firstDraft(t, withCoupon...), "[[2 NaN 0 1] [4 0 1 1]]")
+	wantRowsAs(t, f.Main(), firstDraft(t, withCoupon...), "[[2 NaN 0 1]]")
 }
 
 func TestSchemaToShareFollowsTheDraftsRules(t *testing.T) {
 	text := "who,n,pay,y\nu1,1,barter,1\n"
 	for n := range 200 {
 		text += fmt.Sprintf("u%d,1,voucher,1\nu%[1]d,1,ann@example.com,1\nu%[1]d,1,John Smith,1\n"+
-			"u1,1,my tab,1\n", n)
+			"u1,1,my tab,1\nu%[1]d,1,kind %d,1\n", n, n%4)
 	}
 	f := newForgetful(t)
 	s, _ := f.shop(firstDraft(t, withOwner...), text)
@@ -180,7 +180,7 @@ func TestSchemaToShareFollowsTheDraftsRules(t *testing.T) {
 			t.Errorf("to share: %s, want %s", got, words)
 		}
 	}
-	want("[card cash voucher]")
+	want("[card cash voucher kind 0 kind 1 kind 2 kind 3]")
 	f.ok(s.SetSchema(firstDraft(t, append(withOwner, `"cash"`, `"Barter"`)...))) // a person's choice
-	want("[card cash barter voucher]")
+	want("[card cash barter voucher kind 0 kind 1 kind 2 kind 3]")
 }
