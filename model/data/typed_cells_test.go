@@ -128,6 +128,10 @@ func TestFormulasThatAreNotRead(t *testing.T) {
 		"never calculated") {
 		t.Error(d.shown())
 	}
+	d, err := FormatCSV.Draft(stream(file), "f", CSV{AsIs: true})
+	if err != nil || strings.Contains(d.Ignored[0].Why, "never calculated") {
+		t.Errorf("as it is: %+v, %v", d, err)
+	}
 }
 
 func TestZonesOfArrow(t *testing.T) {

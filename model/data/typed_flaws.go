@@ -16,22 +16,19 @@ type markedCell struct {
 // marks are what the long numbers and formulas of a column show together. One cell does not show
 // it: an id may end in 0, and a formula may give 0.
 type marks struct {
-	shows      grid.Precision         // the highest
-	lostAt     [grid.All + 1]specimen // the first number that each precision would have rounded
-	calculated bool                   // whether a formula has a true result
-	empty      specimen               // the first formula without a result
-	zero       specimen               // the first with a placeholder
+	shows      grid.Precision          // the highest
+	lostAt     [grid.All + 1]firstLine // with a number that each precision would have rounded
+	calculated bool                    // whether a formula has a true result
+	empty      firstLine               // with a formula without a result
+	zero       firstLine               // with a placeholder
 }
 
-// specimen is a cell. Its line is 0 if there is none.
-type specimen struct {
-	line int
-	text string
-}
+// firstLine is the first line that has something; 0 if there is none.
+type firstLine int
 
-func (s *specimen) keepFirst(line int, text string) {
-	if s.line == 0 {
-		*s = specimen{line, text}
+func (f *firstLine) see(line int) {
+	if line != 0 && (*f == 0 || line < int(*f)) {
+		*f = firstLine(line)
 	}
 }
 
@@ -42,15 +39,15 @@ func (r *typedRows) mark(row *typedRow) {
 		m := &r.marks[cell.field]
 		m.shows = max(m.shows, cell.Shows)
 		if cell.LostAt != 0 {
-			m.lostAt[cell.LostAt].keepFirst(row.line, cell.Text[:min(len(cell.Text), 40)])
+			m.lostAt[cell.LostAt].see(row.line)
 		}
 		switch cell.Formula {
 		case grid.Calculated:
 			m.calculated = true
 		case grid.NoResult:
-			m.empty.keepFirst(row.line, "")
+			m.empty.see(row.line)
 		case grid.Placeholder:
-			m.zero.keepFirst(row.line, "0")
+			m.zero.see(row.line)
 		}
 	}
 }
@@ -62,34 +59,33 @@ func (t *table) marksOf(field int) marks {
 	return t.typed.marks[field]
 }
 
-// roundedNumber returns, after the last row, a number that has lost its last digits.
-func (m marks) roundedNumber() (first specimen) {
-	for _, s := range m.lostAt[m.shows:] {
-		if s.line != 0 && (first.line == 0 || s.line < first.line) {
-			first = s
-		}
+// roundedNumber returns, after the last row, a line whose number has lost its last digits, or 0.
+func (m marks) roundedNumber() int {
+	var first firstLine
+	for _, line := range m.lostAt[m.shows:] {
+		first.see(int(line))
 	}
-	return first
+	return int(first)
 }
 
-// uncalculated returns, after the last row, a formula that was never calculated.
-func (m marks) uncalculated() specimen {
-	if m.empty.line != 0 || m.calculated {
-		return m.empty
+// uncalculated returns, after the last row, a line whose formula was never calculated, or 0.
+func (m marks) uncalculated() int {
+	if m.empty != 0 || m.calculated {
+		return int(m.empty)
 	}
-	return m.zero
+	return int(m.zero)
 }
 
 // raiseFlaws raises, after the last row, the doubts about cells that are wrong.
 func (t *table) raiseFlaws() {
 	for i := range t.header {
 		m := t.marksOf(i)
-		if s := m.uncalculated(); s.line != 0 {
-			t.raise(i, doubt.Doubt{Kind: doubt.Formulas, Level: doubt.Sure, Line: s.line,
+		if line := m.uncalculated(); line != 0 {
+			t.raise(i, doubt.Doubt{Kind: doubt.Formulas, Level: doubt.Sure, Line: line,
 				What: "its formula was never calculated", Cure: calculateCure})
 		}
-		if s := m.roundedNumber(); s.line != 0 {
-			t.raise(i, doubt.Doubt{Kind: doubt.Rounded, Level: doubt.Sure, Line: s.line,
+		if line := m.roundedNumber(); line != 0 {
+			t.raise(i, doubt.Doubt{Kind: doubt.Rounded, Level: doubt.Sure, Line: line,
 				What: "this number has lost its last digits", Cure: "export long ids as texts"})
 		}
 	}
@@ -99,9 +95,9 @@ func (t *table) raiseFlaws() {
 func (t *table) describeCells(columns []*observed) {
 	for i, o := range columns {
 		m := t.marksOf(i)
-		o.rounded = o.rounded || m.roundedNumber().line != 0
-		if s := m.uncalculated(); s.line != 0 {
-			o.mixed = fmt.Sprintf("its formulas were never calculated, as in line %d; %s", s.line,
+		o.rounded = o.rounded || m.roundedNumber() != 0
+		if line := m.uncalculated(); line != 0 && !t.asIs {
+			o.mixed = fmt.Sprintf("its formulas were never calculated, as in line %d; %s", line,
 				calculateCure)
 		}
 	}
