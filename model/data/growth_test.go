@@ -212,6 +212,23 @@ func TestColumnsMayComeAndGo(t *testing.T) {
 	}
 }
 
+func TestTypedFilesHaveAliasesAndFurtherColumns(t *testing.T) {
+	for _, name := range []string{"orders-pandas.parquet", "orders-pandas.xlsx"} {
+		s := growing(grownCount, Column{Name: "y", Kind: Boolean, Aliases: []string{"PAID"}})
+		file := string(sample(t, name))
+		d := draftOf(t, file, CSV{})
+		number := slices.IndexFunc(d.Schema.Columns, func(c Column) bool { return c.Kind == Numeric })
+		if _, _, _, err := grownFrom(t, s, CSV{}, file); !errors.Is(err, ErrUnknownColumn) {
+			t.Errorf("%s, without the alias: %v", name, err)
+		}
+		s.Columns[0].Aliases, s.Columns[0].Max = []string{d.Schema.Columns[number].Name}, .5
+		g, rows, skipped, err := grownFrom(t, s, CSV{}, file)
+		if err != nil || !g.Changed() || strings.Count(rows, "[") != 1+d.Rows || skipped.Further == nil {
+			t.Errorf("%s: %v, %+v, %.100s", name, err, skipped, rows)
+		}
+	}
+}
+
 // An import of images goes through Plain.
 func TestPlainKeepsNewValuesAndAbsentColumns(t *testing.T) {
 	s := growing(grownKind, grownCount)
