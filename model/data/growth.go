@@ -180,7 +180,14 @@ func valueOf(c *Column, i int) float64 {
 
 // word returns the value of a trimmed text in a column that lists its words.
 func (g *Growth) word(k int, text string) (float64, error) {
-	c, words := &g.schema.Columns[k], g.index(k)
+	const short = 8 // such a list is faster than a map
+	c := &g.schema.Columns[k]
+	if len(c.Categories) <= short {
+		if i := slices.Index(c.Categories, text); i >= 0 {
+			return valueOf(c, i), nil
+		}
+	}
+	words := g.index(k)
 	if x, known := words[text]; known {
 		return x, nil
 	}
