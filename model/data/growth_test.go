@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"slices"
 	"strings"
@@ -61,7 +60,8 @@ func TestNewValuesGrowASchema(t *testing.T) {
 	}{
 		{grownKind, `"skis"|"SKIS"|"Shoes"|"T  Shirt"|"NULL"|7.0|7`, "2 2 0 1 NaN 3 3",
 			`new in x: "skis", "7"`},
-		{with(grownKind, func(c *Column) { c.Key = true }), `"Shoes"|"shoes"`, "2 0", `new in x: "Shoes"`},
+		{with(grownKind, func(c *Column) { c.Key = true }), `"Shoes"|"shoes"`, "2 0",
+			`new in x: "Shoes"`},
 		{with(grownKind, func(c *Column) { c.Open = true }), `"Anna Haas"|"SHOES"`, "NaN 0",
 			"1 values of x count as unknown (an open category lists no new values)"},
 		{with(grownKind, func(c *Column) { c.Categories = numberedWords(1023) }), `"a"|"b"|"A"|"c"`,
@@ -72,9 +72,11 @@ func TestNewValuesGrowASchema(t *testing.T) {
 		{Column{Kind: ID, Min: 10, Max: 100}, `101|3`, "101 3", "x now ranges from 1 to 200"},
 		{grownCount, `8|8.5|"$8"`, "8 8.5 8", "x now ranges from 0 to 9"},
 		{Column{Kind: Numeric, Min: 100, Max: 200}, `95`, "95", "x now ranges from 0 to 200"},
-		{Column{Kind: Numeric, Max: 400, LongTail: true}, `-12.5`, "-12.5", "x now ranges from -100 to 400"},
+		{Column{Kind: Numeric, Max: 400, LongTail: true}, `-12.5`, "-12.5",
+			"x now ranges from -100 to 400"},
 		{Column{Kind: Sequence, Length: 2, Max: 10}, `"3 17"`, "3 17", "x now ranges from 0 to 20"},
-		{Column{Kind: Boolean}, `2|1`, "NaN 1", "1 values of x count as unknown (neither true nor false)"},
+		{Column{Kind: Boolean}, `2|1`, "NaN 1",
+			"1 values of x count as unknown (neither true nor false)"},
 	} {
 		c.column.Name = "x"
 		table, objects := "x,y\n", ""
@@ -150,7 +152,8 @@ func TestRowsThatAreLeftOutGrowNothing(t *testing.T) {
 }
 
 func TestHistoriesFollowAGrowingCatalogue(t *testing.T) {
-	s := growing(Column{Name: "who", Owner: true}, Column{Name: "y", Kind: ID, Categories: []string{"a", "b"}},
+	s := growing(Column{Name: "who", Owner: true},
+		Column{Name: "y", Kind: ID, Categories: []string{"a", "b"}},
 		Column{Name: "past", Kind: Sequence, Length: 2, Max: 2, Of: "y", By: "who"})
 	g := NewGrowth(s)
 	var rows []Row
@@ -252,7 +255,7 @@ func BenchmarkGrowth(b *testing.B) {
 	for _, s.Grow = range []bool{false, true} {
 		b.Run(fmt.Sprint("grow=", s.Grow), func(b *testing.B) {
 			for b.Loop() {
-				var r io.Reader = strings.NewReader(file.String())
+				r := strings.NewReader(file.String())
 				if _, err := FormatCSV.Check(r, "f", s, CSV{}); err != nil {
 					b.Fatal(err)
 				}

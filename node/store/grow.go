@@ -73,7 +73,9 @@ func (f *importWriter) grow(ctx context.Context) (grown data.Grown, err error) {
 }
 
 // convert edits all staged rows, and reports whether that changed any.
-func (f *stagedRows) convert(ctx context.Context, edit func(data.Row) error) (changed bool, _ error) {
+func (f *stagedRows) convert(
+	ctx context.Context, edit func(data.Row) error,
+) (changed bool, _ error) {
 	var rows Batch
 	var before []float64
 	for _, place := range f.places {
