@@ -1,5 +1,7 @@
 package doubt
 
+import "math"
+
 // Column watches the values of one column. The zero value is ready for use.
 type Column struct {
 	scale scale
@@ -8,10 +10,23 @@ type Column struct {
 }
 
 // Number takes a number as it was read; NaN is a missing one.
-func (c *Column) Number(line int, x float64) { c.scale.see(line, x) }
+func (c *Column) Number(line int, x float64) {
+	if x == 0 {
+		c.scale.zeros++
+	} else if !math.IsNaN(x) {
+		c.units.number(line, math.Abs(x))
+		c.scale.see(line, x)
+	}
+	c.units.marked = false
+}
 
-// Amount takes the text of a number, with its currency or per cent sign if it has one.
-func (c *Column) Amount(line int, text string, cut CutUnit) { c.units.see(line, text, cut) }
+// Amount takes the text of a number, with its currency or per cent sign if it has one. Number
+// follows.
+func (c *Column) Amount(line int, text string, cut CutUnit) {
+	if text != "" && (!isDigit(text[0]) || !isDigit(text[len(text)-1])) {
+		c.units.text(line, text, cut)
+	}
+}
 
 // ID takes the text of an id, a key or an owner.
 func (c *Column) ID(line int, text string) { c.ids.see(line, text) }

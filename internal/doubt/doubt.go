@@ -85,6 +85,7 @@ type Review struct {
 
 	Notes  Notes   // result: what the table should remember
 	Warned []Doubt // result: the doubts that did not stop the file
+	Totals int     // result: rows of totals that were left out
 }
 
 // mostNamed bounds the doubts in an error or in warnings; a table may have thousands of columns.

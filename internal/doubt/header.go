@@ -14,11 +14,11 @@ func HeaderAt(lines [][]string, scores []int) int {
 	near := scores[:min(len(scores), mostAbove+1)]
 	fullest := slices.Index(near, slices.Max(near))
 	usual := slices.Sorted(slices.Values(scores))[3*len(scores)/4]
-	first := slices.IndexFunc(near, func(n int) bool { return n >= min(max(usual, 1), near[fullest]) })
+	enough := min(max(usual, 1), near[fullest])
 	if l := look(lines[fullest], lines[fullest+1:]); l.words > 0 || len(l.numbers)+l.repeated == 0 {
 		return fullest
 	}
-	return first
+	return slices.IndexFunc(near, func(n int) bool { return n >= enough })
 }
 
 // Header returns the doubt about a header that no schema confirms, or nil. rows are the first below

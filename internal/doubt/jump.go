@@ -20,6 +20,7 @@ const unlikely = 13.8
 const (
 	scaleCure = "if they are in another unit, such as cents or grams, convert them"
 	earlier   = "earlier rows"
+	someOf    = "%d of its numbers, the first on this line, are"
 	allOf     = "its numbers are"
 )
 
@@ -41,15 +42,14 @@ func (s *scale) against(past, other *scale) *Doubt {
 		if sign*(step-usual.median) < leap-drift || s.bins[step-s.first].n == 0 {
 			continue
 		}
-		g, known := s.beyond(step, sign), past.beyond(step-sign*drift, sign).n
+		g, known := s.beyond(step, sign), past.beyond(step-sign*drift, sign)
 		// In large files every small change is significant, so it must be large, too.
-		share := float64(g.n) / float64(s.n)
-		large := share >= .02 && share*float64(past.n) >= 4*float64(known) &&
-			share*float64(other.n) >= 4*float64(other.beyond(step-sign*drift, sign).n)
+		large := 50*g.n >= s.n && s.share(g) >= 4*past.share(known) &&
+			s.share(g) >= 4*other.share(other.beyond(step-sign*drift, sign))
 		if !large || sign*(g.median-usual.median) < leap || len(g.values) < variety {
 			continue
 		}
-		if x := surprise(g.n, s.n, known, past.n); x > most {
+		if x := surprise(g.runs, file.runs, known.runs, usual.runs); x > most {
 			odd, most = g, x
 		}
 	}
@@ -132,8 +132,7 @@ func (s *scale) part(odd, usual group) *Doubt {
 	if 5*odd.n < s.n && odd.mean > usual.mean && 2*odd.whole < odd.n {
 		level = Possible
 	}
-	return jumped(level, odd.line, fmt.Sprintf("%d of its numbers, the first on this line, are", odd.n),
-		odd.mean-usual.mean, earlier)
+	return jumped(level, odd.line, fmt.Sprintf(someOf, odd.n), odd.mean-usual.mean, earlier)
 }
 
 // sameDigits reports whether a column of few different values, such as rates of tax, has all its
@@ -199,8 +198,7 @@ func (s *scale) twoHumps(least int) *Doubt {
 	if low.n < high.n {
 		odd, steps = low, -steps
 	}
-	return jumped(level, odd.line, fmt.Sprintf("%d of its numbers, the first on this line, are", odd.n),
-		steps, "the other rows")
+	return jumped(level, odd.line, fmt.Sprintf(someOf, odd.n), steps, "the other rows")
 }
 
 // jumped words a doubt. Its factor is coarse, so that it tells nothing of a single row.

@@ -49,7 +49,8 @@ func draw(n int, one func(i int) float64) (file []float64) {
 }
 
 func euros(r *rand.Rand, n int, spread float64) []float64 {
-	return draw(n, func(int) float64 { return math.Round(4000*math.Exp(spread*r.NormFloat64())) / 100 })
+	return draw(n,
+		func(int) float64 { return math.Round(4000*math.Exp(spread*r.NormFloat64())) / 100 })
 }
 
 // times multiplies the numbers at some indexes.
@@ -78,6 +79,15 @@ func TestOrdinaryYearsAreNotDoubted(t *testing.T) {
 		"a long tail": func(int, int) float64 { return math.Floor(1 / math.Pow(r.Float64(), 1.2)) },
 		"a wide one":  func(int, int) float64 { return normal(2.5) },
 		"refunds":     func(int, int) float64 { return -sometimes(.01, 40*normal(1.3)) },
+		"1 for none, later 0": func(day, _ int) float64 {
+			return max(float64(count(day < 99)), sometimes(.05, float64(r.IntN(90000))))
+		},
+		"the customer of each line": func(_, i int) float64 {
+			if i%20 == 0 {
+				rain = math.Ceil(3000 * math.Pow(r.Float64(), 2))
+			}
+			return rain
+		},
 		"row numbers": func(_, i int) float64 { return float64(i + 1) },
 		"a counter":   func(int, int) float64 { running += 9.5 * normal(1); return running },
 		"the day":     func(day, _ int) float64 { return float64(day%31 + 1) },
@@ -107,7 +117,7 @@ func TestOrdinaryYearsAreNotDoubted(t *testing.T) {
 		}
 	}
 	if warnings > 3 {
-		t.Errorf("%d warnings in 27 series", warnings)
+		t.Errorf("%d warnings in all", warnings)
 	}
 }
 
@@ -192,7 +202,8 @@ func TestOnlyConfirmedJumpsBecomeUsual(t *testing.T) {
 		}
 	}
 	// an export that reaches back to before the change
-	if d, _ := s.judge(times(euros(r, 200, .7), 100, func(i int) bool { return i > 99 }), false); d != nil {
+	both := times(euros(r, 200, .7), 100, func(i int) bool { return i > 99 })
+	if d, _ := s.judge(both, false); d != nil {
 		t.Error(d.What)
 	}
 	for range settling {

@@ -56,6 +56,29 @@ func number(text string, comma bool) (x float64, decimals int, ok bool) {
 	return sign * float64(digits) / math.Pow10(decimals), decimals, true
 }
 
+// short reads the numbers that most cells hold, which have one reading: digits, perhaps with a
+// decimal sign that cannot separate thousands. The last bit may be off.
+func short(text string) (x float64, ok bool) {
+	n, digits := len(text), int64(0)
+	if n == 0 || n > keptDigits {
+		return 0, false
+	}
+	mark := n - 1
+	for i := range n {
+		if b := text[i] - '0'; b <= 9 {
+			digits = 10*digits + int64(b)
+		} else if mark < n-1 || i == n-1 || i == n-4 || text[i] != '.' && text[i] != ',' {
+			return 0, false
+		} else {
+			mark = i
+		}
+	}
+	return float64(digits) * tenths[(n-1-mark)&15], true
+}
+
+var tenths = [16]float64{1, 1e-1, 1e-2, 1e-3, 1e-4, 1e-5, 1e-6, 1e-7, 1e-8, 1e-9, 1e-10, 1e-11,
+	1e-12, 1e-13, 1e-14, 1e-15}
+
 // bare returns an amount without blanks, sign and unit; empty if the text is no amount.
 func bare(text string) (digits string, sign float64) {
 	if len(text) > 40 {

@@ -11,7 +11,7 @@ type Note struct {
 	Digits    string `json:"digits,omitempty"`    // of long ids: digitsKept or digitsZero
 	Jumped    bool   `json:"jumped,omitempty"`    // the scale was doubted
 	Confirmed bool   `json:"confirmed,omitempty"` // and the owner said that it is right
-	Part      bool   `json:"part,omitempty"`      // only some rows had jumped, so both scales are right
+	Part      bool   `json:"part,omitempty"`      // only in some rows, so both scales are
 }
 
 // With returns the notes of an import that has taken further rows. Jumps are left out: they would

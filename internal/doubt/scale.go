@@ -11,6 +11,7 @@ type scale struct {
 	bins  []bin
 	first int // the step of bins[0]
 	n     int
+	zeros int
 	sum   int // of the steps
 
 	last         float64
@@ -21,6 +22,7 @@ type scale struct {
 // bin is the numbers of one step.
 type bin struct {
 	n, whole int
+	runs     int              // numbers unlike the one before; the lines of an order repeat theirs
 	line     int              // of the first
 	values   [variety]float64 // the first different ones; then 0
 }
@@ -37,6 +39,7 @@ func stepOf(x float64) int {
 
 func (s *scale) see(line int, x float64) {
 	if x = math.Abs(x); !(x > 0) {
+		s.zeros += count(x == 0)
 		return
 	}
 	step := stepOf(x)
@@ -47,7 +50,7 @@ func (s *scale) see(line int, x float64) {
 	if b.values[variety-1] == 0 {
 		b.vary(line, x)
 	}
-	b.n++
+	b.n, b.runs = b.n+1, b.runs+count(x != s.last)
 	b.whole += count(math.Abs(x-float64(int64(x+.5))) < 1e-6)
 	if s.n > 0 {
 		s.rises, s.falls = s.rises+count(x > s.last), s.falls+count(x < s.last)
@@ -118,6 +121,7 @@ func (h *shift) see(s *scale, line, step, sign int) {
 // group describes the numbers of some neighbouring bins.
 type group struct {
 	n, whole     int
+	runs         int
 	values       []float64 // different ones, at most variety of each bin
 	line         int       // the first
 	median       int       // step
@@ -135,7 +139,7 @@ func (s *scale) beyond(from, sign int) (g group) {
 		if g.n == 0 || b.line < g.line {
 			g.line = b.line
 		}
-		g.n, g.whole = g.n+b.n, g.whole+b.whole
+		g.n, g.whole, g.runs = g.n+b.n, g.whole+b.whole, g.runs+b.runs
 		sum, squares = sum+float64(b.n*step), squares+float64(b.n)*float64(step*step)
 		for _, v := range b.values {
 			if v > 0 {
@@ -157,6 +161,10 @@ func (s *scale) beyond(from, sign int) (g group) {
 }
 
 func (s *scale) all() group { return s.beyond(s.first, 1) }
+
+// share returns which part of all numbers a group is. Zeros count, because no unit changes them: if
+// small numbers turn into zeros, the large ones have not jumped.
+func (s *scale) share(g group) float64 { return float64(g.n) / float64(max(1, s.n+s.zeros)) }
 
 // top returns the largest step.
 func (s *scale) top() int { return s.first + len(s.bins) - 1 }

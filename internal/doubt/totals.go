@@ -17,7 +17,7 @@ type Totals struct {
 	names   []string
 	comma   bool
 	columns []sums
-	rows    int // that are no totals
+	rows    int // that are no totals, up to studied
 	seen    int // all rows
 	last    int // number of the last row; 0 if unknown
 	values  []float64
@@ -25,7 +25,7 @@ type Totals struct {
 	opening error     // if the first row is a total
 	first   []string  // the first row, if only the end of the file can tell
 	worded  bool      // whether an ordinary row had a word for a total
-	found   bool      // whether there was a total
+	found   int       // totals
 	kept    []float64 // by column: the sum at the last total, for subtotals
 }
 
@@ -80,18 +80,74 @@ func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) 
 // Row takes the next row that is not blank. It returns an error if that is a total.
 func (t *Totals) Row(fields []string) error {
 	if t.seen++; t.seen == 1 && (t.opening != nil || t.first != nil) {
+		t.found += count(t.opening != nil)
 		return t.opening
+	}
+	if t.rows == studied && t.skim(fields) {
+		return nil
 	}
 	if edge := t.seen == t.last; t.read(fields) || edge {
 		if err := t.judge(fields, edge, "above"); err != nil {
 			for k := range t.columns {
-				t.kept[k], t.found = t.columns[k].sum, true
+				t.kept[k] = t.columns[k].sum
 			}
+			t.found++
 			return err
 		}
 	}
 	t.add(fields)
 	return nil
+}
+
+// studied is the number of rows that show what the cells of each column are like.
+const studied = 1000
+
+// skim adds a later row, and reports whether it could: not if that may be a total. It is what a
+// large file costs, so it reads only the columns of numbers.
+func (t *Totals) skim(fields []string) bool {
+	if len(fields) < len(t.columns) || t.seen == t.last {
+		return false
+	}
+	for k := range t.columns {
+		c, text := &t.columns[k], fields[k]
+		t.values[k] = 0
+		if c.wordy() || text == "0" || text == "" {
+			continue
+		}
+		x, ok := short(text)
+		if !ok {
+			x, _, _ = number(text, t.comma)
+		}
+		if room := .5 + .001*math.Abs(x); x != 0 && (math.Abs(x-c.sum) <= room ||
+			t.found > 0 && math.Abs(x-c.sum+t.kept[k]) <= room) {
+			return false
+		}
+		t.values[k] = x
+	}
+	for k, x := range t.values {
+		if x != 0 {
+			t.columns[k].add(x)
+		}
+	}
+	return true
+}
+
+func (c *sums) wordy() bool { return c.words > 20 && c.n == 0 }
+
+func (c *sums) add(x float64) {
+	size := math.Abs(x)
+	c.sum, c.size, c.n = c.sum+x, c.size+size, c.n+1
+	if size > c.largest {
+		c.largest = size
+	}
+}
+
+// Found returns the number of totals so far; 0 if t is nil.
+func (t *Totals) Found() int {
+	if t == nil {
+		return 0
+	}
+	return t.found
 }
 
 // End returns an error if the first row has turned out to be the total of all others.
@@ -110,32 +166,30 @@ func (t *Totals) read(fields []string) (near bool) {
 	for k := range t.columns {
 		c := &t.columns[k]
 		t.values[k] = math.NaN()
-		if k >= len(fields) || c.words > 20 && c.n == 0 { // a column of words
+		if k >= len(fields) || c.wordy() {
 			continue
 		}
 		if x, _, ok := number(fields[k], t.comma); ok {
 			room := .5 + .001*math.Abs(x)
 			t.values[k] = x
-			near = near || x != 0 && (math.Abs(x-c.sum) <= room || t.found)
+			near = near || x != 0 && (math.Abs(x-c.sum) <= room || t.found > 0)
 		}
 	}
 	return near
 }
 
 func (t *Totals) add(fields []string) {
-	t.rows++
+	study := count(t.rows < studied)
+	t.rows += study
 	t.worded = t.worded || t.last > 0 && t.rows < 100 && hasWord(fields)
 	for k, text := range fields[:min(len(fields), len(t.columns))] {
 		if text == "" {
 			continue
 		}
 		c, x := &t.columns[k], t.values[k]
-		c.filled, c.digits = c.filled+1, c.digits+count(isDigit(text[0]))
-		if size := math.Abs(x); size > 0 {
-			c.sum, c.size, c.n = c.sum+x, c.size+size, c.n+1
-			if size > c.largest {
-				c.largest = size
-			}
+		c.filled, c.digits = c.filled+study, c.digits+study*count(isDigit(text[0]))
+		if math.Abs(x) > 0 {
+			c.add(x)
 		} else if math.IsNaN(x) {
 			c.words++
 		}
@@ -148,12 +202,12 @@ func (t *Totals) judge(fields []string, edge bool, where string) error {
 	best, evidence, others, large := -1, 0.0, 0.0, false
 	for k := range t.columns {
 		c, x := &t.columns[k], t.values[k]
-		if math.IsNaN(x) || x == 0 || c.n == 0 {
+		if math.IsNaN(x) || x == 0 || c.n < min(2, max(1, t.rows)) {
 			continue
 		}
 		large = large || c.n >= variety && math.Abs(x) > 1.5*c.largest && math.Abs(x) > .9*c.size
 		e := c.evidence(fields[k], t.comma, 0)
-		if t.found { // a subtotal
+		if t.found > 0 { // a subtotal
 			e = max(e, c.evidence(fields[k], t.comma, t.kept[k]))
 		}
 		if others += min(e, evidence); e > evidence {
@@ -243,8 +297,8 @@ func total(column, what string) error {
 // totalWords only add to the evidence of sums, where a file has few rows.
 var totalWords = strings.Fields(`total totals totale totales totaal totalt totaux totali subtotal
 	sum summe summa suma soma somme gesamt gesamtsumme gesamtergebnis insgesamt zwischensumme razem
-	celkem összesen yhteensä toplam jumlah tổng итого всего разом σύνολο 合计 总计 小计 合計 總計 総計
-	小計 합계 총계 รวม कुल المجموع الإجمالي`)
+	celkem összesen yhteensä toplam jumlah tổng итого всего разом σύνολο 合计 总计 小计 合計
+	總計 総計 小計 합계 총계 รวม कुल المجموع الإجمالي`)
 
 // hasWord reports whether a cell is a word for a total, perhaps with one or two others.
 func hasWord(fields []string) bool {

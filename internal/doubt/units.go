@@ -2,7 +2,6 @@ package doubt
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 )
@@ -16,6 +15,7 @@ type units struct {
 	lines    []int
 	fraction int  // first line with a number up to 1, but not 0, that has no unit
 	larger   bool // whether a larger number has none
+	marked   bool // whether the present number has a unit
 }
 
 const (
@@ -25,28 +25,26 @@ const (
 	mostUnits = 8
 )
 
-func (u *units) see(line int, text string, cut CutUnit) {
-	if text == "" {
+// text takes an amount that does not both begin and end with a digit.
+func (u *units) text(line int, text string, cut CutUnit) {
+	text = strings.TrimSpace(text)
+	if u.marked = u.repeats(text); u.marked {
 		return
 	}
-	first, last := text[0], text[len(text)-1]
-	if !isDigit(first) || !isDigit(last) {
-		if u.repeats(text) {
-			return
-		}
-		if _, unit := cut(text); unit != "" {
-			if !slices.Contains(u.names, unit) && len(u.names) < mostUnits {
-				u.names, u.lines = append(u.names, strings.Clone(unit)), append(u.lines, line)
-			}
-			return
-		}
+	_, unit := cut(text)
+	u.marked = unit != ""
+	if u.marked && !slices.Contains(u.names, unit) && len(u.names) < mostUnits {
+		u.names, u.lines = append(u.names, strings.Clone(unit)), append(u.lines, line)
 	}
-	if u.larger && (u.fraction > 0 || first > '1' && first <= '9' || len(text) == 1 && first == '0') {
-		return
-	}
-	if x, _, ok := number(text, strings.Contains(text, ",")); ok && math.Abs(x) > 1 {
+}
+
+// number takes the size of a number that is not 0.
+func (u *units) number(line int, x float64) {
+	switch {
+	case u.marked:
+	case x > 1:
 		u.larger = true
-	} else if ok && x != 0 && u.fraction == 0 {
+	case u.fraction == 0:
 		u.fraction = line
 	}
 }
@@ -58,10 +56,10 @@ func (u *units) repeats(text string) bool {
 	}
 	rest, found := strings.CutPrefix(text, u.names[0])
 	if !found {
-		rest, _ = strings.CutSuffix(text, u.names[0])
+		rest, found = strings.CutSuffix(text, u.names[0])
 	}
 	rest = strings.TrimSpace(rest)
-	return rest != "" && isDigit(rest[0]) && isDigit(rest[len(rest)-1])
+	return found && rest != "" && isDigit(rest[0]) && isDigit(rest[len(rest)-1])
 }
 
 // spellings lists ways to write one currency. ¥ is both the yen and the yuan.

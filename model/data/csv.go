@@ -206,7 +206,7 @@ func (f *csvFile) next() (line int, row Row, err error) {
 			break
 		}
 	}
-	return line, row, f.table.blameFormula(f.bad(line, err), f.columns)
+	return line, row, f.table.blameHeader(f.table.blameFormula(f.bad(line, err), f.columns))
 }
 
 // Decompress returns the content of r, decompressed if it is gzip. The first two bytes tell.

@@ -2,6 +2,7 @@ package data
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -24,7 +25,7 @@ func newWatch(s *Schema) watch {
 // text takes a field as it is written.
 func (w *watch) text(c *Column, k int, text string) {
 	if c.Kind == Numeric {
-		w.columns[k].Amount(*w.line, strings.TrimSpace(text), core.CutUnit)
+		w.columns[k].Amount(*w.line, text, core.CutUnit)
 	} else if identifies(c) {
 		w.columns[k].ID(*w.line, strings.TrimSpace(text))
 	}
@@ -60,6 +61,9 @@ func (f *reading) review() (err error) {
 	}
 	for _, text := range f.fields.warnings(f.schema) {
 		all = append(all, doubt.Doubt{Kind: doubt.Spelling, What: text})
+	}
+	if w.table != nil {
+		r.Totals = w.table.totals.Found()
 	}
 	warnings, err := r.Decide(f.name, w.table.placed(all), how.AsIs)
 	f.skipped.Warnings = append(f.skipped.Warnings, warnings...)
@@ -151,8 +155,9 @@ func (t *table) placed(all []doubt.Doubt) []doubt.Doubt {
 
 // expectTotals prepares a table that was just opened for rows of totals.
 func (t *table) expectTotals(how CSV) {
+	ahead, whole := t.firstRows()
+	t.opening = slices.Clone(ahead[:min(len(ahead), 200)])
 	if !how.AsIs || how.SkipBad > 0 { // who leaves out bad rows does not want a total stored
-		ahead, whole := t.firstRows()
 		comma := how.DecimalComma || how.Numbers == NumbersComma ||
 			how.Numbers == NumbersGroupedByPoint || how.Numbers == "" && t.comma == ';'
 		t.totals = doubt.NewTotals(t.header, comma, ahead, whole, how.SkipBad > 0)
@@ -164,13 +169,21 @@ func (t *table) checkHeader() error {
 	if t.typed != nil && t.typed.columns != nil { // Parquet names its columns
 		return nil
 	}
-	ahead, _ := t.firstRows()
-	d := doubt.Header(t.last, t.header, ahead, t.last > 1)
+	d := doubt.Header(t.last, t.header, t.opening, t.last > 1)
 	if d == nil {
 		return nil
 	}
 	_, err := new(doubt.Review).Decide(t.name, []doubt.Doubt{*d}, t.asIs)
 	return err
+}
+
+// blameHeader adds to the error of the first row that it goes on with the header.
+func (t *table) blameHeader(err error) error {
+	if err == nil || t.last != t.first || !doubt.SecondHeader(t.header, t.opening) {
+		return err
+	}
+	return fmt.Errorf("%w; this line looks like a second row of the header, which --skip-bad 1 "+
+		"leaves out", err)
 }
 
 // firstRows returns the rows that were read ahead and are not blank, and whether they are all.

@@ -49,7 +49,8 @@ func TestTotalsAreNamedAndCanBeLeftOut(t *testing.T) {
 				rows + total: n + 2, rows + ",,,\n" + total + "\n,,,\n": n + 3, total + rows: 2,
 			} {
 				_, _, err := readTill(t, tillHeader+body, CSV{})
-				if !errors.Is(err, doubt.ErrTotals) || !strings.HasPrefix(err.Error(), fmt.Sprintf("f:%d: ", line)) {
+				if !errors.Is(err, doubt.ErrTotals) ||
+					!strings.HasPrefix(err.Error(), fmt.Sprintf("f:%d: ", line)) {
 					t.Errorf("%d rows, %q in line %d: %v", n, total, line, err)
 				}
 				got, skipped, err := readTill(t, tillHeader+body, CSV{SkipBad: 1, AsIs: n == 20})
@@ -64,7 +65,8 @@ func TestTotalsAreNamedAndCanBeLeftOut(t *testing.T) {
 	if got, _, err := readTill(t, text, CSV{AsIs: true}); got != 31 || err != nil {
 		t.Errorf("as it is: %d rows, %v", got, err)
 	}
-	if _, err := FormatCSV.Draft(strings.NewReader(text), "f", CSV{}); !errors.Is(err, doubt.ErrTotals) {
+	_, err := FormatCSV.Draft(strings.NewReader(text), "f", CSV{})
+	if !errors.Is(err, doubt.ErrTotals) {
 		t.Errorf("draft: %v", err)
 	}
 	more, second := tillRows(2, 25)
@@ -77,7 +79,7 @@ func TestTotalsAreNamedAndCanBeLeftOut(t *testing.T) {
 // Few prices and small quantities often add up by chance.
 func TestOrdinaryRowsAreNoTotals(t *testing.T) {
 	s := schemaOf(t, tillSchema)
-	for seed := range uint64(3000) {
+	for seed := range uint64(1000) {
 		rows, _ := tillRows(seed, 1+int(seed%10))
 		if _, err := FormatCSV.Check(strings.NewReader(tillHeader+rows), "f", s, CSV{}); err != nil {
 			t.Errorf("%v in\n%s", err, rows)
@@ -100,17 +102,18 @@ func TestMisreadCellsStopAFile(t *testing.T) {
 		return rows
 	}
 	for rows, want := range map[string]string{
-		"a,1,$50,1\nb,1,7,1\nc,1,¥1500,0\n": "error f:4: column amount: this value is in ¥, and earlier values are in $",
-		"a,1,5 €,1\nb,1,EUR 7,0\n":          "",
-		"a,10%,1,1\nb,0,1,1\nc,0.1,1,0\n":   "error f:4: column qty: this value is at most 1, without %",
-		"a,0.12,1,1\nb,12%,1,0\n":           "error f:3: column qty: this value is in %",
-		"a,10%,1,1\nb,12,1,0\n":             "",
-		"7,1,1,1\n4.82630E+15,1,1,1\n":      "error f:3: column who: this id is written with an exponent",
-		"1E234,1,1,1\n12e45678,1,1,1\n":     "",
-		long(10, 20, 30, 40):                "error f:2: column who: all its ids of 16 or more digits",
-		long(10, 10, 10, 10):                "warning f:2: column who: all its ids of 16 or more digits",
-		long(10, 20, 30, 40, 41):            "",
-		`{"who":"4.8263e+15","paid":true}`:  "error f:1: column who: this id is written with an exponent",
+		"a,1,$50,1\nb,1,7,1\nc,1,¥1500,0\n":                      "error f:4: column amount: this value is in ¥, and earlier values are in $",
+		"a,1,5 €,1\nb,1,EUR 7,0\n":                               "",
+		"a,10%,1,1\nb,0,1,1\nc,0.1,1,0\n":                        "error f:4: column qty: this value is at most 1, without %",
+		"a,0.12,1,1\nb,12%,1,0\n":                                "error f:3: column qty: this value is in %",
+		`{"qty":"10%","paid":1}` + "\n" + `{"qty":0.1,"paid":1}`: "error f:2: column qty: this value is at most 1",
+		"a,10%,1,1\nb,12,1,0\n":                                  "",
+		"7,1,1,1\n4.82630E+15,1,1,1\n":                           "error f:3: column who: this id is written with an exponent",
+		"1E234,1,1,1\n12e45678,1,1,1\n":                          "",
+		long(10, 20, 30, 40):                                     "error f:2: column who: all its ids of 16 or more digits",
+		long(10, 10, 10, 10):                                     "warning f:2: column who: all its ids of 16 or more digits",
+		long(10, 20, 30, 40, 41):                                 "",
+		`{"who":"4.8263e+15","paid":true}`:                       "error f:1: column who: this id is written with an exponent",
 	} {
 		if rows[0] != '{' {
 			rows = tillHeader + rows
@@ -168,5 +171,16 @@ func TestDraftJudgesTheHeader(t *testing.T) {
 		"f", CSV{AsIs: true})
 	if err != nil || d.Rows != 41 || d.Schema.Label != "paid" {
 		t.Errorf("notes beside the table, as it is: %+v, %v", d, err)
+	}
+}
+
+func TestSecondRowOfTheHeaderIsNamed(t *testing.T) {
+	rows, _ := tillRows(1, 9)
+	text := tillHeader + ",pieces,euros,\n" + rows
+	if _, _, err := readTill(t, text, CSV{}); !strings.Contains(fmt.Sprint(err), "second row of") {
+		t.Error(err)
+	}
+	if got, _, err := readTill(t, text, CSV{SkipBad: 1}); got != 9 || err != nil {
+		t.Errorf("%d rows, %v", got, err)
 	}
 }

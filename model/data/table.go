@@ -34,11 +34,12 @@ type table struct {
 	indexes []int      // columns whose names say that they hold row numbers
 	typed   *typedRows // nil for CSV
 
-	whole  bool          // whether head is all of the file
-	asIs   bool          // whether the file is said to be right
-	totals *doubt.Totals // nil if they count as rows
-	first  int           // line of the first row
-	raised []raised
+	whole   bool          // whether head is all of the file
+	asIs    bool          // whether the file is said to be right
+	totals  *doubt.Totals // nil if they count as rows
+	first   int           // line of the first row
+	opening [][]string    // the first rows, to compare the header with
+	raised  []raised
 }
 
 // maxAbove is the largest number of lines above a header, such as a title, a date or an empty line.

@@ -131,6 +131,14 @@ func (r *reviewed) confirmed() bool {
 	return false
 }
 
+// withoutTotals returns the bad rows of a file but its totals: a day without rows has one too.
+func (src *Source) withoutTotals(skipped data.Skipped) data.Skipped {
+	if review := src.CSV.Review; review != nil && review.Totals == skipped.Rows {
+		skipped.Rows, skipped.First = 0, nil
+	}
+	return skipped
+}
+
 // keepReview writes the results of a file's review into its record. That is nil if the file has
 // only replaced rows; the newest import then stands for it.
 func (c *change) keepReview(r *record, src *Source) {

@@ -85,6 +85,16 @@ func TestJumpStopsAFileUntilItIsConfirmed(t *testing.T) {
 	}
 }
 
+func TestDayWithOnlyItsTotalIsNoError(t *testing.T) {
+	src := Source{Name: "day.csv"}
+	src.CSV.SkipBad = 1
+	done, err := newTill(t, true).named("t").Import(t.Context(),
+		strings.NewReader("who,items,amount\nTotal,0,0.00\n"), src)
+	if err != nil || done.Added != 0 || done.Skipped.Rows != 1 {
+		t.Errorf("%+v, %v", done, err)
+	}
+}
+
 func TestErasedRowsAreNotComparedWith(t *testing.T) {
 	f := newTill(t, true)
 	f.passes(f.file(100, "a", "", 1), false)
@@ -118,7 +128,8 @@ func TestTableWithoutGrowthShowsItsDoubts(t *testing.T) {
 	for range 2 { // a doubted file does not make the next one usual
 		cents = f.file(100, "a", "", 100)
 		done, err := f.take(cents, false)
-		if err != nil || done.Added != 100 || !strings.HasPrefix(fmt.Sprint(done.Skipped.Warnings), "["+hundredfold) {
+		if err != nil || done.Added != 100 ||
+			!strings.HasPrefix(fmt.Sprint(done.Skipped.Warnings), "["+hundredfold) {
 			t.Fatalf("%+v, %v", done, err)
 		}
 	}

@@ -209,7 +209,7 @@ func (s *Store) load(
 	var done Imported
 	err = errors.Join(err, ctx.Err())
 	if err == nil && f.file.rows+f.gate.Expired+f.gate.Blocked == 0 {
-		err = noRows(f.from, src.Name, skipped)
+		err = noRows(f.from, src.Name, src.withoutTotals(skipped))
 	}
 	done.Skipped = skipped
 	if err == nil && f.file.rows > 0 {
