@@ -47,6 +47,7 @@ type Status struct {
 	Resting string                 `json:"resting,omitempty"` // why the node takes no tasks now
 	Doing   string                 `json:"doing,omitempty"`   // the task under way
 	Models  []inference.ModelInUse `json:"models"`            // releases in use
+	Hours   string                 `json:"hours,omitempty"`   // in which it trains, with their zone; empty for all
 	// damaged files that it has mended in the last 30 days
 	Mended []Mended `json:"mended,omitempty"`
 	// releases that it lacks memory for, or serves in a smaller variant, and what would do
@@ -102,7 +103,7 @@ func (n *Node) Status() (*Status, error) {
 	s.Expiry, s.Erasing = n.eraser.Expiries(), n.tables.Erasing()
 	s.Tables, s.OnlyModels = n.tables.List(), n.cfg.models()
 	s.Rows, s.HeadRecords, s.Fork = rowsOf(s.Tables), n.witness.Records(), n.witness.Fork()
-	s.Erasures = n.erasures.Pending(false)
+	s.Erasures, s.Hours = n.erasures.Pending(false), n.schedule.DescribeHours()
 	limits := n.trainer.Examples.Budget()
 	s.Memory, s.TooLarge = limits.Memory, n.releases.Shortages()
 	historyRows := limits.HistoryRows()

@@ -64,3 +64,18 @@ func TestPauseEndsOnlyWorkUnderWay(t *testing.T) {
 		t.Errorf("work that began during the pause ended with %v", err)
 	}
 }
+
+func TestHoursMayNameAZone(t *testing.T) {
+	t.Parallel()
+	now := time.Date(2030, 1, 1, 16, 50, 0, 0, time.UTC) // 1:50 in Tokyo
+	for text, rests := range map[string]bool{"1-3 Asia/Tokyo": false, "1-3 +01:00": true} {
+		s := &Schedule{Hours: text, Fork: func() string { return "" },
+			Now: func() time.Time { return now }}
+		if why := s.Rests(); (why != "") != rests || s.DescribeHours() != text {
+			t.Errorf("%s: it rests because %q, and says %q", text, why, s.DescribeHours())
+		}
+	}
+	if CheckHours("1-3 Asia/Tokio") == nil {
+		t.Error("hours may name an unknown zone")
+	}
+}

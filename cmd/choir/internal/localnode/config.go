@@ -45,7 +45,7 @@ type File struct {
 	ServeWorse bool `yaml:"serve_worse"`
 	// YAML file with your own reply text for each class; "" is for answers without a class
 	Replies string `yaml:"replies"`
-	Hours   string `yaml:"hours"` // local hours in which the node trains, such as 22-6; default: all
+	Hours   string `yaml:"hours"` // hours of training: 22-6, or 22-6 Asia/Tokyo; default: all
 	// memory that the node stays within, such as 64MiB, at least 48MiB; default: half of the
 	// machine's or container's; see docs/explanation/memory.md
 	Memory string `yaml:"memory"`

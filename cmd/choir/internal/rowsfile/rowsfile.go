@@ -19,7 +19,7 @@ type Flags struct {
 	Numbers      string `help:"How the file writes 1249.5: 1249.5, 1249,5, 1,249.5 or 1.249,5. Needed if the file is ambiguous." placeholder:"EXAMPLE"`
 	DecimalComma bool   `help:"The same as --numbers 1249,5."`
 	Dates        string `help:"Order in dates such as 03/04/2026: day-first or month-first. Needed unless a date near the start shows it." placeholder:"ORDER"`
-	Zone         string `help:"Time zone of dates that name none, such as Asia/Shanghai or +08:00. Default: UTC." placeholder:"ZONE"`
+	Zone         string `help:"Time zone of dates that name none, such as Asia/Shanghai or +08:00. Default: the table's or schema's, else UTC." placeholder:"ZONE"`
 	Missing      string `help:"Words that mean a missing value, such as NA,NULL,-. An empty field always does." placeholder:"WORDS"`
 	Positive     string `help:"The word that means true in a boolean label, such as ja for ja and nein, or 2 for 1 and 2." placeholder:"WORD"`
 	Encoding     string `help:"Text encoding: utf-8, utf-16, windows-1252 or gbk. Default: detected." placeholder:"NAME"`
@@ -143,6 +143,9 @@ func PrintDoubtful(t *cli.Terminal, skipped data.Skipped, numbers string) {
 	if skipped.OneLabel != "" {
 		fmt.Fprintf(t.Err, "warning: %s; a model needs both answers, from other files or nodes\n",
 			skipped.OneLabel)
+	}
+	for _, note := range skipped.Notes {
+		fmt.Fprintf(t.Err, "note: %s\n", note)
 	}
 	for _, warning := range skipped.Warnings {
 		fmt.Fprintf(t.Err, "warning: %s\n", warning)

@@ -40,3 +40,12 @@ func PrintTableRows(w io.Writer, tables []store.Table) {
 		}
 	}
 }
+
+// PrintZones prints the time zones of the tables that have one.
+func PrintZones(w io.Writer, tables []store.Table) {
+	for _, table := range tables {
+		if table.Zone != "" {
+			fmt.Fprintf(w, "table %s takes hours and days in zone %s\n", table.Name, table.Zone)
+		}
+	}
+}

@@ -170,7 +170,11 @@ func (c *importCommand) load(
 	src node.Source,
 ) (err error) {
 	if c.BadRows != "" {
-		if err := c.listBad(t, file, schema, src); err != nil {
+		as, err := readAs(ctx, h, schema.Name, src)
+		if err != nil {
+			return err
+		}
+		if err := c.listBad(t, file, schema, as); err != nil {
 			return importHint(err)
 		}
 	}

@@ -111,6 +111,8 @@ func printData(
 		return err
 	}
 	view.PrintTableRows(t.Out, tables)
+	view.PrintZones(t.Out, tables)
+	printDialects(t.Out, tables)
 	for _, table := range tables {
 		if table.Damaged != "" {
 			fmt.Fprintf(t.Err, "warning: table %s is damaged: %s\n", table.Name, table.Damaged)

@@ -74,6 +74,10 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 	}
 	fmt.Fprintln(t.Out)
 	view.PrintTableRows(t.Out, s.Tables)
+	view.PrintZones(t.Out, s.Tables)
+	if s.Hours != "" {
+		fmt.Fprintln(t.Out, "trains in the hours", s.Hours)
+	}
 	for _, cut := range s.Cuts {
 		fmt.Fprintln(t.Out, cut)
 	}

@@ -1,0 +1,98 @@
+package inference
+
+import (
+	"fmt"
+	"testing"
+
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/node/internal/nodetest"
+	"choir.example/node/store"
+)
+
+func hourSchema(zone string) *data.Schema {
+	s := &data.Schema{Name: "toy", Unit: "order", Label: "y", Columns: []data.Column{
+		{Name: "at", Kind: data.Time, Zone: zone}, {Name: "hour", Part: data.PartHour, Of: "at"},
+		{Name: "y", Kind: data.Boolean},
+	}}
+	s.Complete()
+	return s
+}
+
+func hourModel(t *testing.T, schema *data.Schema) *model.Model {
+	t.Helper()
+	stats, err := data.NewStatistics(schema, data.Collect(schema, []data.Row{{0, 1, 1}, {0, 2, 0}}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	network, err := model.MLP(schema.Features(), 4).Compile()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &model.Model{Name: "toy", Variant: "float32", Network: network, Schema: schema,
+		Statistics: stats, Params: network.Initial(1)}
+}
+
+func TestRequestsAndFeedbackTakeTheHourOfTheTable(t *testing.T) {
+	const inputs = `"inputs":[{"name":"at","datatype":"BYTES","shape":[1],"data":["2025-12-01T12:00:00Z"]}]`
+	for _, c := range []struct {
+		release, table string
+		hour           float64
+	}{
+		{"Asia/Tokyo", "Europe/Berlin", 13}, {"", "Europe/Berlin", 13}, {"Asia/Tokyo", "", 12},
+		{"", "", 12}, {"Asia/Tokyo", "no table", 21},
+	} {
+		s, m := bareServer(t), hourModel(t, hourSchema(c.release))
+		var tables []*data.Schema
+		if c.table != "no table" {
+			tables = append(tables, hourSchema(c.table))
+		}
+		withTables(t, s, t.TempDir(), tables...)
+		_, digest := nodetest.Encode(t, m)
+		s.Swap(m, 1, digest)
+		reply := readReply(t, ask(s.handler(), "POST", inferPath, "{"+inputs+"}", nil))
+		want := predicted(m, []data.Row{{0, c.hour, 0}})
+		if got := reply.Outputs[0].Data; fmt.Sprintf("%.5f", got) != fmt.Sprintf("%.5f", want) {
+			t.Errorf("%+v: the answer is %v, want %v", c, got, want)
+		}
+		if tables == nil {
+			continue
+		}
+		for _, id := range []string{reply.Parameters["prediction_id"], otherID} {
+			ask(s.handler(), "POST", feedbackPath,
+				fmt.Sprintf(`{"prediction_id":%q,"outcome":true,%s}`, id, inputs), s.token.show)
+		}
+		if got := storedHours(t, s); fmt.Sprint(got) != fmt.Sprint([]float64{c.hour, c.hour}) {
+			t.Errorf("%+v: feedback has the hours %v", c, got)
+		}
+	}
+}
+
+func storedHours(t *testing.T, s *Server) (hours []float64) {
+	t.Helper()
+	table := s.deps.Tables.Main()
+	for _, part := range store.Parts() {
+		rows, err := table.RowsAs(table.Schema(), part)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, row := range rows {
+			hours = append(hours, row[1])
+		}
+	}
+	return hours
+}
+
+func TestCSVByHTTPSharesTheTablesMemoryAndJSONDoesNot(t *testing.T) {
+	s := bareServer(t)
+	withTables(t, s, t.TempDir(), hourSchema(""))
+	const rows = "toy/rows?part=train"
+	wantRows(t, s, rows+"&zone=+08:00", "", "at,y\n21/11/2025 20:00,1\n", 200, "zone is now +08:00")
+	wantRows(t, s, rows+"&zone=UTC", "", "{\n \"at\": \"2025-12-01 01:00\",\n \"y\": true\n}", 200,
+		`"added":1`)
+	wantRows(t, s, rows, "", "at,y\n03/12/2025 10:00,1\n", 200, `"added":1`)
+	wantRows(t, s, rows, "", `{"at": "03/12/2025 10:00", "y": true}`, 400, "?dates=")
+	if got := fmt.Sprint(storedHours(t, s)); got != "[20 9 10]" {
+		t.Errorf("the rows have the hours %s", got)
+	}
+}

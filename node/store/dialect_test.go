@@ -1,0 +1,85 @@
+package store
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"choir.example/model/data"
+	"choir.example/node/internal/nodetest"
+)
+
+func timedSchema(t *testing.T, zone string) *data.Schema {
+	t.Helper()
+	s := &data.Schema{Name: "orders", Unit: "order", Label: "back", Columns: []data.Column{
+		{Name: "at", Kind: data.Time, Zone: zone}, {Name: "price", Kind: data.Numeric, Max: 1e6},
+		{Name: "back", Kind: data.Boolean}, {Name: "hour", Part: data.PartHour, Of: "at"},
+	}}
+	s.Complete()
+	return s
+}
+
+// importOrder imports one row, and returns the notes.
+func importOrder(t *testing.T, s *Store, how data.CSV, row string) (string, error) {
+	t.Helper()
+	got, err := s.Import(t.Context(), strings.NewReader("at;price;back\n"+row+"\n"),
+		Source{Name: "day.csv", Part: Train, CSV: how})
+	return strings.Join(got.Skipped.Notes, "\n"), err
+}
+
+// wantOrder imports one row, and checks its stored time, price and hour.
+func wantOrder(t *testing.T, s *Store, how data.CSV, row, at string, price, hour float64) string {
+	t.Helper()
+	notes, err := importOrder(t, s, how, row)
+	must(t, err)
+	rows, err := s.RowsAs(s.Schema(), Train)
+	must(t, err)
+	last := rows[len(rows)-1]
+	if data.TimeOf(last[0]).Format("01-02 15:04") != at || last[1] != price || last[3] != hour {
+		t.Errorf("%s is stored as %v at %v", row, last, data.TimeOf(last[0]))
+	}
+	return notes
+}
+
+func TestTableRemembersItsFilesAfterRestartAndRestore(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	s := openTestStore(t, dir)
+	must(t, s.SetSchema(timedSchema(t, "")))
+	_, err := importOrder(t, s, data.CSV{Dates: data.DatesMonthFirst, Zone: "Asia/Tokyo"}, "x;1;1")
+	if d, _ := s.Dialect(); err == nil || d != (data.Dialect{}) || s.Schema().Zone() != "" {
+		t.Errorf("after the error %v it remembers %v and zone %q", err, d, s.Schema().Zone())
+	}
+	how := data.CSV{Numbers: data.NumbersGroupedByPoint, Zone: "Europe/Berlin",
+		Missing: "not known,not applicable,never asked"} // too long for the directory
+	notes := wantOrder(t, s, how, "21.11.2025 20:00;1.249;1", "11-21 19:00", 1249, 20)
+	if !strings.Contains(notes, "zone is now Europe/Berlin") || !strings.Contains(notes, "day-first") {
+		t.Errorf("the first import says %q", notes)
+	}
+	lock, unlock := nodetest.LockPair(t)
+	saved, restored := backup(t, s, lock), openTestStore(t, t.TempDir())
+	_, err = restored.Restore(t.Context(), bytes.NewReader(saved), unlock, 0, nil)
+	must(t, err)
+	must(t, s.Close())
+	for _, s := range []*Store{openTestStore(t, dir), restored} {
+		must(t, s.SetSchema(timedSchema(t, "")))
+		notes := wantOrder(t, s, data.CSV{}, "03.12.2025 08:00;2.500;0", "12-03 07:00", 2500, 8)
+		if notes != "" {
+			t.Errorf("nothing is new, but the import says %q", notes)
+		}
+	}
+}
+
+func TestOnlyAFirstImportOrASchemaChangesTheZone(t *testing.T) {
+	t.Parallel()
+	s := openTestStore(t, t.TempDir())
+	must(t, s.SetSchema(timedSchema(t, "Asia/Tokyo"))) // as another shop has drafted it
+	wantOrder(t, s, data.CSV{Zone: "Europe/Berlin"}, "2025-12-01 20:00;1;1", "12-01 19:00", 1, 20)
+	must(t, s.SetSchema(timedSchema(t, "Europe/London")))
+	wantOrder(t, s, data.CSV{}, "2025-12-01 20:00;2;1", "12-01 20:00", 2, 20)
+	wantOrder(t, s, data.CSV{Zone: "+08:00"}, "2025-12-01 20:00;3;1", "12-01 12:00", 3, 12)
+	wantOrder(t, s, data.CSV{}, "2025-12-01 20:00;4;1", "12-01 12:00", 4, 12)
+	if zone := s.Schema().Zone(); zone != "Europe/London" {
+		t.Errorf("the table's zone is %s", zone)
+	}
+}
