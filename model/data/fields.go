@@ -152,7 +152,8 @@ func (f *fields) numberCure(c *Column, text string, err error) error {
 		return fmt.Errorf("%v; --numbers %s reads it", err, strings.Join(forms, " or "))
 	case c.Kind == Numeric && !c.Required && !strings.Contains(text, ",") &&
 		!strings.ContainsFunc(text, unicode.IsDigit):
-		return fmt.Errorf("%w; --missing=%s reads it as a missing value", err, core.Quoted(text))
+		words := strings.TrimPrefix(f.how.Missing+","+text, ",") // the flag replaces remembered ones
+		return fmt.Errorf("%w; --missing=%s reads it as a missing value", err, core.Quoted(words))
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -86,5 +87,24 @@ func TestDraftWritesOnlyAZoneThatItKnows(t *testing.T) {
 	}
 	if err := ordersWithTime(t, "").WithZone("Europe/Berln").Validate(); err == nil {
 		t.Error("a schema may have an unknown zone")
+	}
+}
+
+func TestParquetGivesItsZoneToASchemaWithoutOne(t *testing.T) {
+	t.Parallel()
+	s := &Schema{Name: "z", Unit: "row", Label: "y", Ignore: []string{"ids", "utc"}, Columns: []Column{
+		{Name: "tokyo", Kind: Time}, {Name: "hour", Part: PartHour, Of: "tokyo"},
+		{Name: "y", Kind: Boolean}}}
+	s.Complete()
+	for _, c := range []struct {
+		zone, sets string
+		hour       float64
+	}{{"", "Asia/Tokyo", 8}, {"Europe/Berlin", "", 0}} {
+		how, hour := CSV{Unlabelled: true, SetsZone: c.zone == ""}, -1.
+		got, err := how.Read(bytes.NewReader(sample(t, "zone-polars.parquet")), "f", s.WithZone(c.zone),
+			func(_ int, row Row) error { hour = row[1]; return nil })
+		if err != nil || hour != c.hour || got.Zone != c.sets {
+			t.Errorf("%+v: hour %v, zone %q, error %v", c, hour, got.Zone, err)
+		}
 	}
 }

@@ -57,13 +57,13 @@ func TestRowsAreStoredWholeAndOnce(t *testing.T) {
 		code            int
 		text            string
 	}{
+		{rows, "", "income;y;age;colour;member\n1,5;1;;;\n", 400, `"hint":"add ?numbers=1249,5"`},
 		{rows, "", nodetest.CSV(3), 200, `{"table":"toy","added":3,`},
 		{rows, "", one, 200, `"added":1,`},
 		{rows, "", one, 200, `"added":0,"replaced":0,"unchanged":0,"already":true`},
 		{rows, "k", one, 200, `"added":1,`},
 		{rows, "k", one + one, 422, "KEY_REUSED"},
 		{rows, "", one + `{"income":5,"colour":"pink","y":true}`, 400, `"line":2,"hint":"correct`},
-		{rows, "", "income;y;age;colour;member\n1,5;1;;;\n", 400, `"hint":"add ?numbers=1249,5"`},
 		{rows + "&numbers=1249,5", "", "income;y;age;colour;member\n1,5;1;;;\n", 200, `"added":1,`},
 		{rows + "&skip_bad=1", "", one, 400, "unknown"},
 		{"toy/rows?part=test", "", one, 400, "test"},

@@ -1,6 +1,7 @@
 package central
 
 import (
+	"cmp"
 	"fmt"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -38,7 +39,7 @@ func (l *loader) rows() (*Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.divideRows(schema, rows, test)
+	return l.divideRows(schema.WithZone(cmp.Or(l.skipped[0].Zone, schema.Zone())), rows, test)
 }
 
 func (l *loader) readBoth(schema *data.Schema) (rows, test []data.Row, err error) {
@@ -62,6 +63,7 @@ func (l *loader) read(path string, schema *data.Schema) (rows []data.Row, err er
 		return nil, err
 	}
 	defer f.Close()
+	how.SetsZone = true // as in a table's first import
 	if l.bad != nil {
 		how.Bad = l.bad.Of(path)
 	}
