@@ -41,9 +41,9 @@ func TestCovers(t *testing.T) {
 	for name, change := range map[string]func(s *Schema){
 		"another name":  func(s *Schema) { s.Name = "sales" },
 		"another label": func(s *Schema) { s.Label = "source" },
-		"a column more": func(s *Schema) {
+		"a required column more": func(s *Schema) {
 			s.Columns = append(s.Columns,
-				Column{Name: "age", Kind: Numeric, Max: 1})
+				Column{Name: "age", Kind: Numeric, Max: 1, Required: true})
 		},
 		"another order": func(s *Schema) {
 			s.Columns[0], s.Columns[1] = s.Columns[1],

@@ -79,6 +79,22 @@ func TestFeedbackGrowsTheTableByItsValuesAsSent(t *testing.T) {
 	}
 }
 
+func TestGrowingNodeAnswersAllSpellingsAlike(t *testing.T) {
+	s := answeringServer(t)
+	answer := func(colour string) string {
+		request := strings.Replace(nodetest.Request, "blue", colour, 1)
+		reply := readReply(t, ask(s.handler(), "POST", inferPath, request, nil))
+		return fmt.Sprint(reply.Outputs, reply.Parameters["warnings"])
+	}
+	if answer("BLUE") == answer("blue") {
+		t.Error("a strict table's node takes BLUE for blue")
+	}
+	growTable(t, s, nil)
+	if got, want := answer("BLUE"), answer("blue"); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestOnlyStoredFeedbackGrowsTheTable(t *testing.T) {
 	s := answeringServer(t)
 	growTable(t, s, nil)

@@ -15,7 +15,6 @@ func TestSchemaDifference(t *testing.T) {
 	long := strings.Repeat("ü", 300)
 	for want, change := range map[string]func(s *data.Schema){
 		"column age is missing":                                func(s *data.Schema) { s.Columns = s.Columns[1:] },
-		"column zip is not among the job's":                    func(s *data.Schema) { s.Columns = append(s.Columns, data.Column{Name: "zip", Kind: data.Boolean}) },
 		"column age is boolean, the job wants numeric":         func(s *data.Schema) { s.Columns[0] = data.Column{Name: "age", Kind: data.Boolean} },
 		"column colour lacks green, which the job wants":       func(s *data.Schema) { s.Columns[2].Categories = []string{"red", "pink", "blue", "grey"} },
 		"column age goes from 0 to 99, the job wants 0 to 120": func(s *data.Schema) { s.Columns[0].Max = 99 },
@@ -26,6 +25,9 @@ func TestSchemaDifference(t *testing.T) {
 		"column colour is id, the job wants category": func(s *data.Schema) {
 			// and what has grown is not named
 			s.Columns[0].Max, s.Columns[2] = 200, data.Column{Name: "colour", Kind: data.ID, Min: 1, Max: 3}
+		},
+		"column zip is not among the job's, and is not optional": func(s *data.Schema) {
+			s.Columns = append(s.Columns, data.Column{Name: "zip", Kind: data.Boolean, Required: true})
 		},
 		"its columns are in another order": func(s *data.Schema) {
 			s.Columns[0],

@@ -81,7 +81,8 @@ func (s *Schema) RowsFromInputs(n int, inputs iter.Seq2[string, []any]) ([]Row, 
 // does not know is an error. Otherwise it is replaced, as in the model's ONNX file: a category or
 // an id counts as missing, even in a required column; a number becomes the nearest end of its
 // range; a sequence loses the id. The input ImageInput takes strings with PNG or JPEG files, or
-// with their base64. The rows are valid until the buffer is used again.
+// with their base64. With Grow, case and blanks of a category do not matter. The rows are valid
+// until the buffer is used again.
 func (s *Schema) ReadInputs(
 	n int, inputs iter.Seq2[string, *Values], unseen Unseen, into *RowBuffer,
 ) ([]Row, error) {
@@ -108,6 +109,9 @@ func (s *Schema) ReadInputs(
 		column, err := s.numbered(&s.Columns[i], column, unseen)
 		if err != nil {
 			return nil, err
+		}
+		if s.Grow && Folds(s, &s.Columns[i]) {
+			column = s.Columns[i].asListed(column)
 		}
 		for k := s.Columns[i].plain(column, rows, places[i]); k < min(n, column.Len()); k++ {
 			if err := s.Columns[i].fromValues(column, k, rows[k][places[i]:places[i+1]],

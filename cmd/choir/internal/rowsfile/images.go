@@ -184,6 +184,7 @@ func DraftFolder(path, label string) ([]byte, error) {
 	w.line("unit: ", "image", "")
 	w.line("image: ", []int{224, 224, 3}, "height, width, channels; all images are resized to this")
 	w.line("label: ", label, "")
+	w.line("grow: ", true, "a table takes new classes; they stay on its node")
 	w.line("columns:", nil, "")
 	w.line("  - ", class, "the subfolders, in the order of torchvision's ImageFolder")
 	w.line("  # - ", data.Column{Name: "file", Key: true}, "then later imports add only new files")
