@@ -52,8 +52,6 @@ func (g *Growth) whyUnknown(c *Column) string {
 	switch {
 	case c.Kind == Boolean:
 		return "neither true nor false"
-	case c.Open:
-		return "an open category lists no new values"
 	case g.room(c) > 0:
 		return "too long for a category"
 	}

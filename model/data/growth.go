@@ -210,7 +210,7 @@ func (g *Growth) word(k int, text string) (float64, error) {
 		return x, nil
 	case isMissingWord(text) && (!c.Required || c.Name == g.schema.Label):
 		return math.NaN(), nil
-	case !c.Open && len(text) < longestValue && g.room(c) > 0:
+	case len(text) < longestValue && g.room(c) > 0:
 		return g.add(k, text), nil
 	case mayLack(g.schema, c):
 		return g.countUnknown(k), nil
