@@ -141,7 +141,7 @@ func (r *Reader) readWorkbook() (strs, styles string, err error) {
 		return "", "", err
 	}
 	links := path.Join(path.Dir(book), "_rels", path.Base(book)+".rels")
-	if r.parts[book] == nil || r.parts[links] == nil || path.Ext(book) == ".bin" {
+	if r.parts[book] == nil || path.Ext(book) == ".bin" {
 		return "", "", errNoWorkbook
 	}
 	targets := map[string]string{}
