@@ -79,8 +79,8 @@ func checkTask(s *choirv1.JobSpec) error {
 	}
 	if schema.Grow || slices.ContainsFunc(schema.Columns,
 		func(c data.Column) bool { return c.Aliases != nil }) {
-		return fieldError(s, "schema", " %s has grow or aliases, which only tables have; leave them out",
-			schema.Name)
+		return fieldError(s, "schema",
+			" %s has grow or aliases, which only tables have; leave them out", schema.Name)
 	}
 	if _, err := task.Of(schema); err != nil {
 		return fieldError(s, "schema", " %s: %w", schema.Name, err)

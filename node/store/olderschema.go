@@ -24,7 +24,8 @@ func (sn *Snapshot) terms(schema *data.Schema) (*data.Terms, error) {
 		return nil, nil
 	}
 	if why := Misfit(own, schema); why != "" {
-		return nil, fmt.Errorf("%s holds rows of another schema than %s: %s", sn.s.path, schema.Name, why)
+		return nil, fmt.Errorf("%s holds rows of another schema than %s: %s", sn.s.path, schema.Name,
+			why)
 	}
 	return data.NewTerms(own, schema), nil
 }

@@ -102,7 +102,9 @@ func itemKey(id string, i int) digest {
 
 // admitOutcomes returns copies of the outcomes in the table's schema, which it grows for them. One
 // that the gate refuses has no rows.
-func (c *change) admitOutcomes(g *data.Growth, outcomes []Outcome, t *Taken) (_ []Outcome, err error) {
+func (c *change) admitOutcomes(
+	g *data.Growth, outcomes []Outcome, t *Taken,
+) (_ []Outcome, err error) {
 	if c.schema == nil {
 		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)
 	}
