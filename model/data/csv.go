@@ -169,6 +169,9 @@ func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
 	respell(t.header, s)
 	if err := f.match(t.header); err != nil {
 		t.close()
+		if err := t.headless(s); err != nil {
+			return nil, err
+		}
 		for _, name := range t.header {
 			if core.FieldIndex(s, name) < 0 {
 				err = cmp.Or(checkName(name), err)

@@ -2,6 +2,7 @@ package data
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -177,13 +178,25 @@ func (t *table) checkHeader() error {
 	return err
 }
 
+// headless returns an error if a header that does not fit the schema is a row of data. No flag
+// cures that, since no column could be found.
+func (t *table) headless(s *Schema) error {
+	if likeHeader(t.header, s) > 0 || t.typed != nil && t.typed.columns != nil {
+		return nil
+	}
+	if d := doubt.Header(t.last, t.header, t.opening, false); d != nil {
+		return errors.New(d.In(t.name))
+	}
+	return nil
+}
+
 // blameHeader adds to the error of the first row that it goes on with the header.
 func (t *table) blameHeader(err error) error {
 	if err == nil || t.last != t.first || !doubt.SecondHeader(t.header, t.opening) {
 		return err
 	}
-	return fmt.Errorf("%w; this line looks like a second row of the header, which --skip-bad 1 "+
-		"leaves out", err)
+	return fmt.Errorf("%w; the header seems to have two rows, and --skip-bad 1 leaves this "+
+		"second one out", err)
 }
 
 // firstRows returns the rows that were read ahead and are not blank, and whether they are all.

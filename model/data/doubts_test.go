@@ -177,10 +177,20 @@ func TestDraftJudgesTheHeader(t *testing.T) {
 func TestSecondRowOfTheHeaderIsNamed(t *testing.T) {
 	rows, _ := tillRows(1, 9)
 	text := tillHeader + ",pieces,euros,\n" + rows
-	if _, _, err := readTill(t, text, CSV{}); !strings.Contains(fmt.Sprint(err), "second row of") {
+	if _, _, err := readTill(t, text, CSV{}); !strings.Contains(fmt.Sprint(err), "have two rows") {
 		t.Error(err)
 	}
 	if got, _, err := readTill(t, text, CSV{SkipBad: 1}); got != 9 || err != nil {
 		t.Errorf("%d rows, %v", got, err)
+	}
+}
+
+func TestMissingHeaderIsNamed(t *testing.T) {
+	rows, _ := tillRows(1, 9)
+	for _, text := range []string{rows, strings.NewReplacer(",", ";", ".", ",").Replace(rows)} {
+		_, _, err := readTill(t, text, CSV{})
+		if !strings.HasPrefix(fmt.Sprint(err), "f:1: the header is missing") {
+			t.Error(err)
+		}
 	}
 }

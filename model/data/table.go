@@ -183,7 +183,7 @@ func (t *table) findHeader(head []byte, s *Schema) (above int) {
 		try, width = agreed(head, try)
 	}
 	t.comma = try[0]
-	most := 0
+	start, most := head, 0
 	var lines [][]string // if the separator is known
 	var scores []int
 	looked := maxAbove + 1
@@ -211,6 +211,10 @@ func (t *table) findHeader(head []byte, s *Schema) (above int) {
 			break
 		}
 		head = head[end+1:]
+	}
+	if s != nil && most == 0 { // there is no header; the rows show the separator
+		try, _ = agreed(start, try)
+		t.comma = try[0]
 	}
 	if s == nil && len(try) == 1 && most > 0 {
 		return doubt.HeaderAt(lines, scores)
