@@ -11,18 +11,24 @@ import (
 type ids struct {
 	exponent int      // first line with such a form
 	line     int      // first line with a long id
-	long     []string // different long ids, until zeros are enough
+	long     []string // different long ids, up to sureAfterKept
 	zeros    int      // their digits after the 15th
 	kept     bool     // whether one such digit is not 0
+	number   int      // first line with an id that is stored as a number, and looks rounded
+	float    bool     // whether the type of that number cannot hold its digits
 }
 
 const (
 	keptDigits = 15
 	// sureZeros is the number of last digits that are all 0 in one file of ten thousand by chance.
 	sureZeros = 4
+	// A table whose ids have kept their digits may get thousands of small batches, so it needs more:
+	// so many zeros in severalIDs different ids, or so many ids.
+	sureAfterKept = 6
+	severalIDs    = 3
 
 	digitsKept = "kept"
-	digitsZero = "zero" // the owner has confirmed that the ids end so
+	digitsZero = "zero" // the owner has confirmed ids that look rounded
 )
 
 func (d *ids) see(line int, text string) {
@@ -35,7 +41,7 @@ func (d *ids) see(line int, text string) {
 		}
 		return
 	}
-	if d.kept || len(text) <= keptDigits {
+	if d.kept && len(d.long) == sureAfterKept || len(text) <= keptDigits {
 		return
 	}
 	if text = strings.TrimSuffix(text, ".0"); len(text) <= keptDigits || !allDigits(text) {
@@ -44,11 +50,15 @@ func (d *ids) see(line int, text string) {
 	if d.line == 0 {
 		d.line = line
 	}
-	if d.kept = strings.Trim(text[keptDigits:], "0") != ""; !d.kept && d.zeros < sureZeros &&
-		!slices.Contains(d.long, text) {
+	d.kept = d.kept || strings.Trim(text[keptDigits:], "0") != ""
+	if len(d.long) < sureAfterKept && !slices.Contains(d.long, text) {
 		d.long, d.zeros = append(d.long, strings.Clone(text)), d.zeros+len(text)-keptDigits
 	}
 }
+
+// Rounded takes the first line whose id is stored as a number that looks rounded, or 0. Only the
+// reader of a workbook or a Parquet file knows that. float says that its type is too short for it.
+func (c *Column) Rounded(line int, float bool) { c.ids.number, c.ids.float = line, float }
 
 // shortened reports whether a text is a number with an exponent that stands for lost digits. The
 // sign of the exponent, or a point, tells it from a code such as 1E234.
@@ -62,26 +72,52 @@ func shortened(text string) bool {
 	return err == nil && allDigits(decimals) && (power > len(decimals) || power >= keptDigits)
 }
 
+// judge returns the doubt about the ids, or nil. The note repeats what the past knows, since the
+// import that has shown it may be deleted or expire.
 func (d *ids) judge(past *Past, asIs bool, note *Note) *Doubt {
-	const cure = "different ids may have become one, so export them as texts, " +
-		"and do not save the file in a spreadsheet"
+	note.Digits = past.digits
+	found := &Doubt{Kind: Rounded, Level: Sure, Cure: "different ids may have become one, " +
+		"so export them as texts, and do not save the file in a spreadsheet"}
 	switch {
-	case d.exponent > 0:
-		return &Doubt{Kind: Rounded, Level: Sure, Line: d.exponent, Cure: cure,
-			What: "this id is written with an exponent, and has lost its last digits"}
+	case d.exponent > 0: // no later file may be like this one
+		found.Line = d.exponent
+		found.What = "this id is written with an exponent, and has lost its last digits"
+		return found
+	case d.number > 0:
+		found.Line, found.What = d.number, "this number has lost its last digits"
+		found.Cure = "export long ids as texts"
 	case d.kept:
 		note.Digits = digitsKept
 		return nil
-	case d.line == 0, past.digits == digitsZero, past.digits == digitsKept && d.zeros < 3:
+	case d.line == 0, past.digits == digitsKept && d.zeros < 3:
+		return nil
+	default:
+		found.Line = d.line
+		found.What = "all its ids of 16 or more digits end in 0, as when a spreadsheet has rounded them"
+	}
+	if past.digits == digitsZero {
 		return nil
 	}
-	level := Possible
-	if d.zeros >= sureZeros {
-		level = Sure
+	if !d.sure(past) {
+		found.Level = Possible
+		if d.number > 0 {
+			found.What = "this number may have lost its last digits"
+		}
 	}
 	if asIs {
 		note.Digits = digitsZero
 	}
-	return &Doubt{Kind: Rounded, Level: level, Line: d.line, Cure: cure,
-		What: "all its ids of 16 or more digits end in 0, as when a spreadsheet has rounded them"}
+	return found
+}
+
+// sure reports whether chance cannot explain that the ids look rounded.
+func (d *ids) sure(past *Past) bool {
+	switch {
+	case d.float:
+		return true
+	case past.digits != digitsKept:
+		return d.number > 0 || d.zeros >= sureZeros
+	}
+	return len(d.long) == sureAfterKept ||
+		!d.kept && len(d.long) >= severalIDs && d.zeros >= sureAfterKept
 }

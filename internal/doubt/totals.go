@@ -40,7 +40,7 @@ type sums struct {
 // The evidence that a total needs, and what its marks count.
 const (
 	needed      = 7
-	forWord     = 5 // such as Total
+	forWord     = 5 // such as Total, alone in its cell; in Colgate Total it counts like a gap
 	forGap      = 3 // a cell is empty or a word, where all other rows have a value or a number
 	forPosition = 1.5
 )
@@ -218,13 +218,15 @@ func (t *Totals) judge(fields []string, edge bool, where string) error {
 		return nil
 	}
 	word, gap := !t.worded && hasWord(fields), t.gap(fields)
+	alone := word && hasWordAlone(fields)
 	evidence += others/2 + // columns such as quantity and amount agree together
-		forWord*float64(count(word)) + forGap*float64(count(gap)) + forPosition*float64(count(edge))
+		forWord*float64(count(alone)) + forGap*float64(count(gap || word && !alone)) +
+		forPosition*float64(count(edge))
 	switch {
 	// one order of two pieces equals two orders of one, so few rows need a mark
 	case best >= 0 && evidence >= needed && (word || gap && (edge || t.rows > 1) || t.rows > variety):
 		return total(t.names[best], "is the sum of the rows "+where)
-	case word && edge && (gap || large || t.rows == 0 && t.zeros()):
+	case edge && (word && large || alone && (gap || t.zeros())):
 		return ErrTotals
 	}
 	return nil
@@ -285,9 +287,11 @@ func (t *Totals) gap(fields []string) bool {
 	return false
 }
 
-// zeros reports whether the row that was read has no number but 0.
+// zeros reports whether the row that was read has no number but 0, unlike any others. Such are the
+// total of a day without rows, and one whose formulas were never calculated.
 func (t *Totals) zeros() bool {
-	return !slices.ContainsFunc(t.values, func(x float64) bool { return math.Abs(x) > 0 })
+	return !slices.ContainsFunc(t.values, func(x float64) bool { return math.Abs(x) > 0 }) &&
+		(t.rows == 0 || slices.ContainsFunc(t.columns, func(c sums) bool { return c.n > 0 }))
 }
 
 func total(column, what string) error {
@@ -300,15 +304,34 @@ var totalWords = strings.Fields(`total totals totale totales totaal totalt totau
 	celkem összesen yhteensä toplam jumlah tổng итого всего разом σύνολο 合计 总计 小计 合計
 	總計 総計 小計 합계 총계 รวม कुल المجموع الإجمالي`)
 
+// qualifiers may stand beside a word for a total, as in Grand Total.
+var qualifiers = strings.Fields("grand sub sous overall general général generale geral complessivo")
+
 // hasWord reports whether a cell is a word for a total, perhaps with one or two others.
 func hasWord(fields []string) bool {
+	return slices.ContainsFunc(fields, func(text string) bool { return totalPhrase(text) != nil })
+}
+
+// hasWordAlone reports whether a cell says total, and names nothing else.
+func hasWordAlone(fields []string) bool {
+	other := func(w string) bool { return !isTotalWord(w) && !slices.Contains(qualifiers, w) }
 	return slices.ContainsFunc(fields, func(text string) bool {
-		if len(text) > 40 || len(text) < 3 || isDigit(text[0]) {
-			return false
-		}
-		words := strings.FieldsFunc(strings.ToLower(text),
-			func(r rune) bool { return !unicode.In(r, unicode.L, unicode.M) })
-		return len(words) <= 3 &&
-			slices.ContainsFunc(words, func(w string) bool { return slices.Contains(totalWords, w) })
+		words := totalPhrase(text)
+		return words != nil && !slices.ContainsFunc(words, other)
 	})
 }
+
+// totalPhrase returns the words of a cell, if they are at most three and one is for a total.
+func totalPhrase(text string) []string {
+	if len(text) > 40 || len(text) < 3 || isDigit(text[0]) {
+		return nil
+	}
+	words := strings.FieldsFunc(strings.ToLower(text),
+		func(r rune) bool { return !unicode.In(r, unicode.L, unicode.M) })
+	if len(words) > 3 || !slices.ContainsFunc(words, isTotalWord) {
+		return nil
+	}
+	return words
+}
+
+func isTotalWord(word string) bool { return slices.Contains(totalWords, word) }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"choir.example/internal/errkind"
 )
 
 // CutUnit divides an amount into its number and its unit, which is empty if it has none.
@@ -24,6 +26,26 @@ const (
 	fraction  = "1"
 	mostUnits = 8
 )
+
+// Amount is that of the column of a name, for rows that can be left out. A value in another unit
+// than earlier imports, or else than the first value, is an error and is not noted.
+func (r *Review) Amount(name string, c *Column, line int, text string, cut CutUnit) error {
+	u, n := &c.units, len(c.units.names)
+	c.Amount(line, text, cut)
+	if len(u.names) == n {
+		return nil
+	}
+	known, others := u.names[:1], "earlier values"
+	if past := r.Past[name]; past != nil && past.units != "" && past.units != fraction {
+		known, others = strings.Fields(past.units), "earlier imports"
+	}
+	if hasUnit(known, u.names[n]) {
+		return nil
+	}
+	d := otherUnit(u.names[n], others, known[0])
+	u.names, u.lines, u.marked = u.names[:n], u.lines[:n], false
+	return errkind.Of(fmt.Errorf("%s; %s", d.What, d.Cure), ErrDoubt)
+}
 
 // text takes an amount that does not both begin and end with a digit.
 func (u *units) text(line int, text string, cut CutUnit) {
@@ -71,8 +93,12 @@ func sameUnit(a, b string) bool {
 		func(all []string) bool { return slices.Contains(all, a) && slices.Contains(all, b) })
 }
 
-// judge returns the doubt about the units, or nil. Units that the last import had pass, also
-// several: its owner has confirmed them.
+func hasUnit(all []string, name string) bool {
+	return slices.ContainsFunc(all, func(other string) bool { return sameUnit(name, other) })
+}
+
+// judge returns the doubt about the units, or nil. Units that the past has pass, also several: the
+// owner has confirmed them.
 func (u *units) judge(numbers *scale, past *Past, note *Note) *Doubt {
 	names, lines, known := slices.Clone(u.names), slices.Clone(u.lines), strings.Fields(past.units)
 	one := stepOf(1)
@@ -87,23 +113,42 @@ func (u *units) judge(numbers *scale, past *Past, note *Note) *Doubt {
 		numbers.all().median > one+drift:
 		known = []string{fraction}
 	}
-	note.Units = strings.Join(names, " ")
+	note.Units = strings.Join(remembered(strings.Fields(past.units), names), " ")
 	others := "earlier imports"
 	if len(known) == 0 && len(names) > 0 {
 		known, others = names[:1], "earlier values"
 	}
 	for i, name := range names {
-		if slices.ContainsFunc(known, func(old string) bool { return sameUnit(name, old) }) {
-			continue
+		if !hasUnit(known, name) {
+			d := otherUnit(name, others, known[0])
+			d.Line = lines[i]
+			return d
 		}
-		d := &Doubt{Kind: Units, Level: Sure, Line: lines[i], Cure: "convert them to one unit",
-			What: fmt.Sprintf("this value is %s, and %s are %s", inUnit(name), others, inUnit(known[0]))}
-		if name == fraction || known[0] == fraction {
-			d.Cure = "10% is read as 10, and 0.1 as 0.1, so write all in one form"
-		}
-		return d
 	}
 	return nil
+}
+
+// remembered returns the units that may follow a file. A single unit gives way to those of the
+// file. A confirmed mixture stays, since one day need not have all its units.
+func remembered(known, file []string) []string {
+	if len(known) <= 1 && len(file) > 0 {
+		return file
+	}
+	for _, name := range file {
+		if !hasUnit(known, name) {
+			known = append(known, name)
+		}
+	}
+	return known
+}
+
+func otherUnit(name, others, usual string) *Doubt {
+	d := &Doubt{Kind: Units, Level: Sure, Cure: "convert them to one unit",
+		What: fmt.Sprintf("this value is %s, and %s are %s", inUnit(name), others, inUnit(usual))}
+	if name == fraction || usual == fraction {
+		d.Cure = "10% is read as 10, and 0.1 as 0.1, so write all in one form"
+	}
+	return d
 }
 
 func inUnit(name string) string {

@@ -209,7 +209,10 @@ func (f *csvFile) next() (line int, row Row, err error) {
 			break
 		}
 	}
-	return line, row, f.table.blameHeader(f.table.blameFormula(f.bad(line, err), f.columns))
+	if err = f.bad(line, err); err != nil {
+		f.table.leaveOut()
+	}
+	return line, row, f.table.blameHeader(f.table.blameFormula(err, f.columns))
 }
 
 // Decompress returns the content of r, decompressed if it is gzip. The first two bytes tell.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -14,22 +15,30 @@ import (
 // watch shows the values of a file to package doubt, by column.
 type watch struct {
 	columns []doubt.Column
+	review  *doubt.Review
+	asIs    bool
 	line    *int   // of the present row
 	table   *table // nil for a file of lines
 	fields  []int  // for each field of the table its column; -1 if ignored
 }
 
-func newWatch(s *Schema) watch {
-	return watch{columns: make([]doubt.Column, len(s.Columns)), line: new(int)}
+func newWatch(s *Schema, how CSV) watch {
+	return watch{columns: make([]doubt.Column, len(s.Columns)), line: new(int),
+		review: cmp.Or(how.Review, &doubt.Review{}), asIs: how.AsIs}
 }
 
-// text takes a field as it is written.
-func (w *watch) text(c *Column, k int, text string) {
-	if c.Kind == Numeric {
-		w.columns[k].Amount(*w.line, text, core.CutUnit)
-	} else if identifies(c) {
+// text takes a field as it is written, which was read as x. An amount in a stray unit is an error.
+func (w *watch) text(c *Column, k int, text string, x float64) error {
+	switch {
+	case identifies(c):
 		w.columns[k].ID(*w.line, strings.TrimSpace(text))
+	case c.Kind != Numeric, math.IsNaN(x):
+	case w.asIs:
+		w.columns[k].Amount(*w.line, text, core.CutUnit)
+	default:
+		return w.review.Amount(c.Name, &w.columns[k], *w.line, text, core.CutUnit)
 	}
+	return nil
 }
 
 // value takes what a field was read as.
@@ -48,13 +57,17 @@ func identifies(c *Column) bool {
 // the others among the warnings.
 func (f *reading) review() (err error) {
 	how, w := &f.fields.how, &f.watch
-	r := cmp.Or(how.Review, &doubt.Review{})
+	r := w.review
 	var all []doubt.Doubt
 	for _, d := range w.table.doubts() {
-		if k := w.fields[d.field]; k >= 0 &&
-			(d.Kind != doubt.Rounded || identifies(&f.schema.Columns[k])) {
+		if k := w.fields[d.field]; k >= 0 {
 			d.Column = f.schema.Columns[k].Name
 			all = append(all, d.Doubt)
+		}
+	}
+	for field, k := range w.fields {
+		if k >= 0 && identifies(&f.schema.Columns[k]) {
+			w.table.showRounded(field, &w.columns[k])
 		}
 	}
 	for k := range w.columns {
@@ -82,6 +95,9 @@ func (d *drafting) review(out *Draft) error {
 		suggested := o.name == out.Owner || slices.Contains(out.Key, o.name)
 		for _, one := range found {
 			one.Column = o.name
+			if one.Kind == doubt.Units && d.how.SkipBad > 0 { // the import leaves such rows out
+				one.Level = doubt.Possible
+			}
 			switch {
 			case k >= 0 && (one.Kind == doubt.Formulas ||
 				one.Kind == doubt.Rounded && identifies(&out.Schema.Columns[k]) ||
@@ -102,6 +118,9 @@ func (d *drafting) review(out *Draft) error {
 
 // note takes what a table has raised, after its last row. columns are all its fields.
 func (t *table) note(columns []*observed) {
+	for field, o := range columns {
+		t.showRounded(field, &o.watch)
+	}
 	for _, d := range t.doubts() {
 		o := columns[d.field]
 		d.Column = o.name

@@ -116,7 +116,7 @@ type reading struct {
 
 func newReading(name string, s *Schema, how CSV) reading {
 	return reading{name: name, schema: s, places: core.Places(s), label: core.LabelIndex(s),
-		most: how.SkipBad, fields: newFields(how, s), watch: newWatch(s)}
+		most: how.SkipBad, fields: newFields(how, s), watch: newWatch(s, how)}
 }
 
 // rows calls each for every row that next returns until io.EOF. If the schema gathers sequences, it
@@ -279,10 +279,13 @@ func (f *reading) setText(row Row, k int, text string) error {
 	if k == f.label && f.fields.how.Unlabelled && strings.TrimSpace(text) == "" {
 		return nil
 	}
-	f.watch.text(&f.schema.Columns[k], k, text)
 	faults := len(f.faults)
-	err := f.set(row, k,
-		func(_ *Column, into []float64) error { return f.fields.read(f.schema, k, text, into) })
+	err := f.set(row, k, func(c *Column, into []float64) error {
+		if err := f.fields.read(f.schema, k, text, into); err != nil {
+			return err
+		}
+		return f.watch.text(c, k, text, into[0])
+	})
 	if err != nil || len(f.faults) > faults || f.schema.Columns[k].Kind != Time {
 		return err
 	}

@@ -360,7 +360,10 @@ func (t *table) line() int {
 	return t.before + line
 }
 
-func (t *table) bad(err error) error { return newBadRow(t.name, t.last, Fault{Err: err}) }
+func (t *table) bad(err error) error {
+	t.leaveOut()
+	return newBadRow(t.name, t.last, Fault{Err: err})
+}
 
 // wrong adds the file, the line and the position to an error.
 func (t *table) wrong(err error) error {

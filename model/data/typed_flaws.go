@@ -52,6 +52,21 @@ func (r *typedRows) mark(row *typedRow) {
 	}
 }
 
+// leaveOut forgets the flaws of the last row, which is bad.
+func (t *table) leaveOut() {
+	if t.typed == nil {
+		return
+	}
+	for _, cell := range t.typed.last.marked {
+		m := &t.typed.marks[cell.field]
+		for _, first := range []*firstLine{&m.empty, &m.zero, &m.lostAt[cell.LostAt]} {
+			if int(*first) == t.typed.last.line {
+				*first = 0
+			}
+		}
+	}
+}
+
 func (t *table) marksOf(field int) marks {
 	if t.typed == nil || field >= len(t.typed.marks) {
 		return marks{}
@@ -76,19 +91,20 @@ func (m marks) uncalculated() int {
 	return int(m.zero)
 }
 
-// raiseFlaws raises, after the last row, the doubts about cells that are wrong.
+// raiseFlaws raises, after the last row, the doubts about formulas.
 func (t *table) raiseFlaws() {
 	for i := range t.header {
-		m := t.marksOf(i)
-		if line := m.uncalculated(); line != 0 {
+		if line := t.marksOf(i).uncalculated(); line != 0 {
 			t.raise(i, doubt.Doubt{Kind: doubt.Formulas, Level: doubt.Sure, Line: line,
 				What: "its formula was never calculated", Cure: calculateCure})
 		}
-		if line := m.roundedNumber(); line != 0 {
-			t.raise(i, doubt.Doubt{Kind: doubt.Rounded, Level: doubt.Sure, Line: line,
-				What: "this number has lost its last digits", Cure: "export long ids as texts"})
-		}
 	}
+}
+
+// showRounded tells a column, after the last row, whether the numbers of a field look rounded.
+func (t *table) showRounded(field int, c *doubt.Column) {
+	m := t.marksOf(field)
+	c.Rounded(m.roundedNumber(), m.lostAt[grid.All] != 0)
 }
 
 // describeCells tells a draft, after the last row, which columns cannot be read as they stand.
