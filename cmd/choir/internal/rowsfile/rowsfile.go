@@ -72,7 +72,8 @@ var hints = []struct {
 	cure string
 }{
 	{doubt.ErrDoubt, "correct the file; if it is right as it is, say so with --as-is"},
-	{doubt.ErrTotals, "--skip-bad 1 leaves a row of totals out; if it is no total, use --as-is"},
+	{doubt.ErrTotals,
+		"--skip-bad 1 leaves a row of totals out; if it is no total, use --as-is without --skip-bad"},
 	{data.ErrThousands,
 		"if the separator is for thousands, use --numbers 1,249.5 or --numbers 1.249,5, otherwise " +
 			"--numbers 1249.5 or --numbers 1249,5"},
