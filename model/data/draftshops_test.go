@@ -187,6 +187,7 @@ func TestDraftLeavesSingleValuesOut(t *testing.T) {
 		math.IsNaN(rows[99][0]) {
 		t.Errorf("%+v: %v", c, err)
 	}
+	d.Schema.Grow = false // or it would list the values
 	for other, warnings := range map[string]int{text: 0, "source,zip,paid\nWWW,N1,1\napp,N1,0\n": 1} {
 		if skipped, err := FormatCSV.Check(strings.NewReader(other), "f", d.Schema,
 			CSV{}); err != nil || len(skipped.Warnings) != warnings {

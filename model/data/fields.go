@@ -98,7 +98,7 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 	} else if err = core.FromText(c, text, into); err != nil {
 		err = f.value(s, k, text, into)
 	}
-	if c.Open && !s.Grow && text != "" && !isMissingWord(text) { // growth has its own count
+	if c.Open && text != "" && !isMissingWord(text) {
 		f.open[k][0]++
 		if math.IsNaN(into[0]) {
 			f.open[k][1]++

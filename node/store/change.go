@@ -50,7 +50,7 @@ type change struct {
 	urgent          bool                     // it may use the disk's reserve
 	also            func(tx *bbolt.Tx) error // a conversion's work in the last transaction
 	done            bool
-	dry             bool // commit only ends it
+	dry             *dryRun // commit only ends it; mostly nil
 
 	small       bool // it may go into the journal
 	replayed    bool // it comes from there
@@ -131,7 +131,7 @@ func (c *change) lock(ctx context.Context) error {
 	if before.state.restores != c.base.state.restores {
 		return errors.New("a backup was restored in the meantime; try again")
 	}
-	return nil
+	return c.pretend()
 }
 
 // setSchema replaces the schema. It must have every column of the blocks that stay.

@@ -25,7 +25,7 @@ func (c *change) commit() error {
 		return errors.New("the change has ended")
 	}
 	defer c.abort()
-	if err := c.lock(context.Background()); err != nil || c.dry {
+	if err := c.lock(context.Background()); err != nil || c.dry != nil {
 		return err
 	}
 	if err := errors.Join(c.keepErasedOut(), c.hideSuspended(), c.uncoverCopies()); err != nil {

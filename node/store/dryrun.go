@@ -13,6 +13,8 @@ import (
 // dryRun marks an import whose change is never committed.
 type dryRun struct {
 	schema *data.Schema // the table would get it first; may be nil
+	// the table's schema before that, and after; next is nil if they are equal
+	held, next *data.Schema
 }
 
 // identifies reports whether the schema has a key or an owner, which a known file could bring.
@@ -27,7 +29,7 @@ func (t *Tables) DryRun(
 	ctx context.Context, name string, schema *data.Schema, file, labels io.Reader, src Source,
 ) (done Imported, err error) {
 	load := func(s *Store, schema *data.Schema) (err error) {
-		if src.dry = (&dryRun{schema}); labels != nil {
+		if src.dry = (&dryRun{schema: schema}); labels != nil {
 			done, err = s.ImportIDX(ctx, file, labels, src)
 		} else {
 			done, err = s.Import(ctx, file, src)
@@ -70,47 +72,53 @@ func (t *Tables) wouldSet(
 	}
 	table, err := fresh.add(schema.Name)
 	if err == nil {
+		t.mu.Unlock() // a pipe may be slow, and this table is never committed
 		err = load(table, schema)
+		t.mu.Lock()
 	}
 	return nil, nil, errors.Join(err, fresh.abort())
 }
 
-// beginFor starts the change of an import. A dry run with a new schema holds the edit lock from the
-// start, and sees the table as if it had got that schema.
-func (s *Store) beginFor(ctx context.Context, dry *dryRun) (*change, error) {
+// beginFor starts the change of an import. A dry run sees the table as if it had got its schema.
+func (s *Store) beginFor(dry *dryRun) (*change, error) {
 	if dry == nil {
 		return s.begin(), nil
 	}
 	var next *schemaChange
 	var err error
-	if dry.schema != nil {
-		s.mu.Lock()
+	s.mu.Lock()
+	if dry.held = s.Schema(); dry.schema != nil {
 		next, err = s.nextSchema(dry.schema)
-		s.mu.Unlock()
 	}
+	s.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
 	c := s.begin()
-	c.dry = true
-	if next == nil || next.schema == nil {
-		return c, nil
-	}
-	if err = c.lock(ctx); err == nil && c.base.state.schema != c.schema {
-		err = errors.New("the table has changed in the meantime; try again")
-	}
-	if err == nil {
-		err = c.stageSchema(next)
+	if c.dry = dry; next != nil && next.schema != nil {
+		dry.next = next.schema
+		err = cmp.Or(c.stageSchema(next), c.pretend())
 	}
 	if err != nil {
 		c.abort()
 		return nil, err
 	}
-	st := c.base.state
-	s.pins.Lock()
-	defer s.pins.Unlock()
-	c.base.state = &state{root: st.root, version: st.version, revision: st.revision,
-		restores: st.restores, schema: c.schema, shape: c.shape, imports: st.imports,
-		blocks: st.blocks, values: st.values}
 	return c, nil
+}
+
+// pretend gives the base of a dry run the schema that the table would have.
+func (c *change) pretend() error {
+	if c.dry == nil || c.dry.next == nil {
+		return nil
+	}
+	st := c.base.state
+	if st.schema != c.dry.held {
+		return errors.New("the table's schema has changed in the meantime; try again")
+	}
+	c.s.pins.Lock()
+	defer c.s.pins.Unlock()
+	c.base.state = &state{root: st.root, version: st.version, revision: st.revision,
+		restores: st.restores, schema: c.dry.next, shape: shapeOf(c.dry.next), imports: st.imports,
+		blocks: st.blocks, values: st.values}
+	return nil
 }

@@ -199,7 +199,7 @@ func (s *Store) load(
 	ctx context.Context, src Source, read func(*data.Growth, rowAdder) (data.Skipped, error),
 	digest func() string,
 ) (_ Imported, err error) {
-	f, err := s.beginImport(ctx, src)
+	f, err := s.beginImport(src)
 	if err != nil {
 		return Imported{},
 			errkind.Of(fmt.Errorf("import %s into %s: %w", src.Name, s.path, err), ErrNotImported)
@@ -251,12 +251,12 @@ type importWriter struct {
 }
 
 // beginImport starts a change for a new import. The caller must close it.
-func (s *Store) beginImport(ctx context.Context, src Source) (*importWriter, error) {
+func (s *Store) beginImport(src Source) (*importWriter, error) {
 	shares, err := src.shares()
 	if err != nil {
 		return nil, err
 	}
-	c, err := s.beginFor(ctx, src.dry)
+	c, err := s.beginFor(src.dry)
 	if err != nil {
 		return nil, err
 	}

@@ -269,7 +269,7 @@ func TestImportIDX(t *testing.T) {
 // Rows and key of an import that was killed are gone after the next start.
 func TestKilledImportLeavesNothing(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 3)
-	f, err := s.beginImport(t.Context(), Source{Name: "big.csv"})
+	f, err := s.beginImport(Source{Name: "big.csv"})
 	if err != nil {
 		t.Fatal(err)
 	}
