@@ -159,7 +159,10 @@ func TestJumpsAreNamed(t *testing.T) {
 		d, _ := s.judge(times(euros(r, c.rows, c.spread), c.factor, c.at), false)
 		if d == nil {
 			t.Errorf("no doubt, want %q", c.want)
-		} else if d.Column = ""; d.Level != Likely || !strings.HasPrefix(d.In("f"), c.want) {
+			continue
+		}
+		d.Column = ""
+		if d.Level != Likely || !strings.HasPrefix(d.In("f"), c.want) {
 			t.Errorf("level %d, %q; want %q", d.Level, d.In("f"), c.want)
 		}
 	}

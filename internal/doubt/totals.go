@@ -210,7 +210,8 @@ func (t *Totals) judge(fields []string, edge bool, where string) error {
 		if t.found > 0 { // a subtotal
 			e = max(e, c.evidence(fields[k], t.comma, t.kept[k]))
 		}
-		if others += min(e, evidence); e > evidence {
+		others += min(e, evidence)
+		if e > evidence {
 			best, evidence = k, e
 		}
 	}

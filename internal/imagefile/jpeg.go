@@ -65,7 +65,8 @@ func (f *File) readSegments() error {
 			scans++
 		}
 	})
-	if f.orientation = cmp.Or(exif, xmp); scans > maxScans {
+	f.orientation = cmp.Or(exif, xmp)
+	if scans > maxScans {
 		return fmt.Errorf("more than %d scans", maxScans)
 	}
 	return nil

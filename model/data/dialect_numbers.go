@@ -66,7 +66,8 @@ func (c CSV) usualNumbers(separator string) string {
 // earlier files. A table's first file needs the settings that it would need without a table.
 func (f *fields) recallNumbers(separator string, first firstValues) {
 	s := &f.signs
-	if s.separator = separator; s.given || f.how.Earlier == nil {
+	s.separator = separator
+	if s.given || f.how.Earlier == nil {
 		return
 	}
 	usual, shown := f.how.usualNumbers(separator), first.form()

@@ -162,7 +162,8 @@ func (f *lineFile) object(line []byte, row Row) error {
 	}
 	f.objects++
 	for k := range given {
-		if f.had[k] = f.had[k] || given[k]; given[k] || f.schema.Columns[k].Of != "" {
+		f.had[k] = f.had[k] || given[k]
+		if given[k] || f.schema.Columns[k].Of != "" {
 			continue
 		}
 		if f.schema.Grow {

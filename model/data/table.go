@@ -275,7 +275,8 @@ func (t *table) next() (line int, fields []string, err error) {
 			break
 		}
 	}
-	if t.first = cmp.Or(t.first, t.last); t.totals != nil && !blank(fields) {
+	t.first = cmp.Or(t.first, t.last)
+	if t.totals != nil && !blank(fields) {
 		if err := t.totals.Row(fields); err != nil {
 			return t.last, nil, t.bad(err)
 		}

@@ -146,7 +146,8 @@ func TestZonesOfArrow(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if table.close(); table.zoneOf(1) != "Asia/Tokyo" || table.zoneOf(2) != "" {
+		table.close()
+		if table.zoneOf(1) != "Asia/Tokyo" || table.zoneOf(2) != "" {
 			t.Errorf("%s: %+v", name, table.typed.columns)
 		}
 	}

@@ -3,6 +3,7 @@ package inference
 import (
 	"errors"
 
+	"choir.example/internal/doubt"
 	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node/store"
@@ -25,6 +26,8 @@ var reasons = []struct {
 	err  error
 }{
 	{"DISK_FULL", store.ErrDiskFull},
+	{"DOUBT", doubt.ErrDoubt},
+	{"TOTALS", doubt.ErrTotals},
 	{"DECIMAL_COMMA", data.ErrDecimalComma},
 	{"THOUSANDS", data.ErrThousands},
 	{"DATES", data.ErrDates},

@@ -159,9 +159,11 @@ var rowRefusals = []struct {
 	{data.ErrDecimalComma, 0, "add ?numbers=1249,5"},
 	{data.ErrDates, 0, "add ?dates=day-first or ?dates=month-first"},
 	{data.ErrMissingWord, 0, "name the words for a missing value, such as ?missing=NA,NULL"},
-	{data.ErrLabelWords, 0, "name the label's word for true, such as ?positive=ja"},
+	{data.ErrLabelWords, 0, "name the label's word for an unknown outcome, such as " +
+		"?missing=open, or its word for true, such as ?positive=ja"},
 	{data.ErrEncoding, 0, "send UTF-8, or add ?encoding=windows-1252 or ?encoding=gbk"},
-	{data.ErrUnknownColumn, 0, "correct the name, or list it under ignore in the schema"},
+	{data.ErrUnknownColumn, 0, "if it is another name of a column, give that column aliases; " +
+		"otherwise list it under ignore in the schema"},
 	{data.ErrNewID, 0, "if the id is new, let the schema grow with choir data schema FILE"},
 	{store.ErrNotImported, 0,
 		"correct the batch, or let the schema grow with choir data schema FILE; CSV needs its header"},

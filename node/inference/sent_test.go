@@ -63,7 +63,8 @@ func TestFeedbackGrowsTheTableByItsValuesAsSent(t *testing.T) {
 				id, rest = predictionOf(t, s, c.request), "}"
 			}
 			body := fmt.Sprintf(`{"prediction_id":%q,"outcome":[true,false]%s`, id, rest)
-			if ask(s.handler(), "POST", feedbackPath, body, nil); s.deps.Store.Schema() != before {
+			ask(s.handler(), "POST", feedbackPath, body, nil)
+			if s.deps.Store.Schema() != before {
 				t.Errorf("%s: the table grew without the token", name)
 			}
 			w := ask(s.handler(), "POST", feedbackPath, body, s.token.show)

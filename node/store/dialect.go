@@ -70,7 +70,8 @@ func (c *change) editDialect(edit func(*data.Dialect)) error {
 		err = errors.Join(err, json.Unmarshal(b, &old))
 	}
 	d := old
-	if edit(&d); err != nil || d == old {
+	edit(&d)
+	if err != nil || d == old {
 		return err
 	}
 	b, _ = json.Marshal(d) // strings always encode

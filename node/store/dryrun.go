@@ -29,7 +29,8 @@ func (t *Tables) DryRun(
 	ctx context.Context, name string, schema *data.Schema, file, labels io.Reader, src Source,
 ) (done Imported, err error) {
 	load := func(s *Store, schema *data.Schema) (err error) {
-		if src.dry = (&dryRun{schema: schema}); labels != nil {
+		src.dry = &dryRun{schema: schema}
+		if labels != nil {
 			done, err = s.ImportIDX(ctx, file, labels, src)
 		} else {
 			done, err = s.Import(ctx, file, src)
@@ -87,7 +88,8 @@ func (s *Store) beginFor(dry *dryRun) (*change, error) {
 	var next *schemaChange
 	var err error
 	s.mu.Lock()
-	if dry.held = s.Schema(); dry.schema != nil {
+	dry.held = s.Schema()
+	if dry.schema != nil {
 		next, err = s.nextSchema(dry.schema)
 	}
 	s.mu.Unlock()
@@ -95,7 +97,8 @@ func (s *Store) beginFor(dry *dryRun) (*change, error) {
 		return nil, err
 	}
 	c := s.begin()
-	if c.dry = dry; next != nil && next.schema != nil {
+	c.dry = dry
+	if next != nil && next.schema != nil {
 		dry.next = next.schema
 		err = cmp.Or(c.stageSchema(next), c.pretend())
 	}

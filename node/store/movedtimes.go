@@ -49,7 +49,8 @@ func (u *upsert) doubtKey(src *Source) (warnings []string, err error) {
 	d := doubt.Doubt{Kind: doubt.Keys, Level: doubt.Likely, Column: m.column,
 		What: fmt.Sprintf("%d of the %d stored rows that the file replaces have another time, so the "+
 			"key (%s) may be a row number", m.rows, u.counts.replaced, strings.Join(u.index.Columns, ", ")),
-		Cure: "give key: true to a further column, such as " + m.column}
+		Cure: "if its times are only in another zone, say which with --zone; if its keys start " +
+			"again, give key: true to a further column, such as " + m.column}
 	err = u.byKey.Each(func(r *sorter.Record) error {
 		if _, n := splitKey(r[0], r[1]); n == m.first {
 			d.Line = int(r[3])

@@ -25,7 +25,8 @@ import (
 
 func main() {
 	private := flag.Bool("private", false, "keep the names out of protobuf's global registries")
-	if flag.Parse(); flag.NArg() < 2 {
+	flag.Parse()
+	if flag.NArg() < 2 {
 		fmt.Fprintln(os.Stderr, "usage: protogen [-private] ROOT FILE...")
 		os.Exit(2)
 	}

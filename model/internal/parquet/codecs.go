@@ -69,7 +69,8 @@ func hadoopLZ4(packed, page []byte) bool {
 			}
 			stretch = stretch[max(n, 0):]
 		}
-		if page = rest; err != nil || len(stretch) > 0 {
+		page = rest
+		if err != nil || len(stretch) > 0 {
 			return false
 		}
 	}

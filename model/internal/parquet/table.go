@@ -86,7 +86,8 @@ func (t *Table) readList() error {
 	_, err := list.Token() // [
 	for err == nil && list.More() {
 		p := part{at: at}
-		if err = list.Decode(&p.entry); p.Name == "" || p.Size < 1 || p.Size > size-at {
+		err = list.Decode(&p.entry)
+		if p.Name == "" || p.Size < 1 || p.Size > size-at {
 			return grid.ErrDamaged
 		}
 		t.parts, at = append(t.parts, p), at+p.Size
@@ -130,7 +131,8 @@ func (t *Table) describe() error {
 			return err
 		}
 	}
-	if t.parts = filled; len(t.Columns) == 0 {
+	t.parts = filled
+	if len(t.Columns) == 0 {
 		return errors.New("it has no columns")
 	}
 	return nil
@@ -173,7 +175,8 @@ func (t *Table) match(own []Column) []int {
 	places, taken := make([]int, len(own)), map[int]bool{}
 	for i, c := range own {
 		k, found := t.exact[c.Name]
-		if places[i] = -1; found && !taken[k] {
+		places[i] = -1
+		if found && !taken[k] {
 			places[i], taken[k] = k, true
 		}
 	}

@@ -82,7 +82,8 @@ func (m *merged) fill(line int, cells []grid.Cell) ([]grid.Cell, error) {
 	held := 0
 	for _, f := range m.open {
 		cells = append(cells, make([]grid.Cell, max(0, int(f.column)+1-len(cells)))...)
-		if held += len(f.cell.Text); cells[f.column] == (grid.Cell{}) {
+		held += len(f.cell.Text)
+		if cells[f.column] == (grid.Cell{}) {
 			cells[f.column] = f.cell
 		}
 	}

@@ -114,7 +114,8 @@ var errNoWorkbook = errors.New("the file is a zip archive, and no .xlsx workbook
 // mainPart returns the name of the part that lists the sheets.
 func (r *Reader) mainPart() (name string, err error) {
 	const links = "_rels/.rels"
-	if name = "xl/workbook.xml"; r.parts[links] == nil {
+	name = "xl/workbook.xml"
+	if r.parts[links] == nil {
 		return name, nil
 	}
 	err = r.each(links, func(p *part) {

@@ -81,14 +81,16 @@ var hints = []struct {
 	{data.ErrDates, "use --dates day-first or --dates month-first"},
 	{data.ErrMissingWord,
 		"--missing says which words mean a missing value, such as --missing NA,NULL"},
-	{data.ErrLabelWords,
-		"--positive says which of the label's words means true, such as --positive ja"},
+	{data.ErrLabelWords, "if a word means that the outcome is not known yet, name it, such as " +
+		"--missing open; otherwise --positive says which of the label's words means true, such as " +
+		"--positive ja"},
 	{data.ErrEncoding, "save it as UTF-8: in a spreadsheet as CSV UTF-8 or .xlsx, or with iconv; " +
 		"or use --encoding NAME if the error names one"},
 	{data.ErrLabel, "--label COLUMN says what to predict"},
 	{data.ErrOtherFile,
 		"choir reads CSV, JSON lines, Parquet, .xlsx and labelled texts, with or without gzip"},
-	{data.ErrUnknownColumn, "correct the name, or list it under ignore in the schema"},
+	{data.ErrUnknownColumn, "if it is another name of a column, give that column aliases; otherwise " +
+		"list it under ignore in the schema"},
 }
 
 // Growth is the hint for an id that the schema does not have.
