@@ -12,7 +12,7 @@ import (
 // A dry run with another schema reads a slow pipe, while rows arrive by HTTP.
 func TestADryRunStopsNoWriter(t *testing.T) {
 	t.Parallel()
-	f := newForgetful(t, Keep{})
+	f := newForgetful(t)
 	first := growingStore(t).Schema()
 	s, err := f.SetSchema("", first)
 	must(t, err)
