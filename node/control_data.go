@@ -52,6 +52,7 @@ func (n *Node) serveData(mux *http.ServeMux) {
 	for _, at := range []string{" /v1/data/", " /v1/table/"} {
 		mux.HandleFunc("GET"+at+"schema", jsonHandler(n.giveSchema))
 		mux.HandleFunc("GET"+at+"schema-to-share", jsonHandler(n.giveSchemaToShare))
+		mux.HandleFunc("GET"+at+"declared-schema", jsonHandler(n.giveDeclaredSchema))
 		mux.HandleFunc("POST"+at+"schema", jsonHandler(n.takeSchema))
 		mux.HandleFunc("GET"+at+"list", jsonHandler(n.listImports))
 		mux.HandleFunc("POST"+at+"delete", jsonHandler(n.deleteImport))
@@ -86,6 +87,14 @@ func (n *Node) giveSchemaToShare(r *http.Request) (any, error) {
 		return nil, err
 	}
 	return table.SchemaToShare()
+}
+
+func (n *Node) giveDeclaredSchema(r *http.Request) (any, error) {
+	table, err := n.tables.Find(tableOf(r))
+	if err != nil {
+		return nil, err
+	}
+	return table.DeclaredSchema(), nil
 }
 
 func readSchema(r io.Reader) (*data.Schema, error) {

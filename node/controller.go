@@ -114,7 +114,16 @@ func (c *Controller) Schema(ctx context.Context) (*data.Schema, error) {
 
 // SchemaToShare returns the schema without the rare and personal values that came with rows.
 func (c *Controller) SchemaToShare(ctx context.Context) (*data.Schema, error) {
-	s, err := c.schemaAt(ctx, "schema-to-share")
+	return c.grownSchemaAt(ctx, "schema-to-share")
+}
+
+// DeclaredSchema returns the schema without any value that came with rows.
+func (c *Controller) DeclaredSchema(ctx context.Context) (*data.Schema, error) {
+	return c.grownSchemaAt(ctx, "declared-schema")
+}
+
+func (c *Controller) grownSchemaAt(ctx context.Context, command string) (*data.Schema, error) {
+	s, err := c.schemaAt(ctx, command)
 	if errors.Is(err, errOlderNode) { // its tables do not grow
 		return c.Schema(ctx)
 	}

@@ -65,6 +65,29 @@ func (s *Store) Declares(job *data.Schema) bool {
 	return own.Grow && data.NewTerms(d.Schema, job).Keep()
 }
 
+// DeclaredSchema returns the table's schema with only the words and ranges that people have set. It
+// is nil if the store has no schema.
+func (s *Store) DeclaredSchema() *data.Schema {
+	own, d := s.Schema(), s.declared()
+	if own == nil || d == nil {
+		return own
+	}
+	out, set := *d.wordsOf(own), columnsOf(d.Schema)
+	out.Columns = slices.Clone(out.Columns)
+	for i := range out.Columns {
+		if c := &out.Columns[i]; len(c.Categories) == 0 && set[c.Name] != nil {
+			c.Min, c.Max = set[c.Name].Min, set[c.Name].Max
+		}
+	}
+	return &out
+}
+
+// wordsOf returns a table's schema without the words that came with rows.
+func (d *declared) wordsOf(own *data.Schema) *data.Schema {
+	set, _ := data.ToShare(own, d.Schema, func(func(data.Row)) error { return nil }) // no rows
+	return set
+}
+
 // SchemaToShare returns the table's schema without the rare and personal values that came with its
 // rows; see data.ToShare. It is nil if the store has no schema.
 func (s *Store) SchemaToShare() (*data.Schema, error) {

@@ -28,6 +28,7 @@ type Data interface {
 	SetSchema(ctx context.Context, s *data.Schema) error
 	Schema(ctx context.Context) (*data.Schema, error)
 	SchemaToShare(ctx context.Context) (*data.Schema, error)
+	DeclaredSchema(ctx context.Context) (*data.Schema, error)
 	List(ctx context.Context) ([]node.Import, error)
 	Delete(ctx context.Context, id string) (node.Import, error)
 	Import(ctx context.Context, file io.Reader, src node.Source) (node.Imported, error)
@@ -134,6 +135,14 @@ func (s stoppedStore) SchemaToShare(context.Context) (*data.Schema, error) {
 		return nil, err
 	}
 	return table.SchemaToShare()
+}
+
+func (s stoppedStore) DeclaredSchema(context.Context) (*data.Schema, error) {
+	table, err := s.tables.Find(s.name)
+	if err != nil {
+		return nil, err
+	}
+	return table.DeclaredSchema(), nil
 }
 
 func (s stoppedStore) Schema(context.Context) (*data.Schema, error) {

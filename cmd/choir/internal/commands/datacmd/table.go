@@ -61,8 +61,26 @@ func (f tableFlag) setSchema(
 		return nil, err
 	}
 	name := cmp.Or(f.Table, schema.Name)
-	if widen && hasTable(all, name) {
-		if schema, err = widened(ctx, t, h, all, name, schema); err != nil {
+	var read []string
+	if hasTable(all, name) {
+		table := h
+		if len(all) > 1 { // an older node has one table, and knows no names
+			table = h.WithTable(name)
+		}
+		held, err := table.Schema(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if hasRows(all, name) {
+			read = stillRead(held, schema)
+		}
+		if widen {
+			schema, err = widened(ctx, t, table, held, schema, hasRows(all, name))
+		} else if read != nil {
+			err = cli.WithHint(fmt.Errorf("table %s holds rows with column %s, and cannot ignore it",
+				name, read[0]), ignoreCure)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -73,34 +91,44 @@ func (f tableFlag) setSchema(
 	} else if err != nil {
 		return nil, err
 	}
+	for _, column := range read {
+		fmt.Fprintf(t.Err, "warning: table %s still reads column %s, which the schema ignores; %s\n",
+			name, column, ignoreCure)
+	}
 	if all, err = h.Tables(ctx); err != nil || len(all) == 1 {
 		return h, err // an older node knows no names
 	}
 	return h.WithTable(name), nil
 }
 
+const ignoreCure = "to be rid of the column, delete all imports, set the schema, and import again"
+
+// stillRead returns the names that a schema ignores, and that a table with rows would go on reading.
+func stillRead(held, schema *data.Schema) (names []string) {
+	joined, _ := schema.Join(held)
+	for _, name := range schema.Ignore {
+		if !slices.Contains(joined.Ignore, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // widened returns the schema that an import sets for an existing table.
 func widened(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, all []store.Table, name string,
-	schema *data.Schema,
+	ctx context.Context, t *cli.Terminal, table localnode.Data, held, schema *data.Schema, rows bool,
 ) (*data.Schema, error) {
-	if len(all) > 1 { // an older node has one table, and knows no names
-		h = h.WithTable(name)
-	}
-	held, err := h.Schema(ctx)
 	switch {
-	case err != nil:
-		return nil, err
-	case name != schema.Name && store.SameColumns(held, schema):
+	case held.Name != schema.Name && store.SameColumns(held, schema):
 		fmt.Fprintf(t.Err,
 			"table %s keeps its schema; only new categories and wider ranges of %s are added\n",
-			name, schema.Name)
-		if held, err = h.SchemaToShare(ctx); err != nil { // what is set counts as read by a person
+			held.Name, schema.Name)
+		declared, err := table.DeclaredSchema(ctx) // what is set counts as read by a person
+		if err != nil {
 			return nil, err
 		}
-		return rowsfile.Widen(held, schema), nil
-	case held.Grow && slices.ContainsFunc(all,
-		func(table store.Table) bool { return table.Name == name && rowsIn(table) > 0 }):
+		return rowsfile.Widen(declared, schema), nil
+	case held.Grow && rows:
 		return rowsfile.KeepReading(held, schema), nil
 	}
 	return schema, nil
@@ -113,10 +141,10 @@ func reportNewTable(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, name string, before []store.Table,
 	failed bool,
 ) {
-	hasRows := func(table store.Table) bool { return rowsIn(table) > 0 }
+	filled := func(table store.Table) bool { return rowsIn(table) > 0 }
 	switch {
 	case len(before) == 0 || hasTable(before, name):
-	case failed && slices.ContainsFunc(before, hasRows):
+	case failed && slices.ContainsFunc(before, filled):
 		if _, err := h.DropEmpty(context.WithoutCancel(ctx)); err == nil {
 			return
 		}
@@ -128,6 +156,11 @@ func reportNewTable(
 
 func hasTable(all []store.Table, name string) bool {
 	return slices.ContainsFunc(all, func(table store.Table) bool { return table.Name == name })
+}
+
+func hasRows(all []store.Table, name string) bool {
+	return slices.ContainsFunc(all,
+		func(table store.Table) bool { return table.Name == name && rowsIn(table) > 0 })
 }
 
 func rowsIn(table store.Table) int {
