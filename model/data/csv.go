@@ -54,6 +54,8 @@ type CSV struct {
 	Review *doubt.Review `json:"-"`
 	// rows may lack their label, which is then NaN, and the file its column
 	Unlabelled bool `json:"-"`
+	// the rows are a few events and no export, so all its JSON objects may lack the owner
+	Batch bool `json:"-"`
 	// limits the memory and temporary files of Parquet files, workbooks and images; may be nil
 	Room *Room `json:"-"`
 	// is set before each row is passed on: whether its time is Zoneless, and Zone is empty; may be nil

@@ -289,7 +289,7 @@ func fitsItsDraft(t *testing.T, text string, how CSV, want DraftOptions) {
 	rows := 0
 	skipped, err := Format("").Read(strings.NewReader(text), "f.csv", d.Schema, d.How,
 		func(int, Row) error { rows++; return nil })
-	if err != nil || rows+skipped.Rows+skipped.NoOutcome != d.Rows {
+	if err != nil || rows+skipped.Rows+skipped.NoOutcome+skipped.NoOwner != d.Rows {
 		t.Errorf("%d rows of %d fit %s with %+v: %v\n%q", rows, d.Rows, d.Schema.Encode(), d.How,
 			err, text)
 	}

@@ -42,7 +42,7 @@ func draftFor(t *testing.T, text string, want DraftOptions) *Draft {
 	rows := 0
 	skipped, err := Format("").Read(strings.NewReader(text), "shop.csv", d.Schema, d.How,
 		func(int, Row) error { rows++; return nil })
-	if err != nil || rows+skipped.NoOutcome != d.Rows-d.How.SkipBad {
+	if err != nil || rows+skipped.NoOutcome+skipped.NoOwner != d.Rows-d.How.SkipBad {
 		t.Fatalf("%d rows of %d fit %.500s: %v", rows, d.Rows, d.Schema.Encode(), err)
 	}
 	return d

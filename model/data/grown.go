@@ -41,6 +41,11 @@ func (g *Growth) Grown() (all Grown) {
 		if one.Unknown > 0 {
 			one.Why = g.whyUnknown(c)
 		}
+		if n := g.nulls[k]; n.count > 0 {
+			one.Unknown += n.count
+			one.Why = join(one.Why, quotedList(n.first)+
+				": add a real value to its categories, or name a missing one with --missing")
+		}
 		if one.Added+one.Unknown > 0 || one.Range != nil {
 			all = append(all, one)
 		}

@@ -29,6 +29,8 @@ type Growth struct {
 	features     int                  // of schema; 0 until a category is added
 	words        []map[string]float64 // by column, made on demand; see index
 	unknown      []int                // by column: values that count as missing
+	nulls        []nullWords          // by column
+	nullInRow    bool                 // whether any of them is pending
 	steps        []step               // since keep
 	grown        bool                 // before those steps
 	absent       []int                // see Absent
@@ -39,6 +41,14 @@ type step struct {
 	k       int
 	was     Column
 	unknown bool // the value counted as missing, and the column stayed
+}
+
+// nullWords counts the unlisted words of a column that were read as missing values, such as None.
+// They may be categories, so they are reported. They are no steps: every reader takes them.
+type nullWords struct {
+	count   int
+	first   []string // the first few spellings
+	pending string   // of the present row
 }
 
 // ErrStrict is wrapped by errors about rows that a schema with Grow would take. Only readers that
@@ -56,7 +66,8 @@ func NewGrowth(s *Schema) *Growth {
 		own.Columns[k].Categories = slices.Clip(own.Columns[k].Categories)
 	}
 	return &Growth{from: s, schema: &own, places: core.Places(s),
-		words: make([]map[string]float64, len(s.Columns)), unknown: make([]int, len(s.Columns))}
+		words: make([]map[string]float64, len(s.Columns)), unknown: make([]int, len(s.Columns)),
+		nulls: make([]nullWords, len(s.Columns))}
 }
 
 // Schema returns the growing schema. It changes in place while values are read.
@@ -83,13 +94,30 @@ func (g *Growth) Set(row Row, column string, v any) error {
 
 // keep ends a row that counts.
 func (g *Growth) keep() {
+	g.endNulls(true)
 	if len(g.steps) > 0 {
 		g.grown, g.steps = g.Changed(), g.steps[:0]
 	}
 }
 
+// endNulls counts or forgets the words for missing values in the present row.
+func (g *Growth) endNulls(counts bool) {
+	const shown = 5
+	for k := 0; g.nullInRow && k < len(g.nulls); k++ {
+		n := &g.nulls[k]
+		if counts && n.pending != "" {
+			if n.count++; len(n.first) < shown && !slices.Contains(n.first, n.pending) {
+				n.first = append(n.first, strings.Clone(n.pending))
+			}
+		}
+		n.pending = ""
+	}
+	g.nullInRow = false
+}
+
 // undo takes back what was read since keep.
 func (g *Growth) undo() {
+	g.endNulls(false)
 	for _, s := range slices.Backward(g.steps) {
 		c := &g.schema.Columns[s.k]
 		if s.unknown {
@@ -208,7 +236,10 @@ func (g *Growth) word(k int, text string) (float64, error) {
 	switch {
 	case known:
 		return x, nil
-	case isMissingWord(text) && (!c.Required || c.Name == g.schema.Label):
+	case isMissingWord(text) && c.Name == g.schema.Label:
+		return math.NaN(), checkNoOutcome(c, text)
+	case isMissingWord(text) && !c.Required:
+		g.nulls[k].pending, g.nullInRow = text, true
 		return math.NaN(), nil
 	case len(text) < longestValue && g.room(c) > 0:
 		return g.add(k, text), nil
@@ -219,6 +250,21 @@ func (g *Growth) word(k int, text string) (float64, error) {
 	}
 	return 0, fmt.Errorf("%s is not one of its %d values, and it can list no more",
 		core.Quoted(text), len(c.Categories))
+}
+
+// checkNoOutcome returns an error if a label's unlisted word for a missing value may be a class. A
+// guess would either lose the class or learn from open outcomes.
+func checkNoOutcome(label *Column, word string) error {
+	switch strings.ToUpper(word) {
+	case "NULL", `\N`, "NAN", "#N/A": // only programs write these
+		return nil
+	case "NA", "N/A": // no class among numbers, as in a draft
+		if !slices.ContainsFunc(label.Categories, func(c string) bool { return !plainNumber(c) }) {
+			return nil
+		}
+	}
+	return fmt.Errorf("%s may be a new class or no outcome; if it is a class, add it to the "+
+		"label's categories", core.Quoted(word))
 }
 
 // mayLack reports whether a row can do without a column that its file lacks, or without a value
@@ -338,6 +384,7 @@ func (g *Growth) Rebase(onto *Schema) (next *Growth, adopt func(Row) error, err 
 	}
 	next = NewGrowth(onto)
 	copy(next.unknown, g.unknown)
+	copy(next.nulls, g.nulls)
 	return next, func(row Row) error {
 		defer next.keep()
 		for k := range g.schema.Columns {

@@ -59,7 +59,7 @@ func TestNewValuesGrowASchema(t *testing.T) {
 		values, rows, say string // the values of CSV and JSON alike
 	}{
 		{grownKind, `"skis"|"SKIS"|"Shoes"|"T  Shirt"|"NULL"|7.0|7`, "2 2 0 1 NaN 3 3",
-			`new in x: "skis", "7"`},
+			`new in x: "skis", "7"; 1 values of x count as unknown ("NULL": ` + nullCure + ")"},
 		{with(grownKind, func(c *Column) { c.Key = true }), `"Shoes"|"shoes"`, "2 0",
 			`new in x: "Shoes"`},
 		{with(grownKind, func(c *Column) { c.Open = true }), `"skis"|"SHOES"`, "2 0",

@@ -186,12 +186,18 @@ func (f *lineFile) renamed(err error, k int) error {
 }
 
 // checkKeys judges the keys of all objects together, as if they were a header. An export may leave
-// out a label that no row has yet.
+// out a label that no row has yet, and a batch the owner of a guest's order.
 func (f *lineFile) checkKeys() error {
 	if f.objects == 0 {
 		return nil
 	}
 	f.had[f.label] = f.had[f.label] || len(f.skipped.Further) == 0
+	for k := range f.schema.Columns {
+		c := &f.schema.Columns[k]
+		if c.Owner && !f.had[k] && f.fields.how.Batch && len(f.skipped.Further) == 0 {
+			f.had[k], f.skipped.Absent = true, append(f.skipped.Absent, c.Name)
+		}
+	}
 	if _, err := f.judgeColumns(f.had, f.skipped.Further); err != nil {
 		return fmt.Errorf("%s: %w", f.name, err)
 	}

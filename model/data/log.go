@@ -129,16 +129,14 @@ func (d *drafting) recommender(item *observed, out *Draft) bool {
 		Required: true}
 	when.column = Column{Name: when.name, Kind: Time, Required: true}
 	when.note, customer.note = "", ""
-	lacking := 0 // some rows may count twice
-	for o, n := range map[*observed]int{
-		customer: d.rows - customer.values, when: when.missing(d.rows),
-	} {
-		lacking += n
-		if n > 0 {
-			o.note = fmt.Sprintf("%d rows have none, which --skip-bad leaves out", n)
-		}
+	if guests := d.rows - customer.values; guests > 0 {
+		customer.note = fmt.Sprintf("%d rows have none, and are left out", guests)
 	}
-	out.How.SkipBad = max(out.How.SkipBad, d.skipped.Rows+lacking)
+	undated := when.missing(d.rows)
+	if undated > 0 {
+		when.note = fmt.Sprintf("%d rows have none, which --skip-bad leaves out", undated)
+	}
+	out.How.SkipBad = max(out.How.SkipBad, d.skipped.Rows+undated)
 	if customer.nothing > 0 {
 		customer.note = join(customer.note, "NA and the like count as one customer without --missing")
 	}

@@ -42,6 +42,9 @@ func (f Format) Plain(
 	skipped, err := f.Read(r, name, inFile, how, func(_ int, row Row) error {
 		rows++
 		for i := range inFile.Columns {
+			if how.Growth != nil && how.Growth.lists(i) && isMissingWord(texts[i]) {
+				continue // the import reports it
+			}
 			if c := &inFile.Columns[i]; c.Kind != Text && c.Kind != Key && !c.Hashed {
 				texts[i] = core.ToText(c, row[places[i]:places[i+1]])
 			}

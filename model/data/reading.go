@@ -70,9 +70,11 @@ type Skipped struct {
 	Rows  int      `json:"rows"`            // their number
 	First []string `json:"first,omitempty"` // the first five: file, line, column and what is wrong
 
-	// With Schema.Grow: the number of rows that were left out because they have no label yet, the
-	// file's columns that the schema does not know, and the optional ones that the file lacks.
+	// With Schema.Grow: the number of rows that were left out because they have no label yet, or
+	// no owner though one is required; the file's columns that the schema does not know; and the
+	// optional ones that the file lacks.
 	NoOutcome int      `json:"no_outcome,omitempty"`
+	NoOwner   int      `json:"no_owner,omitempty"`
 	Further   []string `json:"further_columns,omitempty"`
 	Absent    []string `json:"absent_columns,omitempty"`
 
@@ -112,6 +114,7 @@ type reading struct {
 	word    error   // about its first word that is neither
 	skipped Skipped
 	absent  []int // columns that the present row does not have, in a schema with Grow
+	guest   bool  // whether it lacks a required owner, in such a schema
 }
 
 func newReading(name string, s *Schema, how CSV) reading {
@@ -179,6 +182,11 @@ func (f *reading) counts(row Row, err error) bool {
 		f.skipped.NoOutcome++
 		counts = false
 	}
+	if counts && f.guest {
+		f.skipped.NoOwner++
+		counts = false
+	}
+	f.guest = false
 	switch {
 	case g != nil && counts:
 		g.keep()
@@ -239,6 +247,10 @@ func (f *reading) set(row Row, k int, read func(c *Column, into []float64) error
 			return nil
 		}
 		err = f.fields.how.Growth.strict(err)
+	}
+	if err != nil && c.Owner && f.fields.none && f.schema.Grow && !f.fields.how.Unlabelled {
+		f.guest = true
+		return nil
 	}
 	if err == nil && c.Key && math.IsNaN(into[0]) {
 		err = errors.New("the key is missing")

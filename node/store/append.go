@@ -103,7 +103,7 @@ func (b *arrivals) read(ctx context.Context, r io.Reader, s *Store) (err error) 
 		return err
 	}
 	s.watchZones(b.src)
-	b.src.CSV.Review = s.reviewBatch()
+	b.src.CSV.Review, b.src.CSV.Batch = s.reviewBatch(), true
 	in, most := newInput(ctx, r, b.src, 0), min(batchRows, max(batchValues/schema.Values(), 1))
 	b.growth = data.NewGrowth(schema)
 	b.Skipped, err = s.readRows(in, b.growth,

@@ -8,7 +8,8 @@ import (
 )
 
 // gainedName holds the names of the columns that a table gained while it had rows, but for keys and
-// owners. A later export may have such a column for rows that were stored without it.
+// owners, and of those that a file without keys lacked. A later export may have such a column for
+// rows that were stored without it.
 const gainedName = "gained columns"
 
 // gained returns these names. Without a sound record all columns count as old.
@@ -25,17 +26,27 @@ func (c *change) noteGained(next *data.Schema) error {
 		c.remove(gainedName)
 		return nil
 	}
-	old, names := columnsOf(c.schema), c.gained()
-	known := len(names)
+	old := columnsOf(c.schema)
+	var names []string
 	for i := range next.Columns {
 		if n := &next.Columns[i]; old[n.Name] == nil && n.Kind != data.Key && !n.Owner {
 			names = append(names, n.Name)
 		}
 	}
-	if len(names) == known {
+	return c.addGained(names)
+}
+
+// addGained records columns that some stored rows came without.
+func (c *change) addGained(names []string) error {
+	if len(names) == 0 {
 		return nil
 	}
-	return c.putJSON(gainedName, names)
+	known := c.gained()
+	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(known, names))))
+	if len(all) == len(known) {
+		return nil
+	}
+	return c.putJSON(gainedName, all)
 }
 
 // putJSON sets a value to the JSON of v.
@@ -45,13 +56,4 @@ func (c *change) putJSON(name string, v any) error {
 		return err
 	}
 	return c.put(name, b)
-}
-
-// sameRows returns a hash by which an arriving row equals a stored one. Of the columns that count,
-// it leaves out those that the stored row may be too old to have.
-func (c *change) sameRows(counts func(*data.Column) bool) *content {
-	gained := c.gained()
-	return newContent(c.schema, func(column *data.Column) bool {
-		return counts(column) && !slices.Contains(gained, column.Name)
-	})
 }

@@ -93,6 +93,9 @@ func (i Imported) String() string {
 	if i.Skipped.NoOutcome > 0 {
 		text += fmt.Sprintf(", %d rows without an outcome left out", i.Skipped.NoOutcome)
 	}
+	if i.Skipped.NoOwner > 0 {
+		text += fmt.Sprintf(", %d rows without an owner left out", i.Skipped.NoOwner)
+	}
 	text += forgottenText(i.Expired, i.Blocked)
 	if len(i.Grown) > 0 {
 		text += "; " + i.Grown.String()
@@ -228,7 +231,7 @@ func (s *Store) load(
 // without outcomes is no error.
 func noRows(schema *data.Schema, name string, skipped data.Skipped) error {
 	switch {
-	case schema.Grow && (skipped.Rows == 0 || skipped.NoOutcome > 0):
+	case schema.Grow && (skipped.Rows == 0 || skipped.NoOutcome+skipped.NoOwner > 0):
 		return nil
 	case skipped.Rows == 0:
 		return errkind.Of(fmt.Errorf("%s has no rows", name), data.ErrStrict)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -33,63 +32,27 @@ const (
 // ErrOverlap is wrapped by the error of an import that OverlapRefuse has stopped.
 var ErrOverlap = errors.New("the file repeats rows that the table has")
 
-// comparison compares arriving rows with stored ones by their values.
-type comparison struct {
-	*overlap.Finder
-	imports  []*record // by their number in Finder
-	verdicts []overlap.Verdict
-}
-
-// arriving yields the rows of a file that are to be compared, with their numbers.
-type arriving func(each func(n int, row data.Row) error) error
-
-// compareRows compares a file with those rows of some blocks that count. The result must be closed.
-func (c *change) compareRows(
-	ctx context.Context, h *content, file arriving, blocks []*block, counts choice,
-) (*comparison, error) {
-	m, numbers := &comparison{imports: c.base.state.imports}, map[string]int{}
-	for i, r := range m.imports {
-		numbers[r.ID] = i
-	}
-	m.Finder = overlap.New(filepath.Dir(c.s.path), len(m.imports))
-	err := file(func(n int, row data.Row) error { return m.Add(overlap.File, h.hash(row), uint64(n)) })
-	if err == nil {
-		err = c.eachRow(ctx, blocks, func(b *block, rows *Batch, i int) error {
-			if !counts(rows.Row(i), &rows.Meta[i]) {
-				return nil
-			}
-			return m.Add(numbers[b.owner], h.hash(rows.Row(i)), b.place<<16|uint64(i))
-		})
-	}
-	if err == nil {
-		m.verdicts, err = m.Judge()
-	}
-	if err != nil {
-		m.Close()
-		return nil, err
-	}
-	return m, nil
-}
-
 // checkOverlap returns a warning if a file without keys repeats the rows of an earlier import. With
 // OverlapRefuse that is an error.
-func (c *change) checkOverlap(ctx context.Context, file *stagedRows, src *Source) (string, error) {
+func (c *change) checkOverlap(
+	ctx context.Context, file *stagedRows, absent []string, src *Source,
+) (string, error) {
 	blocks := c.base.state.inOrder()
 	if len(blocks) == 0 {
 		return "", nil
 	}
 	grown := slices.ContainsFunc(blocks, func(b *block) bool { return b.shape != c.shape.id })
-	h := c.sameRows(func(column *data.Column) bool { return !column.Owner || !grown })
-	m, err := c.compareRows(ctx, h, file.each, blocks, everyRow)
-	if err != nil {
+	m := &matching{c: c, file: file.each, absent: absent, blocks: blocks, counts: everyRow,
+		skips:  func(column *data.Column) bool { return column.Owner && grown },
+		trusts: func(v overlap.Verdict) bool { return v.Overlaps }}
+	if err := m.run(ctx, func(_, _ uint64) error { return nil }); err != nil {
 		return "", err
 	}
-	defer m.Close()
 	var most *record
 	equal := 0
 	for i, v := range m.verdicts {
 		if v.Overlaps && v.Equal >= equal {
-			most, equal = m.imports[i], v.Equal
+			most, equal = c.base.state.imports[i], v.Equal
 		}
 	}
 	if most == nil {
@@ -107,8 +70,9 @@ func (c *change) checkOverlap(ctx context.Context, file *stagedRows, src *Source
 }
 
 // recognise gives their keys to stored rows without one that equal arriving rows. It returns the
-// number of further such rows, which were stored twice and stay without a key.
-func (u *upsert) recognise(ctx context.Context) (copies int, err error) {
+// number of further such rows, which were stored twice and stay without a key. The file lacks the
+// absent columns.
+func (u *upsert) recognise(ctx context.Context, absent []string) (copies int, err error) {
 	var blocks []*block
 	feedback := u.c.base.state.feedback()
 	for _, b := range u.c.base.state.inOrder() {
@@ -131,7 +95,7 @@ func (u *upsert) recognise(ctx context.Context) (copies int, err error) {
 			break
 		}
 		var n int
-		n, err = u.adopt(ctx, blocks, names, func(row data.Row, _ *Meta) bool {
+		n, err = u.adopt(ctx, blocks, names, absent, func(row data.Row, _ *Meta) bool {
 			own, keyless := lacks(row)
 			return keyless && string(own) == names
 		})
@@ -168,34 +132,35 @@ func lacking(schema *data.Schema) func(data.Row) (names []byte, keyless bool) {
 	}
 }
 
+// namedIn returns a test for the columns in a result of lacking.
+func namedIn(names string) func(*data.Column) bool {
+	return func(c *data.Column) bool { return strings.Contains(names, "\n"+c.Name+"\n") }
+}
+
 // adopt is recognise for the stored rows that lack the named columns. It leaves imports alone whose
 // rows may equal the arriving ones by chance.
 func (u *upsert) adopt(
-	ctx context.Context, blocks []*block, names string, counts choice,
+	ctx context.Context, blocks []*block, names string, absent []string, counts choice,
 ) (copies int, err error) {
-	h := u.c.sameRows(func(c *data.Column) bool { return !strings.Contains(names, "\n"+c.Name+"\n") })
-	m, err := u.c.compareRows(ctx, h, u.eachLeft, blocks, counts)
-	if err != nil {
-		return 0, err
-	}
-	defer m.Close()
-	var chosen []bool
-	for _, v := range m.verdicts {
-		chosen = append(chosen, v.Overlaps || v.Distinct)
-	}
+	m := &matching{c: u.c, file: u.eachLeft, absent: absent, blocks: blocks, counts: counts,
+		skips:  namedIn(names),
+		trusts: func(v overlap.Verdict) bool { return v.Overlaps || v.Distinct }}
 	pairs := u.c.newSorter()
 	defer pairs.Close()
-	copies, err = m.Pairs(chosen, func(n, stored uint64) error {
-		return pairs.Add(sorter.Record{stored, n})
-	})
-	m.Close()
+	err = m.run(ctx, func(n, stored uint64) error { return pairs.Add(sorter.Record{stored, n}) })
 	if err != nil {
 		return 0, err
 	}
+	every := make([]int, len(u.c.schema.Columns))
+	for k := range every {
+		every[k] = k
+	}
+	keep := u.absences.number(every) // it is the same row, so it loses no value
 	err = pairs.Each(func(r *sorter.Record) error {
 		u.mark(int(r[1]))
 		u.counts.recognised++
-		u.pending = append(u.pending, replacement{place: r[0] >> 16, i: int(r[0] & 0xffff), n: int(r[1])})
+		u.pending = append(u.pending,
+			replacement{place: r[0] >> 16, i: int(r[0] & 0xffff), n: int(r[1]), absent: keep})
 		if !u.full() {
 			return nil
 		}
@@ -204,7 +169,7 @@ func (u *upsert) adopt(
 	if err != nil {
 		return 0, err
 	}
-	return copies, u.replace(true)
+	return m.copies, u.replace(true)
 }
 
 // eachLeft yields the arriving rows that the table does not have.

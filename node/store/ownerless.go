@@ -11,6 +11,7 @@ import (
 
 	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
+	"choir.example/node/store/internal/overlap"
 	"choir.example/node/store/internal/sorter"
 )
 
@@ -64,7 +65,7 @@ func (f *importWriter) mergeKeyless(
 	ctx context.Context, old *record, done *Imported,
 ) (_ *record, err error) {
 	n := &naming{c: f.c, file: &f.file, old: old, owners: forget.OwnersOf(f.c.schema),
-		paired: make([]uint64, f.file.rows/64+1)}
+		absent: done.Skipped.Absent, paired: marks{}}
 	if done.Named, err = n.run(ctx); err != nil {
 		return nil, err
 	}
@@ -78,7 +79,10 @@ func (f *importWriter) mergeKeyless(
 		err = n.dropPaired()
 	}
 	if err == nil {
-		done.Overlap, err = f.c.checkOverlap(ctx, &f.file, &f.src)
+		done.Overlap, err = f.c.checkOverlap(ctx, &f.file, n.absent, &f.src)
+	}
+	if err == nil {
+		err = f.c.addGained(n.absent)
 	}
 	return staged, err
 }
@@ -90,10 +94,11 @@ type naming struct {
 	file   *stagedRows
 	old    *record // the earlier import of the same file, which alone is compared; may be nil
 	owners forget.Owners
-	paired []uint64 // a bit for each row of the file that a stored row stands for
+	absent []string // the columns that the file lacks
+	paired marks    // the rows of the file that stored rows stand for
 }
 
-func (n *naming) isPaired(i int) bool { return n.paired[i/64]>>(i%64)&1 != 0 }
+func (n *naming) isPaired(i int) bool { return n.paired.has(uint64(i)) }
 
 // run returns the number of stored rows that lacked an owner and now stand for rows of the file.
 func (n *naming) run(ctx context.Context) (recognised int, err error) {
@@ -131,21 +136,14 @@ func (n *naming) run(ctx context.Context) (recognised int, err error) {
 func (n *naming) pair(
 	ctx context.Context, blocks []*block, names string, counts choice,
 ) (int, error) {
-	h := n.c.sameRows(func(c *data.Column) bool { return !strings.Contains(names, "\n"+c.Name+"\n") })
-	m, err := n.c.compareRows(ctx, h, n.eachLeft, blocks, counts)
-	if err != nil {
-		return 0, err
-	}
-	defer m.Close()
-	var chosen []bool
-	for _, v := range m.verdicts {
-		chosen = append(chosen, n.old != nil || v.Overlaps || v.Distinct && v.Equal == n.file.rows)
-	}
+	m := &matching{c: n.c, file: n.eachLeft, absent: n.absent, blocks: blocks, counts: counts,
+		skips: namedIn(names), trusts: func(v overlap.Verdict) bool {
+			return n.old != nil || v.Overlaps || v.Distinct && v.Equal == n.file.rows
+		}}
 	pairs, gains := n.c.newSorter(), n.c.newSorter()
 	defer pairs.Close()
 	defer gains.Close()
-	_, err = m.Pairs(chosen,
-		func(i, stored uint64) error { return pairs.Add(sorter.Record{i, stored}) })
+	err := m.run(ctx, func(i, stored uint64) error { return pairs.Add(sorter.Record{i, stored}) })
 	if err == nil {
 		err = n.collect(pairs, names, gains)
 	}
@@ -153,7 +151,7 @@ func (n *naming) pair(
 		return 0, err
 	}
 	err = pairs.Each(func(r *sorter.Record) error {
-		n.paired[r[0]/64] |= 1 << (r[0] % 64)
+		n.paired.add(r[0])
 		return nil
 	})
 	if err != nil || gains.Len() == 0 {

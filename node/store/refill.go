@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/model/data"
+	"choir.example/node/store/internal/overlap"
 )
 
 // refill gives an import without keys the rows of its file back that a repair has dropped. They get
@@ -44,14 +45,10 @@ func (c *change) rowsLeft(
 ) (had []bool, lacks int, err error) {
 	blocks := slices.DeleteFunc(slices.Clone(c.base.state.blocks),
 		func(b *block) bool { return b.owner != of.ID })
-	all := c.sameRows(func(*data.Column) bool { return true })
-	m, err := c.compareRows(ctx, all, each, blocks, counts)
-	if err != nil {
-		return nil, 0, err
-	}
-	defer m.Close()
+	m := &matching{c: c, file: each, blocks: blocks, counts: counts,
+		trusts: func(overlap.Verdict) bool { return true }}
 	had, lacks = make([]bool, rows), rows
-	_, err = m.Pairs(slices.Repeat([]bool{true}, len(m.imports)), func(n, _ uint64) error {
+	err = m.run(ctx, func(n, _ uint64) error {
 		had[n], lacks = true, lacks-1
 		return nil
 	})

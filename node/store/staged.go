@@ -104,7 +104,7 @@ func (u *upsert) mergeFile(
 		return nil, err
 	}
 	done.Skipped.Warnings = append(done.Skipped.Warnings, warnings...)
-	copies, err := u.recognise(ctx)
+	copies, err := u.recognise(ctx, done.Skipped.Absent)
 	if err != nil {
 		return nil, err
 	}

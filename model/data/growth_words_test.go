@@ -1,0 +1,59 @@
+package data
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"testing"
+)
+
+const nullCure = "add a real value to its categories, or name a missing one with --missing"
+
+func TestWordsForMissingValuesAreReported(t *testing.T) {
+	s := growing(grownKind)
+	const file = "x,y\nNone,1\nNA,0\nNone,0\nnil,\n"
+	const say = `3 values of x count as unknown ("None", "NA": ` + nullCure + ")"
+	var plain bytes.Buffer
+	if _, _, err := FormatCSV.Plain(strings.NewReader(file), "f", s, CSV{Growth: NewGrowth(s)},
+		&plain); err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range []string{file, plain.String()} {
+		g, rows, _, err := grownFrom(t, s, CSV{}, file)
+		next, _, _ := g.Rebase(s)
+		if err != nil || rows != "[[NaN 1] [NaN 0] [NaN 0]]" || next.Grown().String() != say {
+			t.Errorf("%q: %v: %s; %s", file, err, rows, next.Grown())
+		}
+	}
+	err := ReadCSV(strings.NewReader(file), "f", s, func(int, Row) error { return nil })
+	if err != nil {
+		t.Errorf("without a Growth: %v", err)
+	}
+	s.Columns[0].Categories = []string{"None"}
+	g, rows, _, err := grownFrom(t, s, CSV{Missing: "NA"}, file)
+	if err != nil || rows != "[[0 1] [NaN 0] [0 0]]" || g.Grown() != nil {
+		t.Errorf("with both cures: %v: %s; %s", err, rows, g.Grown())
+	}
+}
+
+func TestAClassIsNotTakenForAnOpenOutcome(t *testing.T) {
+	for _, c := range []struct{ class, word, missing, want string }{
+		{"mild", "none", "", "refused"},
+		{"EU", "NA", "", "refused"},
+		{"1", "None", "", "refused"},
+		{"mild", "none", "none", "open"},
+		{"none", "none", "", "stored"},
+		{"mild", "NULL", "", "open"},
+		{"1", "NA", "", "open"},
+	} {
+		s := growing(grownCount, Column{Name: "y", Kind: Category, Categories: []string{c.class}})
+		_, rows, skipped, err := grownFrom(t, s, CSV{Missing: c.missing}, "n,y\n1,"+c.word+"\n")
+		if !map[string]bool{
+			"refused": errors.Is(err, ErrMissingWord) && strings.Contains(err.Error(), "a new class"),
+			"open":    err == nil && skipped.NoOutcome == 1,
+			"stored":  rows == "[[1 0]]",
+		}[c.want] {
+			t.Errorf("%+v: %v, %s, %+v", c, err, rows, skipped)
+		}
+	}
+}

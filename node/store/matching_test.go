@@ -1,0 +1,153 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/model/data"
+)
+
+var (
+	lateCoupon = data.Column{Name: "coupon", Kind: data.Numeric, Max: 1000}
+	lateWho    = data.Column{Name: "who", Owner: true}
+)
+
+// export returns 200 orders with some columns. Only every other one has a coupon.
+func export(header string) string {
+	text := header + "\n"
+	for n := range 200 {
+		values := map[string]string{"id": fmt.Sprint("o", n), "who": fmt.Sprint("u", n), "y": "1",
+			"kind": "shoes", "n": fmt.Sprint(n), "coupon": []string{fmt.Sprint(n), ""}[n%2]}
+		fields := strings.Split(header, ",")
+		for i, name := range fields {
+			fields[i] = values[name]
+		}
+		text += strings.Join(fields, ",") + "\n"
+	}
+	return text
+}
+
+func gainColumn(t *testing.T, s *Store, c data.Column) {
+	t.Helper()
+	next := *s.Schema()
+	next.Columns = append(slices.Clone(next.Columns), c)
+	next.Complete()
+	must(t, s.SetSchema(&next))
+}
+
+func importOnce(t *testing.T, s *Store, file string) (Imported, error) {
+	return s.Import(t.Context(), strings.NewReader(file), Source{Name: "f", Overlap: OverlapRefuse})
+}
+
+// columnOf returns a column's first value in each row.
+func columnOf(t *testing.T, s *Store, name string) (values []float64) {
+	sn := s.Snapshot()
+	defer sn.Close()
+	at, _ := sn.Schema().Place(name)
+	must(t, sn.Scan(func(row data.Row, _ *Meta) error {
+		values = append(values, row[at])
+		return nil
+	}))
+	return values
+}
+
+func TestRowsAreRecognisedWithoutAColumn(t *testing.T) {
+	for _, c := range []data.Column{orderKey, lateWho} {
+		for _, gained := range []bool{false, true} {
+			s := growingStore(t)
+			if gained {
+				importCSV(t, s, Train, "kind,n,y\nshoes,0.5,0\n")
+			}
+			gainColumn(t, s, lateCoupon)
+			importCSV(t, s, Train, export("kind,n,y,coupon"))
+			before := columnOf(t, s, "coupon")
+			gainColumn(t, s, c)
+			got, err := importOnce(t, s, export(c.Name+",kind,n,y"))
+			kept := slices.EqualFunc(columnOf(t, s, "coupon"), before, sameValue)
+			if err != nil || got.Recognised+got.Named != 200 || !kept {
+				t.Errorf("%s, gained %v: %s, %v; coupons kept: %v", c.Name, gained, got, err, kept)
+			}
+		}
+	}
+}
+
+func TestAnAbsentColumnHidesNoOverlap(t *testing.T) {
+	for _, files := range [][2]string{{"kind,n,y,coupon", "n,y"}, {"n,y", "kind,n,y,coupon"}} {
+		s := growingStore(t, lateCoupon)
+		importCSV(t, s, Train, export(files[0]))
+		_, err := importOnce(t, reopen(t, s), export(files[1]))
+		if !errors.Is(err, ErrOverlap) || !strings.Contains(err.Error(), "200 of its 200") {
+			t.Errorf("%q: %v", files, err)
+		}
+	}
+}
+
+func TestGainedColumnsTellRowsApart(t *testing.T) {
+	s := growingStore(t)
+	importCSV(t, s, Train, "kind,n,y\nshoes,0.5,0\n")
+	gainColumn(t, s, lateCoupon)
+	importCSV(t, s, Train, export("kind,n,y,coupon"))
+	other := "kind,n,y,coupon\n"
+	for n := range 200 {
+		other += fmt.Sprintf("shoes,%d,1,%[1]d.5\n", n)
+	}
+	if _, err := importOnce(t, s, other); !errors.Is(err, ErrOverlap) ||
+		!strings.Contains(err.Error(), "100 of its 200") { // those that had none
+		t.Errorf("with other coupons: %v", err)
+	}
+
+	s = growingStore(t)
+	importCSV(t, s, Train, "kind,n,y\nshoes,0.5,0\n")
+	gainColumn(t, s, lateCoupon)
+	importCSV(t, s, Train, export("kind,n,y,coupon")+"shoes,1,0,\nshoes,1,0,5\nshoes,1,0,6\n")
+	gainColumn(t, s, data.Column{Name: "who", Kind: data.ID, Min: 1, Max: 9, Owner: true})
+	file := strings.ReplaceAll(export("kind,n,y,coupon,who"), ",u", ",1") +
+		"shoes,1,0,7,7\nshoes,1,0,6,6\nshoes,1,0,5,5\nshoes,1,0,,4\n"
+	got, err := importOnce(t, s, file)
+	if owners := fmt.Sprint(columnOf(t, s, "who")[201:]); err != nil || owners != "[4 5 6 7]" {
+		t.Errorf("%s, %v: the owners are %s", got, err, owners)
+	}
+}
+
+func TestAGuestsOrderByHTTPNeedsNoOwner(t *testing.T) {
+	s := growingStore(t, orderKey, lateWho)
+	send := func(row string) (Appended, error) {
+		return s.Append(t.Context(), strings.NewReader(row), Source{}, "")
+	}
+	_, err := send(`{"id":"A","who":"ann","kind":"shoes","n":1,"y":1}`)
+	must(t, err)
+	ann := columnOf(t, s, "who")[0]
+	got, err := send(`[{"id":"A","kind":"shoes","n":2,"y":1},{"id":"B","kind":"shoes","n":1,"y":1}]`)
+	if err != nil || got.Added != 1 || got.Replaced != 1 || columnOf(t, s, "who")[0] != ann ||
+		!slices.Equal(got.Skipped.Absent, []string{"who"}) {
+		t.Errorf("%+v, %v", got, err)
+	}
+	_, err = send(`{"id":"C","whose":"bob","kind":"shoes","n":1,"y":1}`)
+	if !errors.Is(err, data.ErrUnknownColumn) {
+		t.Errorf("with a renamed owner: %v", err)
+	}
+	_, err = importOnce(t, s, `{"id":"C","kind":"shoes","n":1,"y":1}`)
+	if !errors.Is(err, data.ErrMissingColumn) {
+		t.Errorf("an export without owners: %v", err)
+	}
+}
+
+func TestGuestsAreLeftOutOfALog(t *testing.T) {
+	for _, key := range []bool{false, true} {
+		s := growingStore(t, data.Column{Name: "who", Owner: true, Required: true, Key: key})
+		r := strings.NewReader("who,kind,n,y\n,hats,1,1\nann,shoes,2,1\n")
+		got, err := s.Import(t.Context(), r, Source{Name: "f"})
+		const say = "1 rows added, 1 rows without an owner left out"
+		if err != nil || !strings.HasSuffix(got.String(), say) {
+			t.Errorf("%s, %v", got, err)
+		}
+		r = strings.NewReader(`{"kind":"caps","n":1,"y":1}`)
+		if got, err := s.Append(t.Context(), r, Source{}, ""); err != nil || got.Skipped.NoOwner != 1 {
+			t.Errorf("by HTTP: %+v, %v", got, err)
+		}
+		wantGrown(t, s, "[shoes] [shoes=2]")
+	}
+}
