@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/doubt"
 )
 
-// nights reads files of the till in turn. It keeps only the last notes, as if older imports expired.
+// nights reads files of the till in turn. Only the last notes stay, as if older imports expired.
 type nights struct {
 	t     *testing.T
 	notes doubt.Notes
