@@ -5,7 +5,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/unicode/norm"
 )
 
@@ -40,9 +39,22 @@ func sameWord(schema, file string) bool {
 	if utf8.ValidString(file) {
 		return false
 	}
-	decoded, err := charmap.Windows1252.NewDecoder().String(file)
-	return err == nil && Composed(schema) == decoded
+	return Composed(schema) == fromWindows1252(file)
 }
+
+// fromWindows1252 decodes a text. Package charmap would add all its code pages to a web page.
+func fromWindows1252(text string) string {
+	decoded := make([]rune, len(text))
+	for i, b := range []byte(text) {
+		decoded[i] = rune(b)
+		if b >= 0x80 && b < 0xa0 {
+			decoded[i] = notLatin1[b-0x80]
+		}
+	}
+	return string(decoded)
+}
+
+var notLatin1 = []rune("€\ufffd‚ƒ„…†‡ˆ‰Š‹Œ\ufffdŽ\ufffd\ufffd‘’“”•–—˜™š›œ\ufffdžŸ")
 
 // Quoted shows the beginning of a file's content in a message. It is short because a wrong file may
 // contain secrets.
