@@ -375,11 +375,11 @@ func (g *Growth) cover(k int, values []float64) {
 }
 
 // Rebase starts again from another schema, for rows that g has read: some of them may have been
-// dropped since, and the first schema may have grown elsewhere. adopt converts such a row in place,
-// and lets next take its values.
+// dropped since, and the first schema may have gained or lost words elsewhere. adopt converts such
+// a row in place, and lets next take its values.
 func (g *Growth) Rebase(onto *Schema) (next *Growth, adopt func(Row) error, err error) {
 	if onto != g.from && (onto.Grow != g.from.Grow || onto.Label != g.from.Label ||
-		!slices.EqualFunc(onto.Columns, g.from.Columns, extends)) {
+		!slices.EqualFunc(onto.Columns, g.from.Columns, g.extends)) {
 		return nil, nil, errors.New("the schema has changed meanwhile")
 	}
 	next = NewGrowth(onto)
@@ -396,8 +396,21 @@ func (g *Growth) Rebase(onto *Schema) (next *Growth, adopt func(Row) error, err 
 	}, nil
 }
 
-// extends reports whether other rows can have made one column of the other.
-func extends(c, was Column) bool {
+// Outdated reports whether a later form of the first schema has dropped or moved one of its words.
+// Rows then need Rebase even if they brought nothing new.
+func (g *Growth) Outdated(later *Schema) bool {
+	return later != g.from && g.from.Grow && !slices.EqualFunc(later.Columns, g.from.Columns,
+		func(c, was Column) bool {
+			n := min(len(c.Categories), len(was.Categories))
+			return slices.Equal(c.Categories[:n], was.Categories)
+		})
+}
+
+// extends reports whether other rows, as they came and went, can have made one column of the other.
+func (g *Growth) extends(c, was Column) bool {
+	if g.from.Grow && (len(c.Categories) > 0 && len(was.Categories) > 0 || core.Gathered(&c)) {
+		c.Categories, c.Max = was.Categories, was.Max
+	}
 	if n := len(was.Categories); !c.Hashed && n <= len(c.Categories) {
 		c.Categories, c.LongTail = c.Categories[:n], was.LongTail
 		c.Min, c.Max = max(c.Min, was.Min), min(c.Max, was.Max)

@@ -128,6 +128,9 @@ func (c *change) restoreTombstones(own forget.Tombstones) error {
 	if since := own.Merge(backup).NotAppliedTo(backup); len(since) > 0 {
 		v := &sieve{change: c, ctx: context.Background()}
 		n, err := v.removeRows(erasedBy(c.schema, since))
+		if err == nil {
+			err = c.forgetWords(v.ctx)
+		}
 		if err := errors.Join(err, v.unread); err != nil {
 			return err
 		}

@@ -52,7 +52,7 @@ func (d *declared) equal(other *declared) bool {
 }
 
 // Declares reports whether a table that has grown has been given a job's schema by its owner, or
-// the job leaves out no row that fits what the owner has given.
+// the job leaves out no row that fits what the owner has given, and needs no wider range of ids.
 func (s *Store) Declares(job *data.Schema) bool {
 	own, d := s.Schema(), s.declared()
 	switch {
@@ -62,7 +62,18 @@ func (s *Store) Declares(job *data.Schema) bool {
 		return true
 	}
 	d.Schema.Grow = own.Grow
-	return own.Grow && data.NewTerms(d.Schema, job).Keep()
+	return own.Grow && data.NewTerms(d.Schema, job).Keep() && !widensIDs(job, d.Schema)
+}
+
+// widensIDs reports whether a job has a wider range for a numbered id that its rows need. A series
+// of such jobs would count the rows of each range that the table has grown by.
+func widensIDs(job, set *data.Schema) bool {
+	known := columnsOf(set)
+	return slices.ContainsFunc(job.Columns, func(c data.Column) bool {
+		was := known[c.Name]
+		return was != nil && c.Kind == data.ID && len(c.Categories) == 0 &&
+			(c.Required || c.Name == job.Label) && (c.Min < was.Min || c.Max > was.Max)
+	})
 }
 
 // DeclaredSchema returns the table's schema with only the words and ranges that people have set. It

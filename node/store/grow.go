@@ -10,9 +10,9 @@ import (
 	"choir.example/node/store/internal/sorter"
 )
 
-// Rows are read without the edit lock, into a data.Growth of their own. Others may grow the table
-// meanwhile, and the gate may drop rows. So under the lock the rows that are left are rebased onto
-// the table's schema, and what they need is committed with them.
+// Rows are read without the edit lock, into a data.Growth of their own. Others may change the
+// table's words meanwhile, and the gate may drop rows. So under the lock the rows that are left are
+// rebased onto the table's schema, and what they need is committed with them.
 
 // grow converts admitted rows that g has read to the table's schema, in place, and makes the change
 // grow that schema for them. The change must hold the lock.
@@ -31,7 +31,7 @@ func (c *change) rebase(
 ) (data.Grown, error) {
 	c.schema = c.base.state.schema
 	next, adopt, err := g.Rebase(c.schema)
-	if err == nil && g.Changed() {
+	if err == nil && (g.Changed() || g.Outdated(c.schema)) {
 		err = each(adopt)
 	}
 	if err != nil {

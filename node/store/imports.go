@@ -119,7 +119,10 @@ func (s *Store) Delete(id string) (Import, error) {
 	}
 	c.destroy()
 	c.dropImport(r.ID)
-	if err := c.commit(); err != nil {
+	if err = c.forgetWordsIfRoom(context.Background()); err == nil {
+		err = c.commit()
+	}
+	if err != nil {
 		return Import{}, fmt.Errorf("delete import %s of %s: %w", id, s.path, err)
 	}
 	return r.public(), nil

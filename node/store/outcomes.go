@@ -108,7 +108,7 @@ func (c *change) admitOutcomes(
 	if c.schema == nil {
 		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)
 	}
-	grows := g != nil && g.Changed()
+	grows := g != nil && (g.Changed() || g.Outdated(c.schema))
 	if grows {
 		c.schema = g.Schema()
 	}

@@ -184,3 +184,21 @@ func TestSchemaToShareFollowsTheDraftsRules(t *testing.T) {
 	f.ok(s.SetSchema(firstDraft(t, append(withOwner, `"cash"`, `"Barter"`)...))) // a person's choice
 	want("[card cash barter voucher kind 0 kind 1 kind 2 kind 3]")
 }
+
+func TestWiderIDsNeedTheOwner(t *testing.T) {
+	upTo := func(most string) *data.Schema {
+		return firstDraft(t, `"numeric","max":1000`, `"id","required":true,"min":1,"max":`+most)
+	}
+	s, _ := newForgetful(t).shop(upTo("100"), "n,pay,y\n5000,card,1\n")
+	job := upTo("200").WithoutKeys()
+	if s.Declares(job) || !s.Declares(upTo("100").WithoutKeys()) {
+		t.Error("a job can choose which of the grown ids count")
+	}
+	if most := s.DeclaredSchema().Columns[0].Max; most != 100 {
+		t.Errorf("ids are declared up to %v", most)
+	}
+	must(t, s.SetSchema(upTo("200")))
+	if !s.Declares(job) {
+		t.Error("the owner cannot allow the job")
+	}
+}

@@ -167,11 +167,16 @@ func (v *sieve) removeRows(gone choice) (removed int, err error) {
 	return removed, nil
 }
 
-// destroyAll removes rows, commits, and destroys the keys that could open them in an older copy of
-// the file.
+// destroyAll removes rows and the words that only they had, commits, and destroys the keys that
+// could open the rows in an older copy of the file.
 func (v *sieve) destroyAll(gone choice) (int, error) {
 	v.destroy()
 	removed, err := v.removeRows(gone)
+	if err == nil && v.whole {
+		err = v.forgetWords(v.ctx)
+	} else if err == nil {
+		err = v.forgetWordsIfRoom(v.ctx)
+	}
 	if err == nil {
 		err = v.commit()
 	}

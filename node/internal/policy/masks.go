@@ -71,7 +71,7 @@ func (p Rules) AllowsSchema(table *store.Store, job *data.Schema) error {
 		return nil
 	}
 	return Forbidden("pins peers, so it wants its table's schema or that of an import, " +
-		"and the job's is narrower")
+		"and the job's is narrower; its owner can allow the job's with choir data schema FILE")
 }
 
 // narrower reports whether a schema lacks values of one that covers it.
