@@ -38,11 +38,13 @@ type Order struct {
 	Schema int64 `json:"schema,omitempty"`
 
 	Overlap store.Overlap `json:"overlap,omitempty"` // empty: as the node's policy says
+	// the table's memory of its files neither applies nor changes
+	Unrelated bool `json:"unrelated,omitempty"`
 }
 
 func (o Order) source() store.Source {
 	return store.Source{Name: o.Name, Labels: o.LabelsName, Part: o.Part, Shares: o.Shares,
-		Format: o.Format, Overlap: o.Overlap,
+		Format: o.Format, Overlap: o.Overlap, Unrelated: o.Unrelated,
 		CSV: o.CSV, Positive: o.Positive, Size: o.Size}
 }
 
@@ -54,6 +56,7 @@ func (n *Node) serveData(mux *http.ServeMux) {
 		mux.HandleFunc("GET"+at+"schema-to-share", jsonHandler(n.giveSchemaToShare))
 		mux.HandleFunc("GET"+at+"declared-schema", jsonHandler(n.giveDeclaredSchema))
 		mux.HandleFunc("POST"+at+"schema", jsonHandler(n.takeSchema))
+		mux.HandleFunc("POST"+at+"dialect", jsonHandler(n.takeDialect))
 		mux.HandleFunc("GET"+at+"list", jsonHandler(n.listImports))
 		mux.HandleFunc("POST"+at+"delete", jsonHandler(n.deleteImport))
 		mux.HandleFunc("POST"+at+"import", jsonHandler(n.takeImport))
@@ -111,6 +114,18 @@ func (n *Node) takeSchema(r *http.Request) (any, error) {
 		_, err = n.tables.SetSchema(tableOf(r), schema)
 	}
 	return struct{}{}, err
+}
+
+func (n *Node) takeDialect(r *http.Request) (any, error) {
+	var dialect data.Dialect
+	if err := json.NewDecoder(io.LimitReader(r.Body, inference.MaxBody)).Decode(&dialect); err != nil {
+		return nil, err
+	}
+	table, err := n.tables.Find(tableOf(r))
+	if err != nil {
+		return nil, err
+	}
+	return struct{}{}, table.SetDialect(r.Context(), dialect)
 }
 
 func (n *Node) listImports(r *http.Request) (any, error) {

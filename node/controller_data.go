@@ -78,6 +78,12 @@ func (c *Controller) SetSchema(ctx context.Context, schema *data.Schema) error {
 	return err
 }
 
+// SetDialect stores how the table's files are written. See Store.SetDialect.
+func (c *Controller) SetDialect(ctx context.Context, dialect data.Dialect) error {
+	b, _ := json.Marshal(dialect) // strings always encode
+	return c.call(ctx, http.MethodPost, c.path("dialect"), bytes.NewReader(b), &struct{}{})
+}
+
 // List returns the imports. See Store.List.
 func (c *Controller) List(ctx context.Context) ([]store.Import, error) {
 	var out []store.Import
@@ -138,7 +144,8 @@ func (c *Controller) DryRun(
 
 func orderOf(src store.Source) Order {
 	return Order{Name: src.Name, LabelsName: src.Labels, Part: src.Part, Shares: src.Shares,
-		Format: src.Format, CSV: src.CSV, Positive: src.Positive, Size: src.Size, Overlap: src.Overlap}
+		Format: src.Format, CSV: src.CSV, Positive: src.Positive, Size: src.Size, Overlap: src.Overlap,
+		Unrelated: src.Unrelated}
 }
 
 func (c *Controller) transfer(

@@ -58,7 +58,7 @@ type CSV struct {
 	Batch bool `json:"-"`
 	// limits the memory and temporary files of Parquet files, workbooks and images; may be nil
 	Room *Room `json:"-"`
-	// is set before each row is passed on: whether its time is Zoneless, and Zone is empty; may be nil
+	// is set before each row is passed on: whether its time is Zoneless, in no sure zone; may be nil
 	Zoneless *bool `json:"-"`
 	// is set for a folder of Parquet parts, whose lines count on through all of them: it returns the
 	// part that holds a line, and the line in it; may be nil

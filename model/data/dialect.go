@@ -125,6 +125,7 @@ func (f *csvFile) examine() {
 	fields.recallNumbers(separatorName(t.comma), first)
 	if t.typed != nil { // its true numbers have been given the remembered form
 		fields.signs.unsure = false
+		f.recallForTexts(t.typed)
 	}
 	for i, k := range f.columns {
 		if k >= 0 && f.schema.Columns[k].Kind == Time {
@@ -162,10 +163,6 @@ func (f *reading) conclude() error {
 	}
 	d.Positive, d.Negative = fields.labelWords()
 	f.skipped.Dialect = &d
-	if f.skipped.Zone != "" {
-		f.skipped.Notes = append(f.skipped.Notes, "the table's zone is now "+f.skipped.Zone+
-			"; imports, requests and feedback take hours and days in it")
-	}
 	if news := d.news(*how.Earlier); news != "" {
 		f.skipped.Notes = append(f.skipped.Notes, news)
 	}

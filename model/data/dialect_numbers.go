@@ -91,6 +91,39 @@ func (f *fields) recallNumbers(separator string, first firstValues) {
 	f.readNumbersAs(read)
 }
 
+// recallForTexts reads the texts in a workbook or a Parquet file like the numbers of earlier CSV
+// files, unless the first ones show a decimal point where those had a comma.
+func (f *csvFile) recallForTexts(rows *typedRows) {
+	d := f.fields.how.earlier()
+	if f.fields.signs.given || d.Separator == "" || d.Numbers == "" {
+		return
+	}
+	var numeric []int
+	var first firstValues
+	for i, k := range f.columns {
+		if k < 0 {
+			continue
+		}
+		if c := &f.schema.Columns[k]; c.Kind == Numeric || c.Kind == ID && !core.Named(c) {
+			numeric = append(numeric, i)
+		}
+	}
+	for _, row := range rows.ahead {
+		for _, i := range numeric {
+			if i < len(row.fields) && !row.isNumber(i) {
+				first.seeNumber(strings.TrimSpace(row.fields[i]))
+			}
+		}
+	}
+	if hasDecimalComma(d.Numbers) {
+		if first.decimalPoint > 0 {
+			return
+		}
+		rows.commaIn = numeric
+	}
+	f.fields.readNumbersAs(d.Numbers)
+}
+
 func (f *fields) readNumbersAs(form string) {
 	if form == NumbersPoint { // without a form, $1,249 is read too
 		form = ""

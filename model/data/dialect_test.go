@@ -1,6 +1,8 @@
 package data
 
 import (
+	"archive/zip"
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -144,6 +146,30 @@ func TestJSONNumbersKeepTheirSyntax(t *testing.T) {
 			ordersWithTime(t, ""), how, func(_ int, row Row) error { price = row[1]; return nil })
 		if err != nil || price != 1.249 || *got.Dialect != *how.Earlier {
 			t.Errorf("price %v, remembers [%v], error %v", price, got.Dialect, err)
+		}
+	}
+}
+
+func TestTextsOfAWorkbookAreReadLikeEarlierCSVFiles(t *testing.T) {
+	t.Parallel()
+	s := &Schema{Name: "s", Unit: "row", Label: "y", Columns: []Column{
+		{Name: "price", Kind: Numeric, Max: 1e4}, {Name: "y", Kind: Category,
+			Categories: []string{"1.5", "2.5"}}}}
+	s.Complete()
+	text := func(v string) string { return `<c t="inlineStr"><is><t>` + v + `</t></is></c>` }
+	for _, c := range [][3]string{
+		{NumbersComma, "1,12", "[1.125 1.12]"}, {NumbersGroupedByPoint, "1.249", "[1.125 1249]"},
+		{NumbersGroupedByComma, "1,249", "[1.125 1249]"}, {NumbersComma, "1.12", "[1.125 1.12]"},
+	} {
+		const size = `<c><v>1.5</v></c></row>`
+		file := workbook(t, zip.Store, "<row>"+text("price")+text("y")+"</row><row><c><v>1.125</v></c>"+
+			size+"<row>"+text(c[1])+size, "", "")
+		how := CSV{Earlier: &Dialect{Separator: ";", Numbers: c[0]}}
+		var prices []float64
+		got, err := how.Read(bytes.NewReader(file), "f", s,
+			func(_ int, row Row) error { prices = append(prices, row[0]); return nil })
+		if err != nil || fmt.Sprint(prices) != c[2] || *got.Dialect != *how.Earlier {
+			t.Errorf("%q: read %v, remembers [%v], error %v", c, prices, got.Dialect, err)
 		}
 	}
 }

@@ -307,7 +307,7 @@ func (f *reading) setText(row Row, k int, text string) error {
 	}
 	text = f.fields.times.yearFirst(strings.TrimSpace(text))
 	if zoneless := f.fields.how.Zoneless; zoneless != nil {
-		*zoneless = f.fields.how.Zone == "" && core.Zoneless(text)
+		*zoneless = (f.fields.how.Zone == "" || f.fields.times.recalled != "") && core.Zoneless(text)
 	}
 	f.fields.times.checkZone(text)
 	return core.SetParts(f.schema, row, f.places, text, f.fields.times.zones)

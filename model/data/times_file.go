@@ -26,6 +26,8 @@ type fileTimes struct {
 
 	zones     core.Zones
 	parts     bool   // whether the schema has parts of the time
+	noted     bool   // whether the file has noted the zone of the hours, so its offsets say nothing
+	recalled  string // the zone of earlier files, if it applies and is not that of the hours
 	checked   int    // times that checkZone has got
 	elsewhere string // its warning
 }

@@ -38,6 +38,10 @@ func (f *fileTimes) settleZone(how CSV, s *Schema, noted string) {
 	if how.SetsZone && timed && own != "" && (f.zones.Hours == "" || !timezone.IsUTC(own)) {
 		f.zones.Hours = own
 	}
+	f.noted = noted != "" && noted == f.zones.Hours
+	if how.zoneRecalled && f.zones.Hours != "" && how.Zone != f.zones.Hours {
+		f.recalled = how.Zone
+	}
 	f.zone, _ = parseZone(how.Zone) // Check reports the error
 	if how.Zone == s.Zone() {       // the column reads them so
 		f.zone = nil
@@ -57,21 +61,26 @@ const zoneSample = 61
 
 // checkZone notes a time whose hour is probably not the one at which it happened locally.
 func (f *fileTimes) checkZone(text string) {
-	if f.checked++; f.checked%zoneSample != 1 || !f.parts || f.elsewhere != "" {
+	if f.checked++; f.checked%zoneSample != 1 || f.elsewhere != "" {
 		return
 	}
 	t, named := instant(text)
 	_, offset := t.Zone()
 	switch hours := f.zones.Hours; {
+	case f.recalled != "" && core.Zoneless(text):
+		f.elsewhere = fmt.Sprintf("its times name no zone, and are read in %s, as an earlier --zone "+
+			"said, but the table's zone is %s; give --zone with the one that this file is in",
+			f.recalled, hours)
+	case !f.parts:
 	case hours == "":
 		if named && offset == 0 && !isMidnight(t) {
 			f.elsewhere = "its times are in UTC, and so are their hours and days, because no zone is " +
-				"known; --zone, or zone in the schema, names the local one"
+				"known; name the local one in the schema, or for a table with choir data schema --zone"
 		}
 	case !named && (f.zones.Written == "" || timezone.IsUTC(f.zones.Written)):
 	case !named && f.zones.Written != hours:
 		f.elsewhere = movedHours("in "+f.zones.Written, hours)
-	case named && offset != 0:
+	case named && offset != 0 && !f.noted:
 		zone, _ := timezone.Load(hours) // it was checked
 		if _, there := t.In(zone).Zone(); there != offset {
 			f.elsewhere = movedHours("at "+t.Format("-07:00"), hours)
@@ -81,7 +90,8 @@ func (f *fileTimes) checkZone(text string) {
 
 func movedHours(written, hours string) string {
 	return fmt.Sprintf("its times are written %s, but hours and days are taken in the schema's zone, "+
-		"%s; if they happened elsewhere, set that zone in the schema", written, hours)
+		"%s; if they happened elsewhere, set that zone in the schema, or for a table with "+
+		"choir data schema --zone", written, hours)
 }
 
 // instant returns a time that is one instant wherever it is read, in the zone that it names.

@@ -32,7 +32,8 @@ func TestATimeHasOneMeaning(t *testing.T) {
 		{zone: tokyo, how: CSV{Zone: berlin, SetsZone: true}, at: "2026-07-01 20:00", want: evening,
 			sets: berlin},
 		{how: CSV{Zone: berlin, SetsZone: true}, at: "2026-07-01T18:00:00Z", want: evening, sets: berlin},
-		{zone: berlin, how: CSV{Earlier: &Dialect{Zone: "UTC"}}, at: "2026-07-01 18:00", want: evening},
+		{zone: berlin, how: CSV{Earlier: &Dialect{Zone: "UTC"}}, at: "2026-07-01 18:00", want: evening,
+			warns: "read in UTC, as an earlier --zone said"},
 
 		{at: "2026-07-01 20:00", want: "07-01 20:00 hour 20 wednesday"},
 		{at: "2026-07-01T20:00:00+02:00", want: evening},
@@ -99,12 +100,39 @@ func TestParquetGivesItsZoneToASchemaWithoutOne(t *testing.T) {
 	for _, c := range []struct {
 		zone, sets string
 		hour       float64
-	}{{"", "Asia/Tokyo", 8}, {"Europe/Berlin", "", 0}} {
-		how, hour := CSV{Unlabelled: true, SetsZone: c.zone == ""}, -1.
+		warns      string
+	}{
+		{"", "Asia/Tokyo", 8, ""}, {"Europe/Berlin", "Asia/Tokyo", 8, ""}, {"Europe/Berlin", "", 0, ""},
+		{"", "", 23, "choir data schema --zone"}, // as earlier releases have stored it
+	} {
+		how, hour := CSV{Unlabelled: true, SetsZone: c.sets != ""}, -1.
 		got, err := how.Read(bytes.NewReader(sample(t, "zone-polars.parquet")), "f", s.WithZone(c.zone),
 			func(_ int, row Row) error { hour = row[1]; return nil })
-		if err != nil || hour != c.hour || got.Zone != c.sets {
-			t.Errorf("%+v: hour %v, zone %q, error %v", c, hour, got.Zone, err)
+		warned := strings.Join(got.Warnings, "\n")
+		if err != nil || hour != c.hour || got.Zone != c.sets || !strings.Contains(warned, c.warns) ||
+			c.warns == "" && strings.Contains(warned, "hours") {
+			t.Errorf("%+v: hour %v, zone %q, warnings %q, error %v", c, hour, got.Zone, warned, err)
 		}
+	}
+}
+
+func TestARecalledZoneThatIsNotTheTablesDoesNotMakeATimeExact(t *testing.T) {
+	t.Parallel()
+	for recalled, want := range map[string]bool{"UTC": true, "Asia/Tokyo": false} {
+		how := CSV{Earlier: &Dialect{Zone: recalled}, Zoneless: new(bool)}
+		_, err := how.Read(strings.NewReader(ordersFile(",", "at", "2026-07-01 18:00")), "f",
+			ordersWithTime(t, "Asia/Tokyo"), func(int, Row) error { return nil })
+		if err != nil || *how.Zoneless != want {
+			t.Errorf("after --zone %s: zoneless is %v, error %v", recalled, *how.Zoneless, err)
+		}
+	}
+}
+
+func TestArrowsOtherNamesOfZones(t *testing.T) {
+	t.Parallel()
+	const want = "2026-03-03T23:00:00Z|2026-03-04T00:00:00+01:00|2026-03-03T18:00:00-05:00|" +
+		"2026-03-03T23:00:00Z"
+	if got, err := textsOf(stream(sample(t, "zone-names.parquet")), CSV{}); err != nil || got[1] != want {
+		t.Errorf("%q, %v", got, err)
 	}
 }

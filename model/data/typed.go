@@ -30,7 +30,8 @@ type typedRows struct {
 	parts     *parquet.Table   // nil for a workbook
 	columns   []parquet.Column // of the parts
 	allowance grid.Allowance
-	comma     bool // whether texts have a decimal comma, which numbers then get too
+	comma     bool  // whether texts have a decimal comma, which numbers then get too
+	commaIn   []int // or only the numbers of these fields
 	ahead     []typedRow
 	whole     bool // whether ahead had all rows
 	last      typedRow
@@ -41,6 +42,7 @@ type typedRows struct {
 type typedRow struct {
 	line   int
 	fields []string
+	number []bool       // by cell: whether it is a number, and not a text
 	marked []markedCell // its long numbers and formulas
 }
 
@@ -120,7 +122,9 @@ func (c CSV) openParquet(t *table, file grid.File, s *Schema) error {
 		name = cmp.Or(name, s.Zone())
 	}
 	zone, _ := parseZone(name) // Check reports the error
-	r, err := parquet.OpenTable(file, zone, sameColumn(s))
+	// A schema that stays without a zone has always had the hours of UTC from pyarrow and Polars.
+	zones := parquet.Zones{In: zone, Arrow: s == nil || c.SetsZone}
+	r, err := parquet.OpenTable(file, zones, sameColumn(s))
 	if err != nil {
 		return t.typed.wrong(err)
 	}
@@ -206,10 +210,17 @@ func (r *typedRows) next(width int) (line int, fields []string, err error) {
 	if err := r.allowance.Spend(int64(max(0, width-len(r.last.fields)))); err != nil {
 		return 0, nil, r.wrong(err)
 	}
+	for _, i := range r.commaIn {
+		if r.last.isNumber(i) {
+			r.last.fields[i] = strings.Replace(r.last.fields[i], ".", ",", 1)
+		}
+	}
 	r.last.pad(width)
 	r.mark(&r.last)
 	return r.last.line, r.last.fields, nil
 }
+
+func (r *typedRow) isNumber(field int) bool { return field < len(r.number) && r.number[field] }
 
 func (r *typedRow) pad(width int) {
 	r.fields = append(r.fields, make([]string, max(0, width-len(r.fields)))...)
@@ -220,7 +231,7 @@ func (r *typedRows) read(row *typedRow) error {
 	if errors.Is(err, io.EOF) {
 		return io.EOF
 	}
-	*row = typedRow{line, row.fields[:0], row.marked[:0]}
+	*row = typedRow{line, row.fields[:0], row.number[:0], row.marked[:0]}
 	bytes := len(cells)
 	for i, cell := range cells {
 		if cell.Number && r.comma {
@@ -229,6 +240,7 @@ func (r *typedRows) read(row *typedRow) error {
 		if cell.LostAt != 0 || cell.Shows != 0 || cell.Formula != 0 {
 			row.marked = append(row.marked, markedCell{i, cell})
 		}
+		row.number = append(row.number, cell.Number)
 		row.fields, bytes = append(row.fields, cell.Text), bytes+len(cell.Text)
 	}
 	if err = cmp.Or(err, r.allowance.Spend(int64(bytes))); err != nil {

@@ -2,6 +2,8 @@ package inference
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"choir.example/model"
@@ -83,16 +85,36 @@ func storedHours(t *testing.T, s *Server) (hours []float64) {
 	return hours
 }
 
-func TestCSVByHTTPSharesTheTablesMemoryAndJSONDoesNot(t *testing.T) {
+func TestCSVByHTTPReadsTheTablesMemoryAndNothingByHTTPWritesIt(t *testing.T) {
 	s := bareServer(t)
-	withTables(t, s, t.TempDir(), hourSchema(""))
+	withTables(t, s, t.TempDir(), hourSchema("Asia/Tokyo"))
 	const rows = "toy/rows?part=train"
-	wantRows(t, s, rows+"&zone=+08:00", "", "at,y\n21/11/2025 20:00,1\n", 200, "zone is now +08:00")
+	wantRows(t, s, rows+"&zone=+08:00", "", "at,y\n21/11/2025 20:00,1\n", 200, `"added":1`)
+	table := s.deps.Tables.Main()
+	if d, err := table.Dialect(); err != nil || d != (data.Dialect{}) {
+		t.Errorf("the table remembers [%v], %v", d, err)
+	}
+	_, err := table.Import(t.Context(), strings.NewReader("at,y\n22/11/2025 20:00,1\n"),
+		store.Source{Name: "night.csv", Part: store.Train})
+	if err != nil {
+		t.Fatal(err)
+	}
 	wantRows(t, s, rows+"&zone=UTC", "", "{\n \"at\": \"2025-12-01 01:00\",\n \"y\": true\n}", 200,
 		`"added":1`)
-	wantRows(t, s, rows, "", "at,y\n03/12/2025 10:00,1\n", 200, `"added":1`)
+	wantRows(t, s, rows, "", "at,y\n03/12/2025 11:00,1\n", 200, `"added":1`)
 	wantRows(t, s, rows, "", `{"at": "03/12/2025 10:00", "y": true}`, 400, "?dates=")
-	if got := fmt.Sprint(storedHours(t, s)); got != "[20 9 10]" {
+	if got := fmt.Sprint(slices.Sorted(slices.Values(storedHours(t, s)))); got != "[10 11 20 21]" {
 		t.Errorf("the rows have the hours %s", got)
+	}
+}
+
+func TestARequestWithAnAmbiguousDateNamesTheCure(t *testing.T) {
+	s, m := bareServer(t), hourModel(t, hourSchema(""))
+	_, digest := nodetest.Encode(t, m)
+	s.Swap(m, 1, digest)
+	reply := ask(s.handler(), "POST", inferPath,
+		`{"inputs":[{"name":"at","datatype":"BYTES","shape":[1],"data":["04.07.2026 00:30"]}]}`, nil)
+	if said := reply.Body.String(); !strings.Contains(said, "write the year first") {
+		t.Errorf("the answer is %s", said)
 	}
 }

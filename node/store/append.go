@@ -61,7 +61,7 @@ const (
 func (s *Store) Append(
 	ctx context.Context, r io.Reader, src Source, token string,
 ) (Appended, error) {
-	src.Name = cmp.Or(src.Name, "rows")
+	src.Name, src.batch = cmp.Or(src.Name, "rows"), true
 	b := &arrivals{src: &src, token: token}
 	err := b.read(ctx, r, s)
 	if err == nil {
@@ -166,9 +166,6 @@ func (b *arrivals) store(ctx context.Context, s *Store) error {
 	}
 	if len(b.After) > 0 {
 		b.To++
-	}
-	if err := c.keepDialect(b.Skipped); err != nil {
-		return err
 	}
 	b.keepReview(c)
 	c.small = len(b.rows) <= smallRows

@@ -1,8 +1,11 @@
 package store
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"slices"
 
 	"choir.example/model/data"
 )
@@ -19,29 +22,62 @@ func (s *Store) Dialect() (d data.Dialect, err error) {
 	return d, json.Unmarshal(b, &d)
 }
 
+// SetDialect stores how the table's files are written. It is for a file that was converted before
+// its import; see Source.Unrelated.
+func (s *Store) SetDialect(ctx context.Context, to data.Dialect) error {
+	c, err := s.edit(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.abort()
+	if err := c.editDialect(func(d *data.Dialect) { *d = to }); err != nil {
+		return err
+	}
+	return c.commit()
+}
+
 // ReadAs returns the settings with which the table reads a file: how, and what it remembers.
 func (t Table) ReadAs(how data.CSV) data.CSV {
 	how.Earlier = &t.Dialect
-	how.SetsZone = t.Zone == "" || t.Rows[Train]+t.Rows[Validation]+t.Rows[Held] == 0
 	return how
 }
 
-// recall adds to the settings of a source what the table remembers.
-func (s *Store) recall(src *Source, schema *data.Schema) (data.CSV, error) {
+// recall adds to the settings of a source what the table remembers. A file may bring its zone only
+// to an empty table: stored rows, and requests to their models, have their hours in the old one.
+func (s *Store) recall(src *Source) (data.CSV, error) {
+	how := src.CSV
+	how.SetsZone = !src.batch && s.state.Load().isEmpty()
 	if src.Unrelated {
-		return src.CSV, nil
+		return how, nil
 	}
 	dialect, err := s.Dialect()
-	t := Table{Dialect: dialect, Zone: schema.Zone(), Rows: map[Part]int{}}
-	for _, part := range Parts() {
-		t.Rows[part] = s.state.Load().count(part)
+	return Table{Dialect: dialect}.ReadAs(how), err
+}
+
+func (st *state) isEmpty() bool {
+	return !slices.ContainsFunc(Parts(), func(p Part) bool { return st.count(p) > 0 })
+}
+
+// zoneNotes says what has become of a file's zone.
+func zoneNotes(schema *data.Schema, how data.CSV, read data.Skipped) []string {
+	switch {
+	case read.Zone != "":
+		return []string{"the table's zone is now " + read.Zone +
+			"; imports, requests and feedback take hours and days in it"}
+	case schema.Zone() == "" && how.Zone != "" && how.Earlier != nil && how.Zone != how.Earlier.Zone &&
+		slices.ContainsFunc(schema.Columns, func(c data.Column) bool { return c.Part != "" }):
+		return []string{fmt.Sprintf("the table has no zone, and takes hours and days as they are "+
+			"written; choir data schema --zone %s gives it one, also for requests", how.Zone)}
 	}
-	return t.ReadAs(src.CSV), err
+	return nil
 }
 
 // keepDialect stores what a file has said about itself. The change holds the edit lock.
 func (c *change) keepDialect(read data.Skipped) error {
 	if read.Zone != "" && c.schema.Zone() != read.Zone {
+		if !c.base.state.isEmpty() {
+			return errors.New("the table has got its first rows in the meantime; try again")
+		}
 		c.setSchema(c.schema.WithZone(read.Zone))
 	}
 	if read.Dialect == nil {

@@ -83,3 +83,21 @@ func TestOnlyAFirstImportOrASchemaChangesTheZone(t *testing.T) {
 		t.Errorf("the table's zone is %s", zone)
 	}
 }
+
+// Earlier releases made tables without a zone, and took hours as they were written.
+func TestImportsLeaveTheZoneOfATableWithRows(t *testing.T) {
+	t.Parallel()
+	s, tokyo := openTestStore(t, t.TempDir()), data.CSV{Zone: "Asia/Tokyo"}
+	must(t, s.SetSchema(timedSchema(t, "")))
+	wantOrder(t, s, data.CSV{}, "2025-12-01T12:00:00Z;1;1", "12-01 12:00", 1, 12)
+	notes := wantOrder(t, s, tokyo, "2025-12-01 20:00;2;1", "12-01 11:00", 2, 20)
+	if !strings.Contains(notes, "choir data schema --zone Asia/Tokyo") {
+		t.Errorf("the import says %q", notes)
+	}
+	if notes := wantOrder(t, s, tokyo, "2025-12-01T12:00:00Z;3;1", "12-01 12:00", 3, 12); notes != "" {
+		t.Errorf("the next night says %q", notes)
+	}
+	if zone := s.Schema().Zone(); zone != "" {
+		t.Errorf("the table's zone is %s", zone)
+	}
+}

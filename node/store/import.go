@@ -31,7 +31,8 @@ type Source struct {
 
 	Overlap Overlap // for a table without a key
 
-	dry *dryRun // nil for a real import
+	dry   *dryRun // nil for a real import
+	batch bool    // of Append, which reads the table's Dialect, but changes neither it nor the zone
 	// the rows are not written like the table's files, so its Dialect neither applies nor changes
 	Unrelated bool
 }

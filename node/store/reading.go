@@ -11,7 +11,7 @@ import (
 // beside the store, because a router's temporary directory is in its memory.
 func (s *Store) readRows(in *input, g *data.Growth, add rowAdder) (data.Skipped, error) {
 	schema := g.Schema()
-	how, err := s.recall(in.src, schema)
+	how, err := s.recall(in.src)
 	if err != nil {
 		return data.Skipped{}, err
 	}
@@ -19,12 +19,19 @@ func (s *Store) readRows(in *input, g *data.Growth, add rowAdder) (data.Skipped,
 	if how.Room == nil {
 		how.Room = &data.Room{Dir: filepath.Dir(s.path), Reserve: s.checkSpace}
 	}
-	return in.src.Format.Read(in, in.src.Name, schema, how, func(line int, row data.Row) error {
+	each := func(line int, row data.Row) error {
 		if err := in.ctx.Err(); err != nil { // such files are copied before their first row
 			return err
 		}
 		return add(line, row)
-	})
+	}
+	read, err := in.src.Format.Read(in, in.src.Name, schema, how, each)
+	if in.src.batch { // one sender must not change how the nightly files are read
+		read.Dialect, read.Notes = nil, nil
+	} else {
+		read.Notes = append(zoneNotes(schema, how, read), read.Notes...)
+	}
+	return read, err
 }
 
 // twoLines names two lines of a file, or of the parts of a folder.

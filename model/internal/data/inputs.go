@@ -115,7 +115,10 @@ func (s *Schema) ReadInputs(
 		}
 		for k := s.Columns[i].plain(column, rows, places[i]); k < min(n, column.Len()); k++ {
 			if err := s.Columns[i].fromValues(column, k, rows[k][places[i]:places[i+1]],
-				unseen); err != nil {
+				unseen); errors.Is(err, ErrDates) {
+				return nil, fmt.Errorf("row %d: input %s: %w; write the year first, as in 2026-03-14",
+					k+1, name, err)
+			} else if err != nil {
 				return nil, fmt.Errorf("row %d: input %s: %w", k+1, name, err)
 			}
 		}

@@ -9,10 +9,10 @@ package parquet
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"choir.example/internal/timezone"
 	"choir.example/model/internal/grid"
@@ -54,7 +54,7 @@ type reader struct {
 }
 
 // open reads a file's description.
-func open(file grid.File, zone *time.Location) (_ *reader, err error) {
+func open(file grid.File, show Zones) (_ *reader, err error) {
 	r := &reader{file: file, memory: file.Room.Bytes(), headers: bufio.NewReader(nil)}
 	if err := r.readFooter(); err != nil {
 		return nil, err
@@ -65,12 +65,17 @@ func open(file grid.File, zone *time.Location) (_ *reader, err error) {
 	if r.fields, err = fieldsOf(r.footer.Schema); err != nil {
 		return nil, err
 	}
-	zones := r.footer.zones(r.fields)
+	pandas, arrow := r.footer.zones(r.fields)
 	for i := range r.fields {
 		f := &r.fields[i]
-		c := Column{Name: f.name, List: f.lists > 0, Unreadable: f.choose(zone, zones[f.name])}
-		if !timezone.IsUTC(zones[f.name]) {
-			c.Zone = zones[f.name]
+		shown := pandas[f.name]
+		noted := cmp.Or(shown, arrow[f.name])
+		if show.Arrow {
+			shown = noted
+		}
+		c := Column{Name: f.name, List: f.lists > 0, Unreadable: f.choose(show.In, shown)}
+		if !timezone.IsUTC(noted) {
+			c.Zone = noted
 		}
 		r.Columns = append(r.Columns, c)
 	}

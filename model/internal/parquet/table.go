@@ -13,7 +13,6 @@ import (
 	"sort"
 	"strconv"
 	"strings"
-	"time"
 
 	"choir.example/model/internal/grid"
 )
@@ -26,7 +25,7 @@ type Table struct {
 	Folder  bool // whether it is one
 
 	file   grid.File
-	zone   *time.Location
+	zones  Zones
 	same   func(name string) string
 	parts  []part
 	exact  map[string]int // columns by name
@@ -44,14 +43,12 @@ type part struct {
 	columns []int // for each of its columns, the table's
 }
 
-// OpenTable reads the descriptions of all parts. Instants are shown in zone; if it is nil, in the
-// zone that the file notes, or else in UTC. Columns of different parts are one if same gives their
-// names one text.
-func OpenTable(
-	file grid.File, zone *time.Location, same func(name string) string,
-) (_ *Table, err error) {
+// OpenTable reads the descriptions of all parts. Columns of different parts are one if same gives
+// their names one text.
+func OpenTable(file grid.File, zones Zones, same func(name string) string) (_ *Table, err error) {
 	defer grid.Contain(&err)
-	t := &Table{file: file, zone: zone, same: same, exact: map[string]int{}, folded: map[string]int{}}
+	t := &Table{file: file, zones: zones, same: same,
+		exact: map[string]int{}, folded: map[string]int{}}
 	if err := t.readList(); err != nil {
 		return nil, err
 	}
@@ -144,7 +141,7 @@ const maxRows = 1<<31 - 2
 func (t *Table) open(p part) (*reader, error) {
 	file := t.file
 	file.SectionReader = io.NewSectionReader(t.file, p.at, p.Size)
-	r, err := open(file, t.zone)
+	r, err := open(file, t.zones)
 	return r, p.wrong(err)
 }
 

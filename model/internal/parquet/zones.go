@@ -6,24 +6,46 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"strings"
+	"time"
 
+	"choir.example/internal/timezone"
 	"choir.example/model/internal/grid"
 )
+
+// Zones says in which zone instants are shown: In; or else the one that pandas has noted; or else,
+// with Arrow, the one in Arrow's schema; or else UTC.
+type Zones struct {
+	In    *time.Location
+	Arrow bool
+}
 
 // zones returns the time zones that the file's writer has noted, by the names of the fields.
 // Parquet itself has only UTC. A note that cannot be read is passed over: the instants are right
 // without it.
-func (f *footer) zones(fields []field) map[string]string {
-	zones := map[string]string{}
+func (f *footer) zones(fields []field) (pandas, arrow map[string]string) {
+	pandas, arrow = map[string]string{}, map[string]string{}
 	for _, n := range f.Notes {
 		switch {
 		case n.Key == "pandas" && len(n.Value) <= grid.MaxRow:
-			pandasZones(n.Value, zones)
+			pandasZones(n.Value, pandas)
 		case n.Key == "ARROW:schema":
-			arrowZones(n.Value, fields, zones)
+			arrowZones(n.Value, fields, arrow)
 		}
 	}
-	return zones
+	return pandas, arrow
+}
+
+// zoneName rewrites Arrow's other spellings of UTC and of offsets, such as utc and +0100.
+func zoneName(noted string) string {
+	if upper := strings.ToUpper(noted); upper == "UTC" {
+		return upper
+	}
+	for _, form := range []string{"-0700", "-07"} {
+		if t, err := time.Parse(form, noted); err == nil {
+			return t.Format("-07:00")
+		}
+	}
+	return noted
 }
 
 func pandasZones(note string, zones map[string]string) {
@@ -36,7 +58,7 @@ func pandasZones(note string, zones map[string]string) {
 	_ = json.Unmarshal([]byte(note), &pandas)
 	for _, c := range pandas.Columns {
 		if zone := c.Metadata.Timezone; zone != "" { // an offset may be written as UTC+08:00
-			zones[c.Name] = cmp.Or(strings.TrimPrefix(zone, "UTC"), zone)
+			zones[c.Name] = zoneName(cmp.Or(strings.TrimPrefix(zone, "UTC"), zone))
 		}
 	}
 }
@@ -59,12 +81,15 @@ func arrowZones(note string, fields []field, zones map[string]string) {
 	list := b.child(b.follow(root), messageHeader, schemaFields)
 	for i := range min(b.number(list, 4), int64(len(fields))) {
 		f, name := b.follow(list+4+4*i), fields[i].name
-		if b.number(b.slot(f, fieldKind), 1) != timestamp || zones[name] != "" ||
+		if b.number(b.slot(f, fieldKind), 1) != timestamp ||
 			string(b.text(b.child(f, fieldName))) != name {
 			continue
 		}
 		zone := b.text(b.child(f, fieldType, timestampZone))
-		zones[name] = string(zone[:min(len(zone), longestZone)])
+		known := zoneName(string(zone[:min(len(zone), longestZone)]))
+		if _, err := timezone.Load(known); err == nil {
+			zones[name] = known
+		}
 	}
 }
 

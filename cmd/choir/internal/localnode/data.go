@@ -26,6 +26,7 @@ type Data interface {
 	Drop(ctx context.Context) (store.Table, error)
 	DropEmpty(ctx context.Context) (store.Table, error)
 	SetSchema(ctx context.Context, s *data.Schema) error
+	SetDialect(ctx context.Context, d data.Dialect) error
 	Schema(ctx context.Context) (*data.Schema, error)
 	SchemaToShare(ctx context.Context) (*data.Schema, error)
 	DeclaredSchema(ctx context.Context) (*data.Schema, error)
@@ -127,6 +128,14 @@ func (s stoppedStore) DropEmpty(ctx context.Context) (store.Table, error) {
 func (s stoppedStore) SetSchema(_ context.Context, schema *data.Schema) error {
 	_, err := s.tables.SetSchema(s.name, schema)
 	return err
+}
+
+func (s stoppedStore) SetDialect(ctx context.Context, d data.Dialect) error {
+	table, err := s.tables.Find(s.name)
+	if err != nil {
+		return err
+	}
+	return table.SetDialect(ctx, d)
 }
 
 func (s stoppedStore) SchemaToShare(context.Context) (*data.Schema, error) {

@@ -1,6 +1,7 @@
 package datacmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -17,31 +18,51 @@ func readAs(
 ) (node.Source, error) {
 	all, err := h.Tables(ctx)
 	for _, t := range all {
-		if t.Name == table {
+		if t.Name == table && !src.Unrelated {
 			src.CSV = t.ReadAs(src.CSV)
 		}
 	}
 	return src, err
 }
 
-// zoneFor returns the schema to set for a table, and says what happens if their zones differ. An
-// import keeps the zone of a table with rows, because shops share one schema file.
-func zoneFor(
-	w io.Writer, all []store.Table, table string, schema *data.Schema, importing bool,
-) *data.Schema {
+// zoneFor returns the schema to set for a table. One with rows keeps its zone, or its lack of one,
+// because shops share one schema file.
+func zoneFor(w io.Writer, all []store.Table, table string, schema *data.Schema) *data.Schema {
 	for _, t := range all {
-		switch zone := schema.Zone(); {
-		case t.Name != table, rowsIn(t) == 0, zone == "", zone == t.Zone:
-		case importing && t.Zone != "":
-			fmt.Fprintf(w, "note: table %s keeps its zone %s; choir data schema FILE changes it\n",
-				table, t.Zone)
+		if zone := schema.Zone(); t.Name == table && rowsIn(t) > 0 && zone != "" && zone != t.Zone {
+			keeps := "its zone " + t.Zone
+			if t.Zone == "" {
+				keeps = "its hours as they are written"
+			}
+			fmt.Fprintf(w, "note: table %s keeps %s; choir data schema --zone %s changes that\n",
+				table, keeps, zone)
 			return schema.WithZone(t.Zone)
-		default:
-			fmt.Fprintf(w, "note: zone %s holds for new rows of table %s; stored ones keep their "+
-				"times and hours\n", zone, table)
 		}
 	}
 	return schema
+}
+
+// setZone gives a table another zone, and returns its new schema.
+func setZone(
+	ctx context.Context, w io.Writer, h localnode.Data, zone string,
+) (*data.Schema, error) {
+	old, err := h.SchemaToShare(ctx) // what is set counts as read by a person
+	if err != nil {
+		return nil, err
+	}
+	schema := old.WithZone(zone)
+	if schema.Zone() != zone {
+		return nil, fmt.Errorf("--zone: table %s has no time column", old.Name)
+	}
+	if err := h.SetSchema(ctx, schema); err != nil {
+		return nil, err
+	}
+	if old.Zone() != zone {
+		fmt.Fprintf(w, "note: the zone of table %s was %s; new rows, requests and feedback now take "+
+			"hours and days in %s, and stored rows keep theirs\n",
+			old.Name, cmp.Or(old.Zone(), "not set"), zone)
+	}
+	return h.Schema(ctx)
 }
 
 // printDialects says what the tables remember about their files.

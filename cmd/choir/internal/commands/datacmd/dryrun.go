@@ -37,6 +37,8 @@ func (d dryData) SetSchema(_ context.Context, schema *data.Schema) error {
 	return nil
 }
 
+func (dryData) SetDialect(context.Context, data.Dialect) error { return nil }
+
 // Schema returns about the schema that the table would have: one that has grown keeps its values.
 func (d dryData) Schema(ctx context.Context) (*data.Schema, error) {
 	if d.given.schema == nil {

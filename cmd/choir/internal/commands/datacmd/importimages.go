@@ -29,7 +29,7 @@ func (c *importCommand) loadImages(
 		return err
 	}
 	if named {
-		h = embedding{h, schema}
+		h, src.Unrelated = embedding{h, schema}, rowsfile.IsImageFolder(c.File)
 	}
 	return c.load(ctx, t, h, schema, file, src)
 }
@@ -44,8 +44,12 @@ type embedding struct {
 func (e embedding) Import(
 	ctx context.Context, file io.Reader, src node.Source,
 ) (node.Imported, error) {
-	rows := rowsfile.Embed(file, src.Name, e.schema, src.Format, src.CSV)
-	src.Format, src.Size = rows.Format, 0
+	as, err := readAs(ctx, e.Data, e.schema.Name, src)
+	if err != nil {
+		return node.Imported{}, err
+	}
+	rows := rowsfile.Embed(file, src.Name, e.schema, src.Format, as.CSV)
+	src.Format, src.Size, src.Unrelated = rows.Format, 0, true
 	src.CSV = data.CSV{Numbers: data.NumbersPoint, AsIs: src.CSV.AsIs}
 	got, err := e.Data.Import(ctx, rows, src)
 	skipped, refused := rows.End()
@@ -55,6 +59,20 @@ func (e embedding) Import(
 	if len(skipped.Warnings) == 0 { // only the node knows the table's earlier rows
 		skipped.Warnings = got.Skipped.Warnings
 	}
+	if err == nil && !got.Already && skipped.Dialect != nil && *skipped.Dialect != *as.CSV.Earlier {
+		skipped.Notes = e.remember(ctx, skipped)
+	} else {
+		skipped.Notes = nil
+	}
 	got.Skipped = skipped
 	return got, err
+}
+
+// remember tells the table how the file was written, and returns the notes about that. The rows are
+// stored already, so a failure is no error.
+func (e embedding) remember(ctx context.Context, read data.Skipped) []string {
+	if err := e.SetDialect(ctx, *read.Dialect); err != nil && len(read.Notes) > 0 {
+		return []string{"give the flags again next time; the table cannot remember them: " + err.Error()}
+	}
+	return read.Notes
 }

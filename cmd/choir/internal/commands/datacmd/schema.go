@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/format"
+	"choir.example/internal/timezone"
 	"choir.example/model/data"
 )
 
@@ -36,7 +37,8 @@ func (schemaCommand) Help() string {
 rows fit. Comments mark what only you can decide. FILE sets the schema of the table with its
 name, or makes that table. While a table holds rows, a new schema may only add categories, ids,
 optional columns, a key or an owner, and widen ranges. A table with grow keeps what the schema
-lacks. --table gives the schema another name.
+lacks. --table gives the schema another name. A table with rows keeps its time zone; only --zone
+changes it, with or without FILE.
 
 Example: choir data schema --draft visits.csv --label bought > visits.yaml`
 }
@@ -63,8 +65,11 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 			_, err = t.Out.Write(d.Text)
 		}
 		return err
-	case c.Format != "" || c.Label != "" || c.NodesBy != "" || c.Flags != rowsfile.Flags{}:
+	case c.Format != "" || c.Label != "" || c.NodesBy != "" || c.Flags != rowsfile.Flags{Zone: c.Zone}:
 		return cli.Usage("flags about rows need --draft", "")
+	}
+	if _, err := timezone.Load(cmp.Or(c.Zone, "UTC")); err != nil {
+		return cli.Usage(fmt.Sprintf("--zone is %q, %v", c.Zone, err), "")
 	}
 	h, done, err := c.OpenData(ctx, t)
 	if err != nil {
@@ -72,6 +77,9 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	defer func() { err = errors.Join(err, done()) }()
 	h, schema, err := c.schemaOf(ctx, t, h, c.File, false)
+	if err == nil && schema != nil && c.Zone != "" {
+		schema, err = setZone(ctx, t.Err, h, c.Zone)
+	}
 	if err != nil {
 		return tableHint(err)
 	}

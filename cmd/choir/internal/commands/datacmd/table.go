@@ -84,7 +84,7 @@ func (f tableFlag) setSchema(
 			return nil, err
 		}
 	}
-	schema = zoneFor(t.Err, all, name, schema, widen)
+	schema = zoneFor(t.Err, all, name, schema)
 	if err := h.SetSchema(ctx, schema); errors.Is(err, store.ErrWhichTable) {
 		return nil, cli.WithHint(err, fmt.Sprintf(
 			"name that table with --table to add to it; --table %s starts a new one", schema.Name))

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"bytes"
+	"image"
+	"image/png"
+	"strings"
+	"testing"
+)
+
+const zonedOrders = `name: orders
+unit: order
+label: back
+grow: true
+columns:
+  - {name: at, kind: time, zone: "ZONE", aliases: [when]}
+  - {name: hour, part: hour, of: at}
+  - {name: back, kind: boolean}
+`
+
+// wantLoaded imports a file, and wants the command to say something.
+func (n nightly) wantLoaded(file, flags, want string) {
+	if said, ok := n.load([]byte(file), flags); !ok || !strings.Contains(said, want) {
+		n.t.Errorf("import %s: %s\nwant %q", flags, said, want)
+	}
+}
+
+// wantListed wants choir data list to say something.
+func (n nightly) wantListed(table, want string) {
+	if said := n.choir("data list --config ./n1.yaml --table " + table); !strings.Contains(said, want) {
+		n.t.Errorf("the list is %s\nwant %q", said, want)
+	}
+}
+
+func TestASharedSchemaFileMovesNoShopToItsZone(t *testing.T) {
+	t.Parallel()
+	withNightly(t, func(n nightly) {
+		n.write("plain.yaml", "%s", strings.Replace(zonedOrders, "ZONE", "", 1))
+		n.write("berlin.yaml", "%s", strings.Replace(zonedOrders, "ZONE", "Europe/Berlin", 1))
+		n.wantLoaded("at,back\n1999-07-01 20:00,1\n", "--schema ./plain.yaml", "1 rows added")
+		n.wantLoaded("at,back\n1999-07-02 20:00,1\n", "--schema ./berlin.yaml",
+			"choir data schema --zone Europe/Berlin")
+		if said := n.choir("data list --config ./n1.yaml"); strings.Contains(said, "zone") {
+			n.t.Errorf("an import has set a zone: %s", said)
+		}
+		n.choir("data schema --config ./n1.yaml --zone America/New_York")
+		n.wantLoaded("when,back\n1999-07-03 20:00,1\n", "", "1 rows added")
+		n.choir("data schema --config ./n1.yaml ./berlin.yaml")
+		n.wantListed("orders", "in zone America/New_York")
+		n.choir("data schema --config ./n1.yaml ./berlin.yaml --zone Asia/Tokyo")
+		n.wantListed("orders", "in zone Asia/Tokyo")
+	})
+}
+
+func TestATableOfNamedImagesRemembersItsFiles(t *testing.T) {
+	t.Parallel()
+	withNightly(t, func(n nightly) {
+		var photo bytes.Buffer
+		n.must(png.Encode(&photo, image.NewGray(image.Rect(0, 0, 2, 2))))
+		n.write("a.png", "%s", photo.Bytes())
+		n.write("photos.yaml", `name: photos
+unit: image
+image: [64, 64, 3]
+label: back
+columns:
+  - {name: back, kind: boolean}
+`)
+		n.wantLoaded("image;back\na.png;gut\na.png;mies\n", "--schema ./photos.yaml --positive gut",
+			"remembers for later files: --positive gut")
+		n.wantLoaded("image;back\na.png;mies\n", "--missing offen --dry-run", "1 rows added")
+		n.wantLoaded("image;back\na.png;mies\na.png;gut\na.png;gut\n", "", "3 rows added")
+		n.wantListed("photos", `remembers: --separator=";" --positive gut`)
+	})
+}
