@@ -1,21 +1,30 @@
 package doubt
 
-import "math"
+import (
+	"cmp"
+	"math"
+)
 
 // Column watches the values of one column. The zero value is ready for use.
 type Column struct {
 	scale scale
 	units units
 	ids   ids
+
+	missing   int // numbers
+	firstLine int // without a number other than 0
 }
 
 // Number takes a number as it was read; NaN is a missing one.
 func (c *Column) Number(line int, x float64) {
-	if x == 0 {
-		c.scale.zeros++
-	} else if !math.IsNaN(x) {
-		c.units.number(line, math.Abs(x))
+	if size := math.Abs(x); size > 0 {
+		c.units.number(line, size)
 		c.scale.see(line, x)
+	} else {
+		c.scale.zeros, c.missing = c.scale.zeros+count(x == 0), c.missing+count(x != 0)
+		if c.firstLine == 0 {
+			c.firstLine = line
+		}
 	}
 	c.units.marked = false
 }
@@ -41,10 +50,18 @@ func (r *Review) Judge(name string, c *Column, asIs bool) (all []Doubt) {
 	var note Note
 	about := c.units.judge(&c.scale, past, &note)
 	jump := past.jump(&c.scale, r.Recent[name])
-	if jump != nil && (asIs || jump.Level == Likely) {
-		note.Jumped, note.Confirmed, note.Part = true, asIs, jump.part
+	if jump != nil {
+		r.noteJump(name, jump, asIs, &note)
 	}
-	if about == nil { // another unit explains a jump
+	void := past.emptied(c, r.Open)
+	note.Void = void != nil && asIs
+	switch about = cmp.Or(about, void, past.stray(&c.scale)); {
+	case about != nil: // it explains a jump
+	case jump == nil:
+		about = past.dwarfed(&c.scale)
+	case r.Keyed:
+		r.Held = append(r.Held, *jump)
+	default:
 		about = jump
 	}
 	for _, d := range []*Doubt{about, c.ids.judge(past, asIs, &note)} {
@@ -53,11 +70,27 @@ func (r *Review) Judge(name string, c *Column, asIs bool) (all []Doubt) {
 			all = append(all, *d)
 		}
 	}
-	if note != (Note{}) {
-		if r.Notes == nil {
-			r.Notes = Notes{}
-		}
-		r.Notes[name] = note
-	}
+	r.keep(name, note)
 	return all
+}
+
+func (r *Review) noteJump(name string, jump *Doubt, asIs bool, note *Note) {
+	jump.Column = name
+	if asIs || jump.Level == Likely {
+		note.Jumped, note.Confirmed, note.Part = true, asIs, jump.part
+	}
+	if asIs {
+		r.confirmed = append(r.confirmed, *jump)
+	}
+}
+
+func (r *Review) keep(name string, note Note) {
+	if note == (Note{}) {
+		delete(r.Notes, name)
+		return
+	}
+	if r.Notes == nil {
+		r.Notes = Notes{}
+	}
+	r.Notes[name] = note
 }

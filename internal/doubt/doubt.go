@@ -28,7 +28,8 @@ type Doubt struct {
 	What   string // holds no value of a row, because a table may keep it
 	Cure   string
 
-	part bool // only some rows have jumped
+	part bool   // only some rows have jumped
+	than string // the direction of a jump, as in What
 }
 
 // Kind is the subject of a doubt.
@@ -44,6 +45,7 @@ const (
 	Formulas             // a workbook's formulas were never calculated
 	Spelling             // values may not mean what they were read as
 	Keys                 // equal keys may stand for different rows
+	Void                 // a column has lost all its numbers
 )
 
 // Level says how strong the evidence is.
@@ -82,10 +84,26 @@ type Review struct {
 	Strict bool             // likely doubts stop the file too
 	// by column, the numbers that came just before; for rows that come a few at a time
 	Recent map[string][]float64
+	Keyed  bool // jumps go to Held, until it is known which rows are News
+	Open   int  // rows without an outcome
 
 	Notes  Notes   // result: what the table should remember
 	Warned []Doubt // result: the doubts that did not stop the file
 	Totals int     // result: rows of totals that were left out
+	Held   []Doubt // result: jumps that are not decided yet
+
+	confirmed []Doubt // the jumps that the owner has called right
+}
+
+// Settles returns the column of a doubt that In has described, if the owner has just confirmed a
+// jump there in the same direction.
+func (r *Review) Settles(text string) (column string, ok bool) {
+	for _, d := range r.confirmed {
+		if strings.Contains(text, ": column "+d.Column+": ") && strings.Contains(text, d.than) {
+			return d.Column, true
+		}
+	}
+	return "", false
 }
 
 // mostNamed bounds the doubts in an error or in warnings; a table may have thousands of columns.

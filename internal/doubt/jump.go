@@ -208,12 +208,12 @@ func jumped(level Level, line int, subject string, steps float64, others string)
 	if math.Abs(digits-math.Round(digits)) > .3 {
 		factor = 3 * math.Pow(10, math.Floor(digits))
 	}
-	than := "larger"
+	than := "times larger"
 	if steps < 0 {
-		than = "smaller"
+		than = "times smaller"
 	}
 	return &Doubt{Kind: Scale, Level: level, Line: line, Cure: scaleCure, part: subject != allOf,
-		What: fmt.Sprintf("%s about %.0f times %s than in %s", subject, factor, than, others)}
+		than: than, What: fmt.Sprintf("%s about %.0f %s than in %s", subject, factor, than, others)}
 }
 
 // surprise is minus the logarithm of the chance that k of n new numbers are odd, and known of the

@@ -20,7 +20,7 @@ func (s *series) judge(file []float64, asIs bool) (*Doubt, Note) {
 	for i := len(s.files) - 1; i >= max(0, len(s.files)-8); i-- {
 		past.Import(s.notes[i])
 		for _, x := range s.files[i] {
-			past.Number(x)
+			past.Number(x, 0)
 		}
 	}
 	var c Column

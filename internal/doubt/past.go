@@ -12,11 +12,14 @@ type Note struct {
 	Jumped    bool   `json:"jumped,omitempty"`    // the scale was doubted
 	Confirmed bool   `json:"confirmed,omitempty"` // and the owner said that it is right
 	Part      bool   `json:"part,omitempty"`      // only in some rows, so both scales are
+	Void      bool   `json:"void,omitempty"`      // it had no numbers, which is confirmed
+	// of an import that takes batches: when the last confirmed jump arrived, in seconds since 1970
+	Since int64 `json:"since,omitempty"`
 }
 
-// With returns the notes of an import that has taken further rows. Jumps are left out: they would
-// stand for all its rows. It changes neither argument.
-func (n Notes) With(later Notes) Notes {
+// With returns the notes of an import that has taken further rows. A jump would stand for all its
+// rows, so only the arrival of a confirmed one is noted. It changes neither argument.
+func (n Notes) With(later Notes, arrived int64) Notes {
 	all := Notes{}
 	for name, note := range n {
 		all[name] = note
@@ -24,6 +27,10 @@ func (n Notes) With(later Notes) Notes {
 	for name, note := range later {
 		old := all[name]
 		old.Units, old.Digits = cmp.Or(note.Units, old.Units), cmp.Or(note.Digits, old.Digits)
+		old.Void = old.Void || note.Void
+		if note.Confirmed {
+			old.Since = arrived
+		}
 		if old != (Note{}) {
 			all[name] = old
 		}
@@ -36,6 +43,8 @@ func (n Notes) With(later Notes) Notes {
 //
 // Call Import for each import from the newest back, and then Number for its values.
 type Past struct {
+	Bound float64 // the largest size in the column's range, if that can grow; otherwise 0
+
 	units, digits string
 	// The numbers since the last confirmed jump, and those before it. A confirmed file may be an
 	// exception or the new rule, so both count until later imports have shown which.
@@ -44,6 +53,12 @@ type Past struct {
 	imports       int
 	confirmed     bool // whether the imports have reached a confirmed jump
 	settled       bool // whether the imports before that jump are outdated
+
+	batches scale // the numbers of batches since a confirmed one
+	from    int64 // the present import's Note.Since
+
+	filling, present filling // of all imports that count, and of the present one
+	void             bool    // whether an import before the present one had no numbers
 }
 
 // settling is the number of imports after a confirmed jump that outdate those before it.
@@ -52,6 +67,8 @@ const settling = 3
 // Import starts the next older import.
 func (p *Past) Import(note Note) {
 	p.units, p.digits = cmp.Or(p.units, note.Units), cmp.Or(p.digits, note.Digits)
+	p.void = p.void || note.Void || p.present.isVoid()
+	p.present, p.from = filling{}, note.Since
 	switch {
 	case note.Jumped && !note.Confirmed, p.settled:
 		p.into = nil
@@ -64,10 +81,15 @@ func (p *Past) Import(note Note) {
 	p.imports++
 }
 
-// Number takes a stored value of the present import.
-func (p *Past) Number(x float64) {
+// Number takes a stored value of the present import, and the time of its row's arrival.
+func (p *Past) Number(x float64, arrived int64) {
+	if p.from > 0 && arrived >= p.from {
+		p.batches.see(0, x)
+	}
 	if p.into != nil {
 		p.into.see(0, x)
+		p.filling.see(x)
+		p.present.see(x)
 	}
 }
 
@@ -80,8 +102,10 @@ func (p *Past) jump(file *scale, recent []float64) *Doubt {
 	if d == nil && len(recent) > 0 && file.n > 0 && file.n < len(recent) {
 		d = file.after(recent, &p.since)
 	}
-	if d != nil && p.before.n > 0 && file.against(&p.before, &p.since) == nil {
-		return nil
+	for _, other := range []*scale{&p.before, &p.batches} {
+		if d != nil && other.n > 0 && file.against(other, &p.since) == nil {
+			return nil
+		}
 	}
 	if d == nil && p.since.n < enoughPast && !p.confirmed {
 		return file.within()

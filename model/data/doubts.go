@@ -58,6 +58,7 @@ func identifies(c *Column) bool {
 func (f *reading) review() (err error) {
 	how, w := &f.fields.how, &f.watch
 	r := w.review
+	r.Open = f.skipped.NoOutcome
 	var all []doubt.Doubt
 	for _, d := range w.table.doubts() {
 		if k := w.fields[d.field]; k >= 0 {

@@ -91,6 +91,7 @@ type arrivals struct {
 	timings []forget.Timing // of the rows as they were read
 	numbers []int           // of the admitted rows among those, from 1
 	first   int64           // when the batch was stored, if Already
+	arrived int64           // no row of it is stored with an earlier time
 }
 
 // read reads the rows before the change starts, so that a slow sender holds up nobody.
@@ -142,10 +143,14 @@ func (b *arrivals) store(ctx context.Context, s *Store) error {
 	if _, _, err := b.growth.Rebase(c.schema); err != nil {
 		return fmt.Errorf("%w; send the rows again", err)
 	}
+	b.arrived = s.now().Unix()
 	b.From, b.To = c.base.state.revision, c.base.state.revision
 	seen, err := b.openTokens(c)
 	if err != nil {
 		return err
+	}
+	if b.Already && b.confirms(c) {
+		return b.confirm(c)
 	}
 	if b.Already {
 		return b.refill(ctx, c)
@@ -160,6 +165,9 @@ func (b *arrivals) store(ctx context.Context, s *Store) error {
 	}
 	if err == nil && seen != nil {
 		err = seen.Add(1, func(add func(keyindex.Entry) error) error { return add(b.entry(c)) })
+	}
+	if err == nil && len(b.After) == 0 && b.confirms(c) {
+		return b.confirm(c)
 	}
 	if err != nil || len(b.After) == 0 && seen == nil {
 		return err

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"math"
@@ -36,7 +37,7 @@ func (s *Store) reviewFile() *doubt.Review {
 	sn := s.Snapshot()
 	defer sn.Close()
 	past, _ := sn.past()
-	return &doubt.Review{Past: past}
+	return &doubt.Review{Past: past, Keyed: keyColumns(sn.Schema()) != nil}
 }
 
 // past returns what the newest imports show of each column, and the number of rows that it read.
@@ -46,7 +47,11 @@ func (sn *Snapshot) past() (all map[string]*doubt.Past, read int) {
 		return all, 0
 	}
 	for k := range schema.Columns {
-		all[schema.Columns[k].Name] = &doubt.Past{}
+		c := &schema.Columns[k]
+		all[c.Name] = &doubt.Past{}
+		if schema.Grow && c.Kind == data.Numeric {
+			all[c.Name].Bound = max(math.Abs(c.Min), math.Abs(c.Max))
+		}
 	}
 	var rows Batch
 	sample, numbers := sn.state.sample(), numberColumns(schema, sn.state.shape)
@@ -64,7 +69,7 @@ func (sn *Snapshot) past() (all map[string]*doubt.Past, read int) {
 			rows.deleteFunc(func(i int) bool { return rows.Meta[i].Hidden != 0 })
 			for name, at := range numbers {
 				for past, i := all[name], 0; i < rows.Len(); i++ {
-					past.Number(rows.Row(i)[at])
+					past.Number(rows.Row(i)[at], rows.Meta[i].Arrived)
 				}
 			}
 			read += rows.Len()
@@ -113,7 +118,7 @@ func (st *state) sample() map[string][]*block {
 	sample, n := map[string][]*block{}, 0
 	for _, r := range newest {
 		for i, b := range of[r.ID] {
-			if n%every == 0 || i == 0 && r.confirmed() {
+			if n%every == 0 || i == len(of[r.ID])-1 && r.confirmed() {
 				sample[r.ID] = append(sample[r.ID], b)
 			}
 			n++
@@ -124,7 +129,7 @@ func (st *state) sample() map[string][]*block {
 
 func (r *reviewed) confirmed() bool {
 	for _, note := range r.Notes {
-		if note.Confirmed {
+		if note.Confirmed || note.Since > 0 {
 			return true
 		}
 	}
@@ -146,17 +151,47 @@ func (c *change) keepReview(r *record, src *Source) {
 	if review == nil || len(review.Notes)+len(review.Warned) == 0 {
 		return
 	}
+	c.settle(review)
+	c.s.stream.outdate()
 	if all := c.allImports(); r == nil && len(all) > 0 {
 		r = c.ownImport(all[len(all)-1].ID)
 	}
 	if r == nil {
 		return
 	}
-	notes := doubt.Notes{}
-	maps.Copy(notes, r.Notes)
-	maps.Copy(notes, review.Notes)
-	r.Notes = notes
+	r.Notes = merged(r.Notes, review.Notes)
 	r.keepDoubts(src, c.s.now())
+}
+
+func merged(old, later doubt.Notes) doubt.Notes {
+	all := doubt.Notes{}
+	maps.Copy(all, old)
+	maps.Copy(all, later)
+	return all
+}
+
+// settle confirms the stored jumps that are like those which a review has confirmed.
+func (c *change) settle(review *doubt.Review) {
+	for _, r := range c.allImports() {
+		var left []string
+		notes := doubt.Notes{}
+		for _, text := range r.Doubts {
+			column, ok := review.Settles(text)
+			if !ok {
+				left = append(left, text)
+				continue
+			}
+			note := r.Notes[column]
+			if note.Confirmed = note.Jumped; r.Open {
+				note.Since = r.Doubted
+			}
+			notes[column] = note
+		}
+		if len(notes) > 0 {
+			r = c.ownImport(r.ID)
+			r.Doubts, r.Notes = left, merged(r.Notes, notes)
+		}
+	}
 }
 
 // keepDoubts replaces the doubts of a record, if a review has any.
@@ -236,10 +271,34 @@ func (s *Store) reviewBatch() *doubt.Review {
 	return &doubt.Review{Past: m.past, Recent: m.recent}
 }
 
+// outdate makes the next batch read the past again.
+func (m *stream) outdate() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.left = 0
+}
+
 func (m *stream) forget() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.past, m.recent, m.left = nil, nil, 0
+}
+
+// confirms reports whether a batch that has come again answers doubts. Lost rows come back first.
+func (b *arrivals) confirms(c *change) bool {
+	r := b.ownImport(c)
+	return b.src.CSV.AsIs && r != nil && len(r.Doubts) > 0 && r.Lost == 0
+}
+
+// confirm ends the doubts about the batch's import, and lets later rows be like the batch.
+func (b *arrivals) confirm(c *change) error {
+	r, review := c.ownImport(b.ownImport(c).ID), b.src.CSV.Review
+	r.reviewed = reviewed{Notes: r.Notes.With(review.Notes, cmp.Or(b.first, r.Doubted))}
+	if err := c.commit(); err != nil {
+		return err
+	}
+	c.s.stream.outdate()
+	return nil
 }
 
 // keepReview writes the results of a batch's review into its import, and notes its last rows.
@@ -247,8 +306,9 @@ func (b *arrivals) keepReview(c *change) {
 	review, m := b.src.CSV.Review, &c.s.stream
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	c.settle(review)
 	if r := b.ownImport(c); r != nil && len(b.After) > 0 {
-		notes := r.Notes.With(review.Notes)
+		notes := r.Notes.With(review.Notes, b.arrived)
 		changed := !maps.Equal(notes, r.Notes)
 		if changed {
 			m.left = 0
@@ -256,7 +316,7 @@ func (b *arrivals) keepReview(c *change) {
 		if changed || len(review.Warned) > 0 {
 			r = c.ownImport(r.ID)
 			r.Notes = notes
-			r.keepDoubts(b.src, c.s.now())
+			r.keepDoubts(b.src, time.Unix(b.arrived, 0))
 		}
 	}
 	recent := map[string][]float64{}

@@ -23,7 +23,8 @@ func newTill(t *testing.T, grow bool) *till {
 	f := &till{newForgetful(t), rand.New(rand.NewPCG(1, 2))}
 	_, err := f.SetSchema("t", nodetest.ParseSchema(t, fmt.Sprintf(`{"name":"t","unit":"row",
 		"label":"amount","grow":%v,"columns":[{"name":"who","kind":"id",`+hashedOwner+`},
-		{"name":"items","kind":"numeric","max":9},{"name":"amount","kind":"numeric","max":1e7}]}`, grow)))
+		{"name":"items","kind":"numeric","max":9},{"name":"amount","kind":"numeric","max":%g}]}`,
+		grow, map[bool]float64{true: 500, false: 1e7}[grow])))
 	f.ok(err)
 	return f
 }

@@ -274,7 +274,7 @@ func (s *Store) beginImport(src Source) (*importWriter, error) {
 		file: stagedRows{to: c.newImport(src.Name, shares)}}
 	if c.schema.Keyed() {
 		f.keyed, f.file.to.record.ByKey = c.newUpsert(src.Name), true
-		f.keyed.place = src.CSV.Place
+		f.keyed.place, f.keyed.news = src.CSV.Place, newNews(c.schema, c.shape)
 	}
 	return f, nil
 }
@@ -330,6 +330,9 @@ func (f *importWriter) commit(
 		done.Unchanged, old = f.file.rows-done.Added, nil
 	default:
 		r, err = f.mergeKeyless(ctx, old, &done)
+	}
+	if err == nil {
+		err = f.judgeNews(&done)
 	}
 	switch {
 	case err != nil:

@@ -36,6 +36,7 @@ type upsert struct {
 	index     *keyIndex // nil before match
 	absences  absences
 	moved     movedTimes
+	news      news // nil for a batch
 
 	// row returns an arriving row by its number from 0, valid until the next call. It is fast for
 	// rising numbers.
@@ -233,6 +234,7 @@ func (u *upsert) replace(newKeys bool) error {
 			r := &all[0]
 			u.absences.fill(r.absent, r.row, rows.Row(r.i))
 			u.moved.see(r.n, rows.Row(r.i), r.row)
+			u.news.replace(r.n, rows.Row(r.i), r.row)
 			if u.replaced != nil {
 				u.replaced(slices.Clone(rows.Row(r.i)), r.row, rows.Meta[r.i].Hidden != 0)
 			}
@@ -265,6 +267,9 @@ func (u *upsert) addLeft(ctx context.Context, a *appender) error {
 				continue
 			}
 			row, err := u.row(next)
+			if err == nil && !u.mostlyNew() {
+				u.news.add(next, row)
+			}
 			if err == nil {
 				_, err = u.index.add(a, row, Meta{FirstSeen: onlyFor(next == end, first)})
 			}

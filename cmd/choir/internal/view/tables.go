@@ -35,8 +35,9 @@ func PrintTableRows(w io.Writer, tables []store.Table) {
 			fmt.Fprintf(w, "warning: table %s, %s\n", table.Name, doubt)
 		}
 		if len(table.Doubts) > 0 {
-			fmt.Fprintln(w, "hint: if those rows are wrong, remove their import with choir data delete; "+
-				"if they are right, import the file again with --as-is")
+			fmt.Fprintln(w, "hint: if those rows are right, send them again with --as-is or ?as_is; "+
+				"if not, send them corrected, with the same keys; without a key, choir data delete removes "+
+				"a whole import, and all rows by HTTP are one")
 		}
 	}
 }

@@ -1,0 +1,90 @@
+package store
+
+import (
+	"maps"
+	"slices"
+
+	"choir.example/internal/doubt"
+	"choir.example/model/data"
+	"choir.example/node/store/internal/sorter"
+)
+
+// news shows package doubt what a file changes in a table with a key. Its lines are the numbers of
+// arriving rows, from 1. A nil news sees nothing.
+type news []newsColumn
+
+type newsColumn struct {
+	doubt.News
+	name string
+	at   int // its place in a row
+}
+
+func newNews(schema *data.Schema, sh *shape) (all news) {
+	places := numberColumns(schema, sh)
+	for _, name := range slices.Sorted(maps.Keys(places)) {
+		all = append(all, newsColumn{name: name, at: places[name]})
+	}
+	return all
+}
+
+func (all news) add(n int, row data.Row) {
+	for i := range all {
+		all[i].Add(n+1, row[all[i].at])
+	}
+}
+
+func (all news) replace(n int, before, after data.Row) {
+	for i := range all {
+		all[i].Replace(n+1, before[all[i].at], after[all[i].at])
+	}
+}
+
+// mostlyNew reports whether the whole file stands for its news, which then need no second look.
+func (u *upsert) mostlyNew() bool { return 2*u.left() > u.byKey.Len() }
+
+// judgeNews decides on the jumps of a file that is merged, and adds to its warnings.
+func (f *importWriter) judgeNews(done *Imported) (err error) {
+	review, asIs := f.src.CSV.Review, f.src.CSV.AsIs
+	if review == nil {
+		return nil
+	}
+	var all []doubt.Doubt
+	if u := f.keyed; u != nil && !u.mostlyNew() {
+		for i := range u.news {
+			if d := review.JudgeNews(u.news[i].name, &u.news[i].News, asIs); d != nil {
+				all = append(all, *d)
+			}
+		}
+		if err := u.findLines(all); err != nil {
+			return err
+		}
+	}
+	all = append(all, review.Held...)
+	for i, d := range all {
+		if place := f.src.CSV.Place; place != nil && *place != nil && d.Line > 0 {
+			all[i].Part, all[i].Line = (*place)(d.Line)
+		}
+	}
+	own := doubt.Review{Strict: review.Strict}
+	warnings, err := own.Decide(f.src.Name, all, asIs)
+	review.Warned = append(review.Warned, own.Warned...)
+	done.Skipped.Warnings = append(done.Skipped.Warnings, warnings...)
+	return err
+}
+
+// findLines turns the numbers of rows in doubts about news into lines of the file.
+func (u *upsert) findLines(all []doubt.Doubt) error {
+	if len(all) == 0 {
+		return nil
+	}
+	numbered := slices.Clone(all)
+	return u.byKey.Each(func(r *sorter.Record) error {
+		_, n := splitKey(r[0], r[1])
+		for i := range numbered {
+			if numbered[i].Line == n+1 {
+				all[i].Line = int(r[3])
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,127 @@
+package store
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/node/internal/nodetest"
+)
+
+func newKeyedTill(t *testing.T) *till {
+	f := &till{newForgetful(t), rand.New(rand.NewPCG(1, 2))}
+	_, err := f.SetSchema("t", nodetest.ParseSchema(t, `{"name":"t","unit":"row","label":"items",
+		"grow":true,"columns":[{"name":"order","kind":"key","key":true},
+		{"name":"items","kind":"numeric","max":9},
+		{"name":"amount","kind":"numeric","max":500}]}`))
+	f.ok(err)
+	return f
+}
+
+const orderHeader = "order,items,amount\n"
+
+// orders returns lines with rising keys.
+func (f *till) orders(first, n int, factor float64) (lines string) {
+	for i, line := range strings.Fields(f.file(n, "", "", factor))[1:] {
+		lines += fmt.Sprintf("o%d%s\n", first+i, line)
+	}
+	return lines
+}
+
+func (f *till) send(file string, asIs bool) (warnings string) {
+	f.now = f.now.Add(time.Minute)
+	src := Source{Name: "http"}
+	src.CSV.AsIs = asIs
+	done, err := f.named("t").Append(f.t.Context(), strings.NewReader(file), src, "")
+	f.ok(err)
+	return strings.Join(done.Skipped.Warnings, "\n")
+}
+
+func TestFullExportsAreJudgedByTheirNews(t *testing.T) {
+	f := newKeyedTill(t)
+	first := f.orders(0, 10, 1)
+	rest, rows := f.orders(10, 1790, 1), 1800
+	night := func(factor float64, asIs bool) {
+		rest, rows = rest+f.orders(rows, 10, factor), rows+10
+		f.passes(orderHeader+first+rest, asIs)
+	}
+	for range 20 {
+		night(1, false)
+	}
+	f.refuses(orderHeader+first+rest+f.orders(rows, 10, 100),
+		"day.csv:2002: column amount: in the new rows, its numbers are about 100 times larger")
+	f.refuses(orderHeader+f.orders(0, 10, 100)+rest,
+		"column amount: in the changed rows, its numbers are about 100 times larger")
+	night(100, true)
+	for range 8 { // the old rows, which each export repeats, are no jump back
+		night(100, false)
+	}
+}
+
+func TestConfirmedBatchSetsTheScale(t *testing.T) {
+	for _, way := range []string{"again", "again without a key", "at once", "by a file"} {
+		t.Run(way, func(t *testing.T) {
+			f, rows := newKeyedTill(t), 0
+			next := func(n int, factor float64) string {
+				rows += n
+				return orderHeader + f.orders(rows-n, n, factor)
+			}
+			if way == "again without a key" {
+				f = newTill(t, true)
+				next = func(n int, factor float64) string { return f.file(n, "a", "", factor) }
+			}
+			f.send(next(500, 1), false)
+			f.passes(next(900, 1), false)
+			cents := next(50, 100)
+			if way != "at once" && (f.send(cents, false) == "" || f.shown() == "") {
+				t.Fatal("cents raise no doubt")
+			}
+			if way == "by a file" {
+				f.passes(cents, true)
+			} else {
+				f.send(cents, true)
+			}
+			if said := f.send(next(50, 100), false) + f.shown(); said != "" {
+				t.Error(said)
+			}
+			f.restart()
+			f.passes(next(50, 100), false)
+			f.refuses(next(50, 1e4), "times larger")
+		})
+	}
+}
+
+func TestBrokenColumnsAreRefused(t *testing.T) {
+	f := newKeyedTill(t)
+	all := func(first, n int, values string) string {
+		text := orderHeader
+		for i := range n {
+			text += fmt.Sprintf("o%d,%s\n", first+i, values)
+		}
+		return text
+	}
+	f.passes(orderHeader+f.orders(0, 100, 1), false)
+	const void = "day.csv:2: column amount: all its values are 0 or empty"
+	f.refuses(all(100, 40, "1,0"), void)
+	f.refuses(all(100, 40, "1,"), void)
+	f.refuses(all(0, 40, "1,0"), void)
+	f.passes(all(100, 40, ","), false)   // outcomes are open
+	f.passes(all(100, 4, "1,0"), false)  // a few gifts
+	f.passes(all(200, 40, "1,0"), true)  // the owner knows
+	f.passes(all(300, 40, "1,0"), false) // and is not asked again
+
+	day := orderHeader + f.orders(400, 50, 1)
+	f.refuses(day+"x,1,4006381333931\n", "day.csv:52: column amount: this number is over a million")
+	f.passes(day+"x,1,900000\n", false)
+}
+
+func TestFirstFileFarBelowItsRangeWarns(t *testing.T) {
+	f := newKeyedTill(t)
+	done, err := f.take(orderHeader+f.orders(0, 100, .01), false)
+	if err != nil || !strings.Contains(fmt.Sprint(done.Skipped.Warnings), "a hundredth of") {
+		t.Errorf("%q, %v", done.Skipped.Warnings, err)
+	}
+	f.passes(orderHeader+f.orders(100, 100, .01), false)
+}
