@@ -106,7 +106,8 @@ func (g *Growth) endNulls(counts bool) {
 	for k := 0; g.nullInRow && k < len(g.nulls); k++ {
 		n := &g.nulls[k]
 		if counts && n.pending != "" {
-			if n.count++; len(n.first) < shown && !slices.Contains(n.first, n.pending) {
+			n.count++
+			if len(n.first) < shown && !slices.Contains(n.first, n.pending) {
 				n.first = append(n.first, strings.Clone(n.pending))
 			}
 		}

@@ -182,7 +182,8 @@ func (c *change) settle(review *doubt.Review) {
 				continue
 			}
 			note := r.Notes[column]
-			if note.Confirmed = note.Jumped; r.Open {
+			note.Confirmed = note.Jumped
+			if r.Open {
 				note.Since = r.Doubted
 			}
 			notes[column] = note

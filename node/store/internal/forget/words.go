@@ -75,7 +75,8 @@ func (w *Words) Drop() (_ *data.Schema, renumber func(data.Row) bool) {
 	out.Columns = slices.Clone(out.Columns)
 	for _, l := range w.lists {
 		c := &out.Columns[l.column]
-		if c.Categories = l.close(c.Categories); len(l.moved) > 0 {
+		c.Categories = l.close(c.Categories)
+		if len(l.moved) > 0 {
 			renumber = w.renumber
 		}
 		if c.Kind != data.ID {
