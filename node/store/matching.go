@@ -108,7 +108,7 @@ func (m *matching) pairByKind(
 		return counts
 	}, chosen, m.trusts, pair)
 	for _, kind := range slices.SortedFunc(maps.Keys(kinds.seen), fewerNames) {
-		if err == nil && kind != "" {
+		if err == nil {
 			_, _, err = m.compare(ctx, strings.Split(kind, "\n"),
 				func(row data.Row, meta *Meta) bool { return m.counts(row, meta) && kinds.of(row) == kind },
 				chosen, func(overlap.Verdict) bool { return false }, pair)
@@ -172,10 +172,11 @@ type rowKinds struct {
 	seen    map[string]bool
 }
 
-// mostKinds bounds the number of comparisons. Rows of further kinds count as lacking all columns.
+// mostKinds bounds the number of comparisons. Rows of further kinds pair only exactly.
 const mostKinds = 16
 
-// of returns the names of the columns that a row lacks, each with a line end.
+// of returns the names of the columns that a row lacks, each with a line end. It returns none
+// for a row of a further kind.
 func (k *rowKinds) of(row data.Row) (kind string) {
 	for _, name := range k.columns {
 		at := k.shape.columns[name]
@@ -183,8 +184,8 @@ func (k *rowKinds) of(row data.Row) (kind string) {
 			kind += name + "\n"
 		}
 	}
-	if !k.seen[kind] && len(k.seen) >= mostKinds {
-		kind = strings.Join(k.columns, "\n") + "\n"
+	if kind == "" || !k.seen[kind] && len(k.seen) >= mostKinds {
+		return ""
 	}
 	k.seen[kind] = true
 	return kind

@@ -151,3 +151,29 @@ func TestGuestsAreLeftOutOfALog(t *testing.T) {
 		wantGrown(t, s, "[shoes] [shoes=2]")
 	}
 }
+
+func TestRowsOfFurtherKindsPairOnlyExactly(t *testing.T) {
+	s := growingStore(t)
+	importCSV(t, s, Train, "kind,n,y\nshoes,0.5,0\n")
+	for _, name := range strings.Split("abcde", "") {
+		gainColumn(t, s, data.Column{Name: name, Kind: data.Numeric, Max: 9})
+	}
+	stored, file := "kind,n,y,a,b,c,d,e\n", "who,kind,n,y,a,b,c,d,e\n"
+	for n := range 200 { // the first 30 rows each lack other columns
+		row := fmt.Sprintf("shoes,%d,1", n)
+		for bit := range 5 {
+			row += map[bool]string{true: ",", false: ",1"}[n < 30 && (n+1)>>bit&1 == 1]
+		}
+		stored += row + "\n"
+		if n == 29 { // another customer's order, which differs in the one value that both have
+			row = "shoes,29,1,2,,,,"
+		}
+		file += fmt.Sprintf("u%d,%s\n", n, row)
+	}
+	importCSV(t, s, Train, stored)
+	gainColumn(t, s, lateWho)
+	got, err := s.Import(t.Context(), strings.NewReader(file), Source{Name: "f"})
+	if err != nil || got.Named != 199 || got.Added != 1 {
+		t.Errorf("%s, %v", got, err)
+	}
+}
