@@ -98,7 +98,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 		return nil, err
 	}
 	own = cmp.Or(taken.Schema, own)
-	s.judge(p, own, outcomes, taken, table.Suspended(own))
+	s.judge(p, outcomes, taken, table.Suspended(own))
 	added := len(slices.Concat(taken.Added...))
 	return &FeedbackTaken{f.PredictionID, m.Name, added, taken.Corrected, taken.Expired,
 		taken.Blocked, taken.Grown}, nil
@@ -129,21 +129,20 @@ func (s *Server) addOutcomes(
 // skips corrections, which would count twice, outcomes that are newer than the release, and hidden
 // rows.
 func (s *Server) judge(
-	p *prediction, own *data.Schema, outcomes []outcome, taken store.Taken, hidden func(data.Row) bool,
+	p *prediction, outcomes []outcome, taken store.Taken, hidden func(data.Row) bool,
 ) {
 	current := s.models()[p.model.Name]
 	if current == nil || current.outline != p.model {
 		return
 	}
 	var judged []data.Row
-	at := own.LabelPlace()
 	for i, o := range outcomes {
-		for _, added := range taken.Added[i] {
+		for n, added := range taken.Added[i] {
 			if hidden(added) {
 				continue
 			}
-			k := slices.IndexFunc(o.Rows, func(r data.Row) bool { return r[at] == added[at] })
-			if row, err := p.model.Schema.WithLabel(p.rows[o.row], o.labels[k]); err == nil {
+			label := o.labels[taken.Given[i][n]]
+			if row, err := p.model.Schema.WithLabel(p.rows[o.row], label); err == nil {
 				judged = append(judged, row)
 			}
 		}

@@ -1,6 +1,8 @@
 package inference
 
 import (
+	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -164,5 +166,40 @@ func TestValuesAsSentHaveBoundedMemory(t *testing.T) {
 	}
 	if len(m.order) != 4 {
 		t.Errorf("%d predictions are remembered, want 4", len(m.order))
+	}
+}
+
+// Feedback has read its new item as number 6, and waits. The table takes another item first.
+func TestFeedbackIsJudgedAfterConcurrentGrowth(t *testing.T) {
+	s := shopServer(t)
+	m, table := s.models()["toy"], s.deps.Store
+	own := *m.model.Schema
+	own.Grow = true
+	importText(t, s, &own, "customer,order,item\n7,1,b\n")
+	var reply struct{ Parameters map[string]string }
+	body := ask(s.handler(), "POST", inferPath, askCustomer+"}", nil).Body.Bytes()
+	if err := json.Unmarshal(body, &reply); err != nil {
+		t.Fatal(err)
+	}
+	f := Feedback{PredictionID: reply.Parameters["prediction_id"], Outcome: []any{"new", "c"}}
+	id, _ := hex.DecodeString(f.PredictionID)
+	p, from := s.recent.find([16]byte(id), s.deps.Now()), table.Schema()
+	sent := &asSent{growth: data.NewGrowth(from), p: p}
+	outcomes, err := f.outcomes(sent, s.rowsForStore(p, from))
+	if err != nil {
+		t.Fatal(err)
+	}
+	importText(t, s, &own, "customer,order,item\n8,2,other\n")
+	taken, err := s.addOutcomes(table, from, sent.growth, outcomes, false, s.deps.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Measure(map[string]uint64{"toy": 9})
+	s.judge(p, outcomes, taken, table.Suspended(taken.Schema))
+	judged, at := 0, taken.Schema.LabelPlace()
+	s.servings.count(m, func(c *counted) { judged = int(c.recent.Examples) })
+	got := fmt.Sprint(taken.Schema.LabelColumn().Categories, taken.Added[0][0][at], judged)
+	if want := "[a b c d e other new] 7 1"; got != want { // the release knows only c
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

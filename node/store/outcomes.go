@@ -26,6 +26,7 @@ type Outcome struct {
 // Taken says what AddOutcomes has changed.
 type Taken struct {
 	Added     [][]data.Row // for each outcome, its new rows as they are stored
+	Given     [][]int      // for each row of Added, its index in the outcome's Rows
 	Corrected int          // number of rows that got another label or were removed
 	// all rows of the outcomes that changed, as they were and as they are
 	Before, After []data.Row
@@ -141,9 +142,10 @@ func (c *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace bo
 	}
 	for _, o := range outcomes {
 		if o.Rows == nil {
-			plan.Added = append(plan.Added, nil)
+			plan.Added, plan.Given = append(plan.Added, nil), append(plan.Given, nil)
 			continue
 		}
+		given := o.Rows
 		known, err := c.answersTo(o.ID, &plan.keys.rows)
 		if err == nil {
 			o.Rows, err = plan.keys.others(o, known, replace, &plan.Taken)
@@ -154,8 +156,21 @@ func (c *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace bo
 		if err != nil {
 			return err
 		}
+		plan.noteGiven(given)
 	}
 	return onlyIf(!replace && len(plan.writes)+plan.Expired+plan.Blocked == 0, ErrAnswered)
+}
+
+// noteGiven finds the rows that the last outcome has added among its admitted ones. Only these can
+// be compared: in the caller's rows, a label may have another number.
+func (p *feedbackPlan) noteGiven(admitted []data.Row) {
+	var given []int
+	at := p.schema.LabelPlace()
+	for _, added := range p.Added[len(p.Added)-1] {
+		given = append(given,
+			slices.IndexFunc(admitted, func(r data.Row) bool { return r[at] == added[at] }))
+	}
+	p.Given = append(p.Given, given)
 }
 
 // check returns an error for an outcome that cannot be stored. It adds its id to seen.
