@@ -18,7 +18,7 @@ const module = "choir.example/"
 // base has the packages that know nothing of models, privacy or messages. Every layer but proto may
 // reach them, and they reach only each other.
 var base = []string{"internal/canon", "internal/capability", "internal/errkind", "internal/family",
-	"internal/doubt",
+	"internal/doubt", "internal/placeholder",
 	"internal/format", "internal/imagefile", "internal/intcodec", "internal/mechanism",
 	"internal/metrics", "internal/pause", "internal/platform", "internal/plot", "internal/protocol",
 	"internal/raw", "internal/setting", "internal/timezone"}

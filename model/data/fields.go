@@ -118,7 +118,8 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 // value reads a text or a JSON value, for which the schema grows if it may.
 func (f *fields) value(s *Schema, k int, v any, into []float64) error {
 	if !s.Grow {
-		return f.growth.refusal(k, v, core.FromJSON(&s.Columns[k], v, into))
+		c := &s.Columns[k]
+		return f.growth.refusal(k, v, recounted(c, v, core.FromJSON(c, v, into)))
 	}
 	return f.settle(s, k, v, into, f.growth.read(k, v, into))
 }

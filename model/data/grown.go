@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/placeholder"
 	core "choir.example/model/internal/data"
 )
 
@@ -60,7 +61,7 @@ func (g *Growth) whyUnknown(c *Column) string {
 	case g.room(c) > 0:
 		return "too long for a category"
 	}
-	return fmt.Sprintf("its list is full at %d", len(c.Categories))
+	return fmt.Sprintf("its list is full at %d", len(placeholder.Without(c.Categories)))
 }
 
 // String describes the growth in a line; empty if there is none.

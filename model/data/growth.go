@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"choir.example/internal/errkind"
 	"choir.example/internal/format/exact"
+	"choir.example/internal/placeholder"
 	core "choir.example/model/internal/data"
 )
 
@@ -210,6 +212,9 @@ func valueOf(c *Column, i int) float64 {
 // word returns the value of a trimmed text in a column that lists its words.
 func (g *Growth) word(k int, text string) (float64, error) {
 	const short = 8 // such a list is faster than a map
+	if placeholder.Is(text) {
+		return 0, errors.New("the value starts with a character that Unicode reserves; remove it")
+	}
 	c := &g.schema.Columns[k]
 	if len(c.Categories) <= short {
 		if i := slices.Index(c.Categories, text); i >= 0 {
@@ -223,7 +228,7 @@ func (g *Growth) word(k int, text string) (float64, error) {
 	if !utf8.ValidString(text) { // it may be a known word in Windows-1252, but is no new one
 		var into [1]float64
 		err := core.FromText(c, text, into[:])
-		return into[0], err
+		return into[0], recounted(c, text, err)
 	}
 	text = core.Composed(text)
 	if x, known := words[text]; known {
@@ -250,7 +255,17 @@ func (g *Growth) word(k int, text string) (float64, error) {
 		return 0, fmt.Errorf("%s has %d bytes, too many for a new value", core.Quoted(text), len(text))
 	}
 	return 0, fmt.Errorf("%s is not one of its %d values, and it can list no more",
-		core.Quoted(text), len(c.Categories))
+		core.Quoted(text), len(placeholder.Without(c.Categories)))
+}
+
+// recounted returns a column's error about a value without counting its placeholders as words.
+func recounted(c *Column, v any, err error) error {
+	if err == nil || !slices.ContainsFunc(c.Categories, placeholder.Is) {
+		return err
+	}
+	shown := *c
+	shown.Categories = placeholder.Without(c.Categories)
+	return cmp.Or(core.FromJSON(&shown, v, make([]float64, 1)), err)
 }
 
 // checkNoOutcome returns an error if a label's unlisted word for a missing value may be a class. A
@@ -380,7 +395,7 @@ func (g *Growth) cover(k int, values []float64) {
 // a row in place, and lets next take its values.
 func (g *Growth) Rebase(onto *Schema) (next *Growth, adopt func(Row) error, err error) {
 	if onto != g.from && (onto.Grow != g.from.Grow || onto.Label != g.from.Label ||
-		!slices.EqualFunc(onto.Columns, g.from.Columns, g.extends)) {
+		!slices.EqualFunc(onto.Columns, g.from.Columns, extends)) {
 		return nil, nil, errors.New("the schema has changed meanwhile")
 	}
 	next = NewGrowth(onto)
@@ -397,8 +412,8 @@ func (g *Growth) Rebase(onto *Schema) (next *Growth, adopt func(Row) error, err 
 	}, nil
 }
 
-// Outdated reports whether a later form of the first schema has dropped or moved one of its words.
-// Rows then need Rebase even if they brought nothing new.
+// Outdated reports whether a later form of the first schema has a placeholder for one of its
+// words. Rows then need Rebase even if they brought nothing new.
 func (g *Growth) Outdated(later *Schema) bool {
 	return later != g.from && g.from.Grow && !slices.EqualFunc(later.Columns, g.from.Columns,
 		func(c, was Column) bool {
@@ -408,12 +423,11 @@ func (g *Growth) Outdated(later *Schema) bool {
 }
 
 // extends reports whether other rows, as they came and went, can have made one column of the other.
-func (g *Growth) extends(c, was Column) bool {
-	if g.from.Grow && (len(c.Categories) > 0 && len(was.Categories) > 0 || core.Gathered(&c)) {
-		c.Categories, c.Max = was.Categories, was.Max
-	}
-	if n := len(was.Categories); !c.Hashed && n <= len(c.Categories) {
-		c.Categories, c.LongTail = c.Categories[:n], was.LongTail
+func extends(c, was Column) bool {
+	n := len(was.Categories)
+	if !c.Hashed && n <= len(c.Categories) && slices.EqualFunc(c.Categories[:n], was.Categories,
+		func(word, old string) bool { return word == old || placeholder.Is(word) }) {
+		c.Categories, c.LongTail = was.Categories, was.LongTail
 		c.Min, c.Max = max(c.Min, was.Min), min(c.Max, was.Max)
 	}
 	c.Zone = was.Zone // a table learns it from its first rows

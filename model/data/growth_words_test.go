@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"choir.example/internal/placeholder"
 )
 
 const nullCure = "add a real value to its categories, or name a missing one with --missing"
@@ -55,5 +57,35 @@ func TestAClassIsNotTakenForAnOpenOutcome(t *testing.T) {
 		}[c.want] {
 			t.Errorf("%+v: %v, %s, %+v", c, err, rows, skipped)
 		}
+	}
+}
+
+func TestPlaceholdersAreNoWords(t *testing.T) {
+	full := Column{Name: "x", Kind: Category, Categories: []string{"shoes", "hats"}}
+	for n := range 1022 {
+		full.Categories = append(full.Categories, placeholder.Word(n))
+	}
+	s := growing(full)
+	g, _, _, err := grownFrom(t, s, CSV{}, "x,y\ncaps,1\n")
+	if err != nil || !strings.Contains(g.Grown().String(), "full at 2)") {
+		t.Errorf("%s, %v", g.Grown(), err)
+	}
+	refuses := func(word, say string) {
+		t.Helper()
+		_, _, _, err := grownFrom(t, s, CSV{}, "x,y\n"+word+",1\n")
+		if err == nil || !strings.Contains(err.Error(), say) {
+			t.Errorf("%q: %v", word, err)
+		}
+	}
+	refuses(placeholder.Word(1), "Unicode reserves")
+	s.Columns[0].Required = true
+	refuses("caps", "its 2 values")
+	s.Grow = false
+	refuses("caps", "its 2 categories")
+
+	s = growing(Column{Name: "x", Kind: ID, Categories: []string{"a", placeholder.Word(0), "b"}})
+	all, err := ToShare(s, s, func(func(Row)) error { return nil })
+	if err != nil || all.Validate() != nil || strings.Join(all.Columns[0].Categories, " ") != "a b" {
+		t.Errorf("all words are %+v, %v", all, err)
 	}
 }

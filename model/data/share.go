@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/placeholder"
 	"choir.example/model/internal/coltype"
 	core "choir.example/model/internal/data"
 )
@@ -11,6 +12,7 @@ import (
 // ToShare returns a table's schema with only those words that people have set, or that a draft of
 // its rows might list: frequent ones that do not look personal. A label keeps its rare classes. set
 // has the words of people. rows is called at most once, and passes on all rows of the table.
+// The result never has the placeholders of removed words, even if set is the table's schema.
 func ToShare(table, set *Schema, rows func(each func(Row)) error) (*Schema, error) {
 	var grown []*tally
 	for k := range table.Columns {
@@ -96,7 +98,7 @@ func newTally(table *Schema, k int, set *Schema) *tally {
 		t.first = 1
 	}
 	for _, word := range c.Categories {
-		t.words = append(t.words, wordTally{set: known[form(word)]})
+		t.words = append(t.words, wordTally{set: known[form(word)] && !placeholder.Is(word)})
 	}
 	if !slices.ContainsFunc(t.words, func(w wordTally) bool { return !w.set }) {
 		return nil
@@ -134,7 +136,7 @@ func (t *tally) listable(c *Column, label bool, least int) (words []string) {
 	for i, word := range c.Categories {
 		switch w := t.words[i]; {
 		case w.set, i == 0:
-		case personal, w.rows == 0, o.personalValue(word) != "":
+		case personal, w.rows == 0, placeholder.Is(word), o.personalValue(word) != "":
 			continue
 		case label && (o.header.Item || !coltype.FullName(word)):
 		case w.rows < least, w.owners == 1, !o.listable(word):

@@ -5,16 +5,17 @@ import (
 	"encoding/json"
 	"errors"
 
-	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
 )
 
 // errAllUsed ends a search for unused words early.
 var errAllUsed = errors.New("all words are in use")
 
-// forgetWords takes those words out of a growing schema that came with rows, and that no row of the
-// change has any more: one may be a person's name. All stay while a block cannot be read. A table
-// without Grow keeps its lists, because they decide which files and jobs it takes.
+// forgetWords blanks those words of a growing schema that came with rows, and that no row of the
+// change has any more: one may be a person's name. No number gets another meaning, so no row
+// changes, and an older schema that a repair finds still reads the rows rightly. All words stay
+// while a block cannot be read. A table without Grow keeps its lists, because they decide which
+// files and jobs it takes.
 func (c *change) forgetWords(ctx context.Context) error {
 	var d declared
 	if b, _ := c.value(declaredName); !c.schema.Grow || json.Unmarshal(b, &d) != nil ||
@@ -37,24 +38,8 @@ func (c *change) forgetWords(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	schema, renumber := words.Drop()
-	if renumber != nil {
-		err = v.each(c.blocks(), func(_ *block, rows *Batch) error { return c.edited(rows, renumber) })
-	}
-	c.setSchema(schema)
-	return errors.Join(err, v.unread)
-}
-
-// edited rewrites a block if edit reports that it has changed one of its rows.
-func (c *change) edited(rows *Batch, edit func(data.Row) bool) error {
-	changed := false
-	for i := range rows.Len() {
-		changed = edit(rows.Row(i)) || changed
-	}
-	if !changed {
-		return nil
-	}
-	return c.rewrite(rows)
+	c.setSchema(words.Blanked())
+	return nil
 }
 
 // forgetWordsIfRoom is forgetWords for a change that must make room on a full disk. The words then

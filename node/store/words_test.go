@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/placeholder"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
@@ -19,12 +20,24 @@ const (
 		"bob,5,voucher,1\n"
 )
 
+// dashed returns a list with a dash for each placeholder.
+func dashed(words []string) []string {
+	words = slices.Clone(words)
+	for i, word := range words {
+		if placeholder.Is(word) {
+			words[i] = "-"
+		}
+	}
+	return words
+}
+
 // wantWords checks the list of the column pay in a firstDraft with an owner, and n and pay of rows.
 func wantWords(t *testing.T, s *Store, want string) {
 	t.Helper()
 	sn := s.Snapshot()
 	defer sn.Close()
-	words := sn.Schema().Columns[2].Categories
+	must(t, sn.Schema().Validate())
+	words := dashed(sn.Schema().Columns[2].Categories)
 	var rows []string
 	must(t, sn.Scan(func(row data.Row, _ *Meta) error {
 		if err := sn.Schema().Check(row); err != nil {
@@ -47,7 +60,7 @@ func TestErasureTakesGrownWordsAlong(t *testing.T) {
 	f.ok(f.Backup(t.Context(), "", &saved, lock))
 	f.erase("ann")
 	f.restart()
-	const left = "[card cash voucher gift] [4=gift 5=voucher]"
+	const left = "[card cash - gift voucher] [4=gift 5=voucher]"
 	wantWords(t, f.Main(), left)
 
 	_, err := f.Drop("shop")
@@ -55,6 +68,24 @@ func TestErasureTakesGrownWordsAlong(t *testing.T) {
 	_, err = f.Restore(t.Context(), "", &saved, unlock)
 	f.ok(err)
 	wantWords(t, f.named("shop"), left)
+}
+
+// A repair may find an older schema, and a full disk has no room for other blocks.
+func TestBlankingRewritesNoRows(t *testing.T) {
+	f := newForgetful(t)
+	s, _ := f.shop(firstDraft(t, withOwner...), wordsHeader+"ann,1,Ann Lee,1\ncy,2,Cy Ng,1\n")
+	f.shop(firstDraft(t, withOwner...), wordsHeader+"bob,3,gift,1\n")
+	bobs := s.state.Load().blocks[1].body.id
+	f.erase("cy")
+	f.erase("ann")
+	wantWords(t, s, "[card cash - - gift] [3=gift]")
+	if s.state.Load().blocks[0].body.id != bobs {
+		t.Error("another customer's block was rewritten")
+	}
+	for _, edits := range [][]string{withOwner, slices.Concat(withOwner, strict)} {
+		f.ok(s.SetSchema(firstDraft(t, edits...)))
+		wantWords(t, s, "[card cash - - gift] [3=gift]")
+	}
 }
 
 func TestErasureKeepsTheWordsOfPeople(t *testing.T) {
@@ -77,9 +108,13 @@ func TestDeletionTakesGrownWordsAlong(t *testing.T) {
 	f.shop(schema, wordsHeader+"bob,3,gift,1\n")
 	_, err := s.Delete(first.Import.ID)
 	f.ok(err)
-	wantWords(t, s, "[card cash gift] [3=gift]")
-	f.shop(schema, wordsHeader+"bob,4,gift,1\nbob,5,tab,1\n") // a moved word is still the same key
-	wantWords(t, s, "[card cash gift tab] [4=gift 5=tab]")
+	wantWords(t, s, "[card cash - - gift] [3=gift]")
+	f.shop(schema, wordsHeader+"bob,4,gift,1\nbob,5,tab,1\n") // a place is never used again
+	wantWords(t, s, "[card cash - - gift tab] [4=gift 5=tab]")
+	if shared, err := s.SchemaToShare(); err != nil ||
+		slices.ContainsFunc(shared.Columns[2].Categories, placeholder.Is) {
+		t.Errorf("to share: %+v, %v", shared, err)
+	}
 }
 
 func TestExpiryTakesGrownWordsAlong(t *testing.T) {
@@ -91,7 +126,7 @@ func TestExpiryTakesGrownWordsAlong(t *testing.T) {
 	f.ok(f.SetKeep(Keep{All: oneDay, Now: now, Machine: now}))
 	_, err := f.Expire(t.Context(), Sweep{Confirm: true})
 	f.ok(err)
-	wantWords(t, s, "[card cash voucher] [6=voucher]")
+	wantWords(t, s, "[card cash - - voucher] [6=voucher]")
 }
 
 func TestWordsStayBesideADamagedBlock(t *testing.T) {
@@ -107,12 +142,12 @@ func TestWordsStayBesideADamagedBlock(t *testing.T) {
 }
 
 // The rows bring no new word, and were read with the numbers from before the erasure.
-func TestRowsUnderWayFollowMovedWords(t *testing.T) {
-	const want = "[card cash voucher gift] [4=gift 5=voucher 6=voucher]"
+func TestRowsUnderWayKeepABlankedWord(t *testing.T) {
+	const want = "[card cash - gift voucher Ann Lee] [4=gift 5=voucher 6=Ann Lee]"
 	bothWays(t, func(t *testing.T, send func(*Store, io.Reader) (string, error)) {
 		f := newForgetful(t)
 		s, _ := f.shop(firstDraft(t, withOwner...), annAndBob)
-		_, err := send(s, io.MultiReader(strings.NewReader(wordsHeader+"cy,6,voucher,1\n"),
+		_, err := send(s, io.MultiReader(strings.NewReader(wordsHeader+"cy,6,Ann Lee,1\n"),
 			atEnd(func() { f.erase("ann") })))
 		f.ok(err)
 		wantWords(t, s, want)
@@ -122,31 +157,31 @@ func TestRowsUnderWayFollowMovedWords(t *testing.T) {
 		s, _ := f.shop(firstDraft(t, withOwner...), annAndBob)
 		g := data.NewGrowth(s.Schema())
 		f.erase("ann")
-		_, err := s.GrowByOutcomes(g, []Outcome{{ID: "p", Rows: []data.Row{{7, 6, 4, 1}}}}, false, f.now)
+		_, err := s.GrowByOutcomes(g, []Outcome{{ID: "p", Rows: []data.Row{{7, 6, 2, 1}}}}, false, f.now)
 		f.ok(err)
 		wantWords(t, s, want)
 	})
 }
 
-func TestHistoriesFollowMovedIDs(t *testing.T) {
+func TestHistoriesKeepTheirIDs(t *testing.T) {
 	f := newForgetful(t)
 	schema := nodetest.ParseSchema(t, `{"name":"shop","unit":"row","label":"y","grow":true,`+
 		`"columns":[{"name":"who","kind":"id",`+hashedOwner+`},`+
 		`{"name":"y","kind":"id","min":1,"max":2,"categories":["a","b"]},`+
 		`{"name":"past","kind":"sequence","length":1,"max":2,"of":"y","by":"who"}]}`)
 	s, _ := f.shop(schema, "who,y\nann,mine\nbob,c\nbob,a\n")
-	_, err := s.Append(t.Context(), io.MultiReader(strings.NewReader("who,y\ncy,c\ncy,d\n"),
+	_, err := s.Append(t.Context(), io.MultiReader(strings.NewReader("who,y\ncy,mine\ncy,d\n"),
 		atEnd(func() { f.erase("ann") })), Source{Part: Train}, "")
 	f.ok(err)
 	f.ok(s.Schema().Validate())
-	got := fmt.Sprint(s.Schema().Columns[1].Categories, s.Schema().Columns[2].Max)
+	got := fmt.Sprint(dashed(s.Schema().Columns[1].Categories), s.Schema().Columns[2].Max)
 	sn := s.Snapshot()
 	defer sn.Close()
 	f.ok(sn.Scan(func(row data.Row, _ *Meta) error {
 		got += fmt.Sprint(row[1:])
 		return nil
 	}))
-	if want := "[a b c d] 4[3 0][1 3][3 0][4 3]"; got != want {
+	if want := "[a b - c mine d] 6[4 0][1 4][5 0][6 5]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -3,6 +3,7 @@ package forget
 import (
 	"slices"
 
+	"choir.example/internal/placeholder"
 	"choir.example/model/data"
 )
 
@@ -18,8 +19,7 @@ type list struct {
 	column int
 	first  float64 // the value of its first word
 	places []int   // in a row: its own, and those of its histories
-	used   []bool  // by word
-	moved  map[float64]float64
+	used   []bool  // by word; true for those that stay anyway
 }
 
 // WordsBeyond starts a search for the words of a schema that another one with the same columns
@@ -31,13 +31,17 @@ func WordsBeyond(s, kept *data.Schema) *Words {
 		if len(stay) == len(c.Categories) {
 			continue
 		}
-		l := &list{column: k, moved: map[float64]float64{}}
+		l := &list{column: k}
 		if c.Kind == data.ID {
 			l.first = 1
 		}
 		for _, word := range c.Categories {
 			_, stays := slices.BinarySearch(stay, word)
+			stays = stays || placeholder.Is(word)
 			l.used = append(l.used, stays)
+			if !stays {
+				w.unused++
+			}
 		}
 		for _, p := range place(s,
 			func(o *data.Column) bool { return o.Name == c.Name || isHistory(o, c.Name) }) {
@@ -45,7 +49,7 @@ func WordsBeyond(s, kept *data.Schema) *Words {
 				l.places = append(l.places, at)
 			}
 		}
-		w.lists, w.unused = append(w.lists, l), w.unused+len(c.Categories)-len(stay)
+		w.lists = append(w.lists, l)
 	}
 	return w
 }
@@ -64,60 +68,37 @@ func (w *Words) Note(row data.Row) {
 	}
 }
 
-// AllUsed reports whether there is no word to drop.
+// AllUsed reports whether there is no word to blank.
 func (w *Words) AllUsed() bool { return w.unused == 0 }
 
-// Drop returns the schema without the words that no noted row has. The last words of a list fill
-// its gaps, so that few rows change. renumber converts a row in place, and reports whether it has
-// changed; it is nil if no row does. Drop ends the search.
-func (w *Words) Drop() (_ *data.Schema, renumber func(data.Row) bool) {
+// Blanked returns the schema with a placeholder for each word that no noted row has. All other
+// words keep their numbers.
+func (w *Words) Blanked() *data.Schema {
 	out := *w.schema
 	out.Columns = slices.Clone(out.Columns)
 	for _, l := range w.lists {
 		c := &out.Columns[l.column]
-		c.Categories = l.close(c.Categories)
-		if len(l.moved) > 0 {
-			renumber = w.renumber
-		}
-		if c.Kind != data.ID {
-			continue
-		}
-		was := c.Max
-		c.Max = float64(len(c.Categories))
-		for i := range out.Columns {
-			if h := &out.Columns[i]; isHistory(h, c.Name) && h.Max == was {
-				h.Max = c.Max
-			}
-		}
+		c.Categories = l.blanked(c.Categories)
 	}
-	return &out, renumber
+	return &out
 }
 
-// close returns the used words, and notes which of them have moved.
-func (l *list) close(words []string) []string {
-	words = slices.Clone(words)
-	for i := 0; i < len(words); {
-		last := len(words) - 1
-		switch {
-		case l.used[i]:
-			i++
+func (l *list) blanked(words []string) []string {
+	taken := map[string]bool{} // the words of a list must be distinct
+	for _, word := range words {
+		if placeholder.Is(word) {
+			taken[word] = true
+		}
+	}
+	words, n := slices.Clone(words), 0
+	for i, used := range l.used {
+		if used {
 			continue
-		case l.used[last]:
-			words[i], l.used[i] = words[last], true
-			l.moved[l.first+float64(last)] = l.first + float64(i)
 		}
-		words[last], words = "", words[:last]
-	}
-	return slices.Clip(words)
-}
-
-func (w *Words) renumber(row data.Row) (changed bool) {
-	for _, l := range w.lists {
-		for _, at := range l.places {
-			if to, moved := l.moved[row[at]]; moved {
-				row[at], changed = to, true
-			}
+		for taken[placeholder.Word(n)] {
+			n++
 		}
+		words[i], n = placeholder.Word(n), n+1
 	}
-	return changed
+	return words
 }

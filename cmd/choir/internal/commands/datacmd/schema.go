@@ -87,6 +87,10 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return cli.WithHint(errors.New("the store has no schema yet"),
 			"choir data schema FILE sets one; so does choir data import --schema FILE")
 	}
+	noRows := func(func(data.Row)) error { return nil }
+	if schema, err = data.ToShare(schema, schema, noRows); err != nil { // all but blanked places
+		return err
+	}
 	if !c.All {
 		if schema, err = toShare(ctx, t, h, schema); err != nil {
 			return cli.WithHint(err, "--all shows the schema without reading its rows")
