@@ -74,7 +74,9 @@ func (p Part) check() error {
 // n and the shares. So a file is always divided in the same way, and a row's values have no
 // influence.
 func (s Shares) part(digest string, n int) Part {
-	h := sha256.Sum256(binary.BigEndian.AppendUint64([]byte("choir/split/v1|"+digest+"|"), uint64(n)))
+	text := append(make([]byte, 0, 128), "choir/split/v1|"...) // on the stack: it runs for each row
+	text = append(append(text, digest...), '|')
+	h := sha256.Sum256(binary.BigEndian.AppendUint64(text, uint64(n)))
 	return s.at(binary.BigEndian.Uint64(h[:]))
 }
 

@@ -87,5 +87,5 @@ func (s *Schema) setParts(row Row, places []int, text string, zones Zones) error
 // 2119. Read as seconds, all of these would be on the same day.
 func dayNumber(text string) bool {
 	var x float64
-	return ParseNumber(text, &x) == nil && x >= 20_000 && x < 80_000
+	return isNumber(text, &x) && x >= 20_000 && x < 80_000
 }

@@ -591,6 +591,12 @@ var ErrNotBoolean = errors.New("neither true nor false")
 
 // parseBoolean reads the words that programs and spreadsheets write in several languages.
 func parseBoolean(text string) (float64, error) {
+	switch text { // as spreadsheets and Python write them; lowering the case allocates
+	case "TRUE", "True":
+		return 1, nil
+	case "FALSE", "False":
+		return 0, nil
+	}
 	switch strings.ToLower(text) {
 	case "true", "t", "1", "1.0", "yes", "y", "wahr", "vrai", "verdadero", "vero",
 		"oui", "sí", "sì", "si", "sim", "да", "是", "真", "有", "はい", "예":

@@ -19,17 +19,28 @@ const (
 // ErrDates is wrapped by errors about dates in which day and month could be swapped.
 var ErrDates = errors.New("day and month could be swapped")
 
-// timeForms lists the accepted forms of dates with the year first, after blanks are replaced by T.
-var timeForms = []string{
-	time.RFC3339, "2006-01-02", "2006-01-02T15:04:05", "2006-01-02T15:04",
-	"2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07", "2006-01-02T15:04Z07:00",
+// The accepted forms of dates with the year first, after blanks are replaced by T. Those without a
+// zone are in the order of their number of colons.
+var (
+	localForms = []string{"2006-01-02", "2006-01-02T15:04", "2006-01-02T15:04:05"}
+	zonedForms = []string{time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07",
+		"2006-01-02T15:04Z07:00"}
+)
+
+// isNumber reads a time that is a number. Most are none, and the error about that is costly.
+func isNumber(text string, x *float64) bool {
+	return !isYearFirst(text) && !strings.Contains(text, ":") && ParseNumber(text, x) == nil
+}
+
+func isYearFirst(text string) bool {
+	return len(text) >= len(time.DateOnly) && text[4] == '-' && text[7] == '-'
 }
 
 // parseTime reads a number, or a date and time as seconds since 1970. A text that names no zone is
 // in the column's, or else in UTC.
 func (c *Column) parseTime(text string) (float64, error) {
 	var x float64
-	if err := ParseNumber(text, &x); err == nil && !math.IsNaN(x) && !math.IsInf(x, 0) {
+	if isNumber(text, &x) && !math.IsNaN(x) && !math.IsInf(x, 0) {
 		return x, nil
 	}
 	t, err := ReadTime(text, oddZone)
@@ -76,7 +87,7 @@ func ReadTime(text string, zone *time.Location) (time.Time, error) {
 func Zoneless(text string) bool {
 	var x float64
 	if text = strings.TrimSpace(text); text == "" || strings.HasSuffix(text, "Z") ||
-		ParseNumber(text, &x) == nil {
+		isNumber(text, &x) {
 		return false
 	}
 	t, err := ReadTime(text, oddZone)
@@ -87,10 +98,14 @@ func Zoneless(text string) bool {
 var oddZone = time.FixedZone("", 1)
 
 func inForms(text string, zone *time.Location) (time.Time, bool) {
-	if len(text) < len(time.DateOnly) || text[4] != '-' || text[7] != '-' {
+	if !isYearFirst(text) {
 		return time.Time{}, false
 	}
-	for _, form := range timeForms {
+	forms := zonedForms
+	if clock := text[len(time.DateOnly):]; !strings.ContainsAny(clock, "Z+-") {
+		forms = localForms[min(strings.Count(clock, ":"), 2):][:1]
+	}
+	for _, form := range forms {
 		if t, err := time.ParseInLocation(form, text, zone); err == nil {
 			return t, true
 		}

@@ -33,7 +33,7 @@ func ClockOnly(text string) bool {
 	return at > 0 && at <= len("下午 12") && looseClock.MatchString(strings.ToUpper(text))
 }
 
-// strictTime rewrites a time in upper case to one of timeForms. It returns an empty text if it
+// strictTime rewrites a time in upper case to an accepted form. It returns an empty text if it
 // knows no such form.
 func strictTime(text string) string {
 	var year, month, day, clock string

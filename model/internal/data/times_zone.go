@@ -23,7 +23,7 @@ func (z Zones) wallTime(text string) time.Time {
 	var x float64
 	var t time.Time
 	var local, day bool // it names no zone; it has no time of day
-	if ParseNumber(text, &x) == nil {
+	if isNumber(text, &x) {
 		var unit TimeUnit
 		t, unit = TimeOf(x)
 		local, day = unit.layout != "", len(unit.layout) == len("20060102")
