@@ -27,7 +27,7 @@ func (n nightly) wantLoaded(file, flags, want string) {
 
 // wantListed wants choir data list to say something.
 func (n nightly) wantListed(table, want string) {
-	if said := n.choir("%s", "data list --config ./n1.yaml --table " + table); !strings.Contains(said, want) {
+	if said := n.choir("data list --config ./n1.yaml --table %s", table); !strings.Contains(said, want) {
 		n.t.Errorf("the list is %s\nwant %q", said, want)
 	}
 }
