@@ -33,7 +33,9 @@ func (f *testFederation) browser(name string, cred *seal.Credential) *http.Clien
 		return tls.Client(raw, seal.ClientTLS(cred, f.root.Certificate(), time.Now, cluster.ProtoHTTP,
 			nil)), nil
 	}}
-	f.t.Cleanup(transport.CloseIdleConnections)
+	// A server ends each request with a read deadline in the past. In bufconn that may fire after it
+	// was lifted, and cancel the next request on the connection.
+	transport.DisableKeepAlives = true
 	return &http.Client{Transport: transport, Timeout: 20 * time.Second}
 }
 

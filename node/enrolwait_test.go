@@ -33,7 +33,7 @@ func TestFirstStartWaitsForCoordinators(t *testing.T) {
 		if len(done) > 0 || p.Log.Count("waiting for a coordinator", "c1", "c2") != 1 {
 			t.Fatalf("it does not wait, or does not say so once:\n%s", p.Log)
 		}
-		p.Registrar("c2").Lose = 1 // it has no leader yet
+		p.LosingRegistrar("c2", 1) // it has no leader yet
 		began := time.Now()
 		if err := <-done; err != nil || time.Since(began) > 2*time.Minute {
 			t.Errorf("after %v: %v", time.Since(began), err)

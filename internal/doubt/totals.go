@@ -200,6 +200,7 @@ func (t *Totals) add(fields []string) {
 // last, and where the other rows stand.
 func (t *Totals) judge(fields []string, edge bool, where string) error {
 	best, evidence, others, large := -1, 0.0, 0.0, false
+	tried, agree := 0, 0 // columns
 	for k := range t.columns {
 		c, x := &t.columns[k], t.values[k]
 		if math.IsNaN(x) || x == 0 || c.n < min(2, max(1, t.rows)) {
@@ -210,6 +211,7 @@ func (t *Totals) judge(fields []string, edge bool, where string) error {
 		if t.found > 0 { // a subtotal
 			e = max(e, c.evidence(fields[k], t.comma, t.kept[k]))
 		}
+		tried, agree = tried+1, agree+count(e > 0)
 		others += min(e, evidence)
 		if e > evidence {
 			best, evidence = k, e
@@ -217,6 +219,9 @@ func (t *Totals) judge(fields []string, edge bool, where string) error {
 	}
 	if best < 0 && !edge {
 		return nil
+	}
+	if share := float64(agree) / float64(tried); best >= 0 && share < .1 {
+		evidence, others = evidence+math.Log10(share), 0 // of many columns, some agree by chance
 	}
 	word, gap := !t.worded && hasWord(fields), t.gap(fields)
 	alone := word && hasWordAlone(fields)

@@ -41,7 +41,8 @@ type FeedbackTaken struct {
 	Expired   int `json:"expired,omitempty"` // rows left out, because they are older than keep
 	Blocked   int `json:"blocked,omitempty"` // rows left out, because their customer was erased
 
-	Grown data.Grown `json:"grown,omitempty"` // what a table with Grow has taken from the rows
+	// what a table with Grow has taken from the rows; nil if nothing
+	Grown *data.Grown `json:"grown,omitempty"`
 }
 
 // ErrUnknownPrediction says that the server does not remember a prediction.
@@ -100,8 +101,12 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	own = cmp.Or(taken.Schema, own)
 	s.judge(p, outcomes, taken, table.Suspended(own))
 	added := len(slices.Concat(taken.Added...))
-	return &FeedbackTaken{f.PredictionID, m.Name, added, taken.Corrected, taken.Expired,
-		taken.Blocked, taken.Grown}, nil
+	answer := &FeedbackTaken{PredictionID: f.PredictionID, Model: m.Name, Examples: added,
+		Corrected: taken.Corrected, Expired: taken.Expired, Blocked: taken.Blocked}
+	if len(taken.Grown) > 0 {
+		answer.Grown = &taken.Grown
+	}
+	return answer, nil
 }
 
 // addOutcomes stores rows of the store's schema as it has grown for them, and changes the histories

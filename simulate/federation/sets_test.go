@@ -124,6 +124,7 @@ func TestAShareBoundEnlargesItsSet(t *testing.T) {
 	withShops(t, 1, 1, 10, func(s *shops) {
 		s.nodes[far].config.Policy.MaxShare = .3
 		s.restart(far, false, 0)
+		time.Sleep(10 * time.Second) // it must be back for the statistics, which form the sets
 		s.submitMasked("job", 2, publishing)
 		s.ended("job", "finished")
 		if got, want := s.evaluated(), "10:0 10:200 10:200 10:200"; got != want {

@@ -41,8 +41,11 @@ func (r *registrar) Enrol(
 	return &choirv1.EnrolReply{Chain: chain, Root: r.p.Root.Certificate().Raw}, err
 }
 
-func (p *Federation) Registrar(name string) *registrar {
-	r := &registrar{p: p, Keys: map[string][]byte{}}
+func (p *Federation) Registrar(name string) *registrar { return p.LosingRegistrar(name, 0) }
+
+// LosingRegistrar sets Lose before it serves, for a node that is calling already.
+func (p *Federation) LosingRegistrar(name string, lose int) *registrar {
+	r := &registrar{p: p, Keys: map[string][]byte{}, Lose: lose}
 	p.Coordinator(name, &Service{OnEnrol: r.Enrol})
 	return r
 }

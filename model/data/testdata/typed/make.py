@@ -134,13 +134,14 @@ sheet.merge_range("B5:C6", 7)
 sheet.write_column("D5", [True, False])
 for row in range(7, 15):
     sheet.write_row(row - 1, 0, ["Jena", row, 1, True])
-for name, values in {
+sheets: dict[str, list] = {
     "Placeholders": ["=6*7", "=5*7"],
     "Results": [("=1-1", 0), ("=6*7", 42)],
     "Kept": [4826300012345670, 4826300012345671],
     "Fifteen": [4826300012345670, 4826300012345680],
     "Double": [4826300012345671, 2**53 + 3],
-}.items():
+}
+for name, values in sheets.items():
     sheet = book.add_worksheet(name)
     sheet.write_formula("A1", "=TODAY()")
     sheet.write_row("A2", ["id", "paid"])
