@@ -130,6 +130,7 @@ func TestConsoleLooksAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 1)
 		c := f.browser("c1", f.certifyFor(seal.RoleAuditor, "brief", time.Now(), 2*time.Second))
+		c.Transport.(*http.Transport).DisableKeepAlives = false // the connection outlives it
 		if reply, _ := f.ask(c, http.MethodGet, "/records"); reply.StatusCode != http.StatusOK {
 			t.Fatal(reply.Status)
 		}

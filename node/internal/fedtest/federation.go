@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"sync"
 	"testing"
 	"time"
 
@@ -29,8 +30,10 @@ type Federation struct {
 	T    testing.TB
 	Root *seal.Root
 	Past *seal.Lineage // that led to root; nil if it is the first
-	wire map[string]*bufconn.Listener
 	Log  *logBuffer
+
+	mu   sync.Mutex // guards wire: a coordinator may start while the node dials
+	wire map[string]*bufconn.Listener
 }
 
 // New returns a federation without coordinators.
@@ -95,7 +98,9 @@ func (p *Federation) Identity(name string, addresses ...string) *identity.Identi
 // coordinator's.
 func (p *Federation) Serve(address string, cred *seal.Credential, root *seal.Root, s *Service) {
 	l := bufconn.Listen(1 << 20)
+	p.mu.Lock()
 	p.wire[address] = l
+	p.mu.Unlock()
 	roots := seal.LineageFrom(root.Certificate())
 	if p.Past != nil && root == p.Root {
 		roots = *p.Past
@@ -173,7 +178,9 @@ func (p *Federation) Logger() *slog.Logger {
 
 // Dial connects over the in-memory network.
 func (p *Federation) Dial(ctx context.Context, address string) (net.Conn, error) {
+	p.mu.Lock()
 	l, ok := p.wire[address]
+	p.mu.Unlock()
 	if !ok {
 		return nil, fmt.Errorf("nobody listens at %s", address)
 	}

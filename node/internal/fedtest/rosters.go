@@ -66,7 +66,9 @@ func (p *Federation) ServeRosters(address string, w *RosterServer) {
 	server, l := grpc.NewServer(grpc.Creds(credentials.NewTLS(config))), bufconn.Listen(1<<16)
 	choirv1.RegisterRostersServer(server, w)
 	choirv1.RegisterNodesServer(server, &Service{OnPoll: w.poll})
+	p.mu.Lock()
 	p.wire[address] = l
+	p.mu.Unlock()
 	go func() { _ = server.Serve(l) }()
 	p.T.Cleanup(server.Stop)
 }
