@@ -27,7 +27,8 @@ func (n nightly) wantLoaded(file, flags, want string) {
 
 // wantListed wants choir data list to say something.
 func (n nightly) wantListed(table, want string) {
-	if said := n.choir("data list --config ./n1.yaml --table %s", table); !strings.Contains(said, want) {
+	said := n.choir("data list --config ./n1.yaml --table %s", table)
+	if !strings.Contains(said, want) {
 		n.t.Errorf("the list is %s\nwant %q", said, want)
 	}
 }
@@ -70,5 +71,24 @@ columns:
 		n.wantLoaded("image;back\na.png;mies\n", "--missing offen --dry-run", "1 rows added")
 		n.wantLoaded("image;back\na.png;mies\na.png;gut\na.png;gut\n", "", "3 rows added")
 		n.wantListed("photos", `remembers: --separator=";" --positive gut`)
+	})
+}
+
+// Setting the zone must not count as setting the words that rows have brought, which would then
+// outlive those rows.
+func TestAZoneDeclaresNoGrownWord(t *testing.T) {
+	t.Parallel()
+	withNightly(t, func(n nightly) {
+		n.write("orders.yaml", "%s  - {name: kind, kind: category, categories: [shoes]}\n",
+			strings.Replace(zonedOrders, "ZONE", "UTC", 1))
+		n.wantLoaded("at,back,kind\n2039-03-01 10:00,no,shoes\n", "--schema ./orders.yaml", "1 rows")
+		said, _ := n.load([]byte("at,back,kind\n"+strings.Repeat("2039-03-02 10:00,no,skis\n", 9)), "")
+		_, id, _ := strings.Cut(said, "n1: import ")
+		n.choir("data schema --config ./n1.yaml --zone Europe/Berlin")
+		n.choir("data delete --config ./n1.yaml --yes %.8s", id)
+		schema := n.choir("data schema --config ./n1.yaml --all -o json")
+		if strings.Contains(schema, "skis") || !strings.Contains(schema, "Europe/Berlin") {
+			n.t.Errorf("after its last row: %s", schema)
+		}
 	})
 }

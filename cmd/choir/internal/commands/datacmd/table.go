@@ -34,8 +34,8 @@ func tableHint(err error) error {
 
 // schemaOf returns the chosen table and its schema, which is nil if the node has none. If path is
 // not empty, it first sets the schema in that file, and the schema's name chooses the table unless
-// --table does. With widen, a schema with another name only adds categories and ranges, and one with
-// the name of a growing table takes nothing away from it.
+// --table does. With widen, a schema with another name only adds categories and ranges, and one
+// with the name of a growing table takes nothing away from it.
 func (f tableFlag) schemaOf(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, path string, widen bool,
 ) (localnode.Data, *data.Schema, error) {
@@ -103,7 +103,7 @@ func (f tableFlag) setSchema(
 
 const ignoreCure = "to be rid of the column, delete all imports, set the schema, and import again"
 
-// stillRead returns the names that a schema ignores, and that a table with rows would go on reading.
+// stillRead returns the names that a schema ignores, but that a table with rows would still read.
 func stillRead(held, schema *data.Schema) (names []string) {
 	joined, _ := schema.Join(held)
 	for _, name := range schema.Ignore {
