@@ -47,7 +47,8 @@ type Status struct {
 	Resting string                 `json:"resting,omitempty"` // why the node takes no tasks now
 	Doing   string                 `json:"doing,omitempty"`   // the task under way
 	Models  []inference.ModelInUse `json:"models"`            // releases in use
-	Hours   string                 `json:"hours,omitempty"`   // in which it trains, with their zone; empty for all
+	// the hours in which it trains, with their zone; empty for all
+	Hours string `json:"hours,omitempty"`
 	// damaged files that it has mended in the last 30 days
 	Mended []Mended `json:"mended,omitempty"`
 	// releases that it lacks memory for, or serves in a smaller variant, and what would do

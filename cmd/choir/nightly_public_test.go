@@ -40,7 +40,7 @@ var publicTables = []publicTable{
 	}, 13},
 }
 
-// Real tables, cut into days, months or years, pass: as a whole, and as two of their shops have them.
+// Real tables, cut into days, months or years, pass: whole, and as two of their shops have them.
 func TestPublicTablesByPeriod(t *testing.T) {
 	slow.Proof(t)
 	dir := os.Getenv("CHOIR_DATA")
@@ -80,7 +80,7 @@ func readPublic(t *testing.T, path string) [][]string {
 	return rows
 }
 
-// byPeriod drafts from the first periods that have 300 rows together, and imports the others singly.
+// byPeriod drafts from the first periods with 300 rows together, and imports the others singly.
 func (n nightly) byPeriod(table publicTable, rows [][]string, shop string) {
 	periods := map[string][][]string{}
 	for _, row := range rows[1:] {

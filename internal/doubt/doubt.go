@@ -40,7 +40,6 @@ const (
 	Scale    Kind = iota // numbers are far larger or smaller than others
 	Units                // currencies or forms of percentages are mixed
 	Rounded              // ids have lost their last digits
-	Total                // a row is the sum of others
 	Names                // the header is missing, or has two rows
 	Formulas             // a workbook's formulas were never calculated
 	Spelling             // values may not mean what they were read as

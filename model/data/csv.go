@@ -65,7 +65,8 @@ type CSV struct {
 	Place *func(line int) (part string, own int) `json:"-"`
 	// how a table's earlier files were written; nil if nothing is remembered
 	Earlier *Dialect `json:"-"`
-	// Zone, or one that the file has noted, replaces the schema's; see Skipped.Zone. UTC replaces none.
+	// whether the file's zone, from Zone or from the file itself, replaces the schema's; UTC never
+	// replaces a zone. See Skipped.Zone.
 	SetsZone bool `json:"-"`
 
 	// Bad receives every bad row, with all that is wrong in it. The file is then read to the end

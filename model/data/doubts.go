@@ -179,8 +179,7 @@ func (t *table) expectTotals(how CSV) {
 	ahead, whole := t.firstRows()
 	t.opening = slices.Clone(ahead[:min(len(ahead), 200)])
 	if !how.AsIs || how.SkipBad > 0 { // who leaves out bad rows does not want a total stored
-		comma := how.DecimalComma || how.Numbers == NumbersComma ||
-			how.Numbers == NumbersGroupedByPoint || how.Numbers == "" && t.comma == ';'
+		comma := how.DecimalComma || hasDecimalComma(how.Numbers) || how.Numbers == "" && t.comma == ';'
 		t.totals = doubt.NewTotals(t.header, comma, ahead, whole, how.SkipBad > 0)
 	}
 }

@@ -173,7 +173,7 @@ func (s *Server) predicted(f Feedback, id [16]byte, now time.Time) (*prediction,
 	if !ok {
 		return nil, fmt.Errorf("model %q is not here: %w", f.Model, errNoModel)
 	}
-	all, odd := s.withZone(m, inputs{tensors: f.Inputs}), &predictor.Warnings{}
+	all, odd := s.readAsTable(m, inputs{tensors: f.Inputs}), &predictor.Warnings{}
 	in := s.forRelease(m, all)
 	done, err := s.reserve(m, in)
 	if err != nil {

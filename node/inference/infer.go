@@ -160,7 +160,7 @@ func (s *Server) answer(m *release, req *inferRequest) (_ *inferReply, err error
 	var odd predictor.Warnings
 	space := scratches.Get().(*scratch)
 	defer space.free()
-	all := s.withZone(m, inputs{tensors: req.Inputs, packed: req.packed})
+	all := s.readAsTable(m, inputs{tensors: req.Inputs, packed: req.packed})
 	in := s.forRelease(m, all)
 	if answer.done, err = s.reserve(m, in); err != nil {
 		return nil, err
@@ -208,7 +208,7 @@ func (m *release) checkVersion(version string) error {
 type inputs struct {
 	tensors []Tensor
 	packed  []data.Values // one for each tensor, or nil
-	zone    *tableZone    // nil for the schema's own
+	reading *tableReading // nil for the schema's own
 }
 
 // values returns the data of a tensor.
@@ -279,7 +279,7 @@ func readRows(s *data.Schema, in inputs, tell data.Unseen, space *scratch) ([]da
 			return nil, err
 		}
 	}
-	return in.zone.apply(s).ReadInputs(n, func(yield func(string, *data.Values) bool) {
+	return in.reading.apply(s).ReadInputs(n, func(yield func(string, *data.Values) bool) {
 		for i := range columns {
 			if !yield(in.tensors[i].Name, &columns[i]) {
 				return

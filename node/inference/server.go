@@ -76,7 +76,7 @@ type release struct {
 
 	toStore, widerToStore lastTerms // for feedback
 
-	zone atomic.Pointer[tableZone] // of its table, at the last request
+	reading atomic.Pointer[tableReading] // of its table, at the last request
 }
 
 // ModelInUse is a release that answers predictions.

@@ -10,8 +10,8 @@ import (
 // table's zone counts, not the release's, and a table without one takes hours as they are written.
 // Likewise, a model has learnt all spellings of a category as one from a table with Grow.
 
-// tableZone makes schemas read times and categories as a table does. A nil one changes nothing.
-type tableZone struct {
+// tableReading makes schemas read times and categories as a table does. nil changes nothing.
+type tableReading struct {
 	name  string
 	folds bool // whether case and blanks of categories do not matter
 
@@ -19,8 +19,8 @@ type tableZone struct {
 	from, to *data.Schema
 }
 
-// apply returns a schema with the table's zone.
-func (z *tableZone) apply(s *data.Schema) *data.Schema {
+// apply returns a schema that reads as the table does.
+func (z *tableReading) apply(s *data.Schema) *data.Schema {
 	if z == nil || s.Zone() == z.name && !z.folds {
 		return s
 	}
@@ -34,16 +34,17 @@ func (z *tableZone) apply(s *data.Schema) *data.Schema {
 	return z.to
 }
 
-// withZone returns inputs for a release with the zone of its table, if the node has one.
-func (s *Server) withZone(m *release, in inputs) inputs {
+// readAsTable makes a release read inputs as its table does, if the node has that table.
+func (s *Server) readAsTable(m *release, in inputs) inputs {
 	table, _ := s.deps.table(m.model.Schema) // feedback reports the error
 	if table == nil || table.Schema() == nil {
 		return in
 	}
 	name, folds := table.Schema().Zone(), foldsAll(table.Schema())
-	if in.zone = m.zone.Load(); in.zone == nil || in.zone.name != name || in.zone.folds != folds {
-		in.zone = &tableZone{name: name, folds: folds}
-		m.zone.Store(in.zone)
+	in.reading = m.reading.Load()
+	if in.reading == nil || in.reading.name != name || in.reading.folds != folds {
+		in.reading = &tableReading{name: name, folds: folds}
+		m.reading.Store(in.reading)
 	}
 	return in
 }

@@ -88,7 +88,7 @@ func (s *Server) forRelease(m *release, in inputs) inputs {
 	if !slices.ContainsFunc(in.tensors, further) {
 		return in
 	}
-	wider, rest := s.widerOf(m), inputs{zone: in.zone}
+	wider, rest := s.widerOf(m), inputs{reading: in.reading}
 	for i, t := range in.tensors {
 		if wider != nil && further(t) && hasColumn(wider, t.Name) {
 			continue

@@ -110,6 +110,5 @@ func (c *change) editDialect(edit func(*data.Dialect)) error {
 	if err != nil || d == old {
 		return err
 	}
-	b, _ = json.Marshal(d) // strings always encode
-	return c.put(dialectValue, b)
+	return c.putJSON(dialectValue, d)
 }

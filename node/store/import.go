@@ -324,7 +324,7 @@ func (f *importWriter) commit(
 	old := f.c.base.state.byDigest(digest)
 	switch {
 	case f.keyed != nil:
-		r, err = f.keyed.mergeFile(ctx, &f.src, &f.file, &done)
+		r, err = f.keyed.mergeFile(ctx, &f.file, &done)
 	case old != nil && old.Lost > 0:
 		r, done.Added, err = f.c.refill(ctx, &f.file, old)
 		done.Unchanged, old = f.file.rows-done.Added, nil

@@ -7,7 +7,6 @@ import (
 
 	"choir.example/internal/doubt"
 	"choir.example/model/data"
-	"choir.example/node/store/internal/sorter"
 )
 
 // movedTimes counts the replaced rows that get another time. If most do, the key probably starts
@@ -39,32 +38,17 @@ func (m *movedTimes) see(n int, before, after data.Row) {
 	}
 }
 
-// doubtKey returns an error or a warning if the file gives other times to most rows that it
-// replaces. A file that leaves more rows as they are has a sound key, and only corrects some.
-func (u *upsert) doubtKey(src *Source) (warnings []string, err error) {
-	m, review := &u.moved, src.CSV.Review
-	if review == nil || 2*m.rows <= u.counts.replaced || m.rows <= u.counts.unchanged {
-		return nil, nil
-	}
-	d := doubt.Doubt{Kind: doubt.Keys, Level: doubt.Likely, Column: m.column,
-		What: fmt.Sprintf("%d of the %d stored rows that the file replaces have another time, so the "+
-			"key (%s) may be a row number", m.rows, u.counts.replaced, strings.Join(u.index.Columns, ", ")),
-		Cure: "if its times are only in another zone, say which with --zone; if its keys start " +
-			"again, give key: true to a further column, such as " + m.column}
-	err = u.byKey.Each(func(r *sorter.Record) error {
-		if _, n := splitKey(r[0], r[1]); n == m.first {
-			d.Line = int(r[3])
-		}
+// doubtKey returns a doubt if the file gives other times to most rows that it replaces. A file that
+// leaves more rows as they are has a sound key, and only corrects some. Its line is that of news.
+func (u *upsert) doubtKey() []doubt.Doubt {
+	m := &u.moved
+	if 2*m.rows <= u.counts.replaced || m.rows <= u.counts.unchanged {
 		return nil
-	})
-	if err != nil {
-		return nil, err
 	}
-	if u.place != nil && *u.place != nil {
-		d.Part, d.Line = (*u.place)(d.Line)
-	}
-	own := doubt.Review{Strict: review.Strict}
-	warnings, err = own.Decide(src.Name, []doubt.Doubt{d}, src.CSV.AsIs)
-	review.Warned = append(review.Warned, own.Warned...)
-	return warnings, err
+	key := strings.Join(u.index.Columns, ", ")
+	return []doubt.Doubt{{Kind: doubt.Keys, Level: doubt.Likely, Column: m.column, Line: m.first + 1,
+		What: fmt.Sprintf("%d of the %d stored rows that the file replaces have another time, so the "+
+			"key (%s) may be a row number", m.rows, u.counts.replaced, key),
+		Cure: "if its times are only in another zone, say which with --zone; if its keys start " +
+			"again, give key: true to a further column, such as " + m.column}}
 }

@@ -42,15 +42,16 @@ func (all news) replace(n int, before, after data.Row) {
 // mostlyNew reports whether the whole file stands for its news, which then need no second look.
 func (u *upsert) mostlyNew() bool { return 2*u.left() > u.byKey.Len() }
 
-// judgeNews decides on the jumps of a file that is merged, and adds to its warnings.
+// judgeNews decides on the doubts that need the file merged, and adds to its warnings.
 func (f *importWriter) judgeNews(done *Imported) (err error) {
 	review, asIs := f.src.CSV.Review, f.src.CSV.AsIs
 	if review == nil {
 		return nil
 	}
 	var all []doubt.Doubt
-	if u := f.keyed; u != nil && !u.mostlyNew() {
-		for i := range u.news {
+	if u := f.keyed; u != nil {
+		all = u.doubtKey()
+		for i := 0; !u.mostlyNew() && i < len(u.news); i++ {
 			if d := review.JudgeNews(u.news[i].name, &u.news[i].News, asIs); d != nil {
 				all = append(all, *d)
 			}

@@ -68,7 +68,8 @@ func (s *Store) nextSchema(given *data.Schema) (_ *schemaChange, err error) {
 	case same:
 		return next, nil
 	case s.underway > 0:
-		return nil, fmt.Errorf("an import into %s is under way with the old schema; set the new one when it has finished", s.path)
+		return nil, fmt.Errorf("an import into %s is under way with the old schema; "+
+			"set the new one when it has finished", s.path)
 	}
 	next.schema = own
 	return next, nil
@@ -81,16 +82,11 @@ func (s *Store) successor(held, given *data.Schema, record *declared) (*data.Sch
 		schema, older = given.Join(held)
 	}
 	if !schema.Covers(older) {
-		return nil, fmt.Errorf("store %s holds rows of schema %s, which differs from schema %s: %s; use the former, another directory, or delete all imports first",
+		return nil, fmt.Errorf("store %s holds rows of schema %s, which differs from schema %s: "+
+			"%s; use the former, another directory, or delete all imports first",
 			s.path, held.Name, schema.Name, SchemaDifference(schema, older, "store"))
 	}
-	schema = schema.After(older)
-	for i := range schema.Columns { // a schema without a zone keeps the table's
-		if c := &schema.Columns[i]; c.Kind == data.Time && columnsOf(held)[c.Name] != nil {
-			c.Zone = cmp.Or(c.Zone, columnsOf(held)[c.Name].Zone)
-		}
-	}
-	return schema, nil
+	return schema.After(older).WithZone(cmp.Or(given.Zone(), held.Zone())), nil
 }
 
 func (c *change) takeSchema(next *schemaChange) error {

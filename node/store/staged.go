@@ -91,19 +91,12 @@ func (f *stagedRows) each(each func(n int, row data.Row) error) error {
 
 // mergeFile merges a staged file into the table. It returns the import of the rows that the table
 // did not have, nil if there are none. The change must hold the lock.
-func (u *upsert) mergeFile(
-	ctx context.Context, src *Source, file *stagedRows, done *Imported,
-) (*record, error) {
+func (u *upsert) mergeFile(ctx context.Context, file *stagedRows, done *Imported) (*record, error) {
 	c, staged := u.c, file.to
 	u.row = file.row
 	if err := u.match(ctx); err != nil {
 		return nil, err
 	}
-	warnings, err := u.doubtKey(src)
-	if err != nil {
-		return nil, err
-	}
-	done.Skipped.Warnings = append(done.Skipped.Warnings, warnings...)
 	copies, err := u.recognise(ctx, done.Skipped.Absent)
 	if err != nil {
 		return nil, err

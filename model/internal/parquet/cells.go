@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/raw/float16"
 	"choir.example/model/internal/grid"
 
 	"github.com/parquet-go/parquet-go/deprecated"
@@ -151,23 +152,8 @@ const withoutZone = "2006-01-02T15:04:05.999999999"
 
 func text(s string) grid.Cell { return grid.Cell{Text: s} }
 
-// half reads a float of 16 bits: a sign, 5 bits of exponent and 10 of fraction.
 func half(v value) grid.Cell {
-	bits := binary.LittleEndian.Uint16(v.b)
-	exponent, fraction := int(bits>>10&31), float64(bits&1023)
-	x := math.Ldexp(1024+fraction, exponent-25)
-	switch {
-	case exponent == 0:
-		x = math.Ldexp(fraction, -24)
-	case exponent == 31 && fraction == 0:
-		x = math.Inf(1)
-	case exponent == 31:
-		x = math.NaN()
-	}
-	if bits>>15 == 1 {
-		x = -x
-	}
-	return grid.Float(x, 16)
+	return grid.Float(float16.Decode(binary.LittleEndian.Uint16(v.b)), 16)
 }
 
 func uuid(v value) grid.Cell {

@@ -46,7 +46,7 @@ func zoneFor(w io.Writer, all []store.Table, table string, schema *data.Schema) 
 func setZone(
 	ctx context.Context, w io.Writer, h localnode.Data, zone string,
 ) (*data.Schema, error) {
-	old, err := h.SchemaToShare(ctx) // what is set counts as read by a person
+	old, err := h.DeclaredSchema(ctx) // words that it sets would outlive their rows
 	if err != nil {
 		return nil, err
 	}

@@ -39,7 +39,7 @@ func (d dryData) SetSchema(_ context.Context, schema *data.Schema) error {
 
 func (dryData) SetDialect(context.Context, data.Dialect) error { return nil }
 
-// Schema returns about the schema that the table would have: one that has grown keeps its values.
+// Schema returns the given schema. It lacks the values that the table has taken from rows.
 func (d dryData) Schema(ctx context.Context) (*data.Schema, error) {
 	if d.given.schema == nil {
 		return d.Data.Schema(ctx)
