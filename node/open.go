@@ -165,6 +165,7 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 		return err
 	}
 	n.trainer.Pause = n.server.Pauser()
+	n.tables.SetServed(n.servedSchemas)
 	return nil
 }
 

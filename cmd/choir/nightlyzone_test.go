@@ -2,10 +2,17 @@ package main
 
 import (
 	"bytes"
+	"encoding/binary"
 	"image"
 	"image/png"
 	"strings"
 	"testing"
+	"testing/synctest"
+
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/canon/blob"
+	"choir.example/model"
+	"choir.example/model/data"
 )
 
 const zonedOrders = `name: orders
@@ -89,6 +96,46 @@ func TestAZoneDeclaresNoGrownWord(t *testing.T) {
 		schema := n.choir("data schema --config ./n1.yaml --all -o json")
 		if strings.Contains(schema, "skis") || !strings.Contains(schema, "Europe/Berlin") {
 			n.t.Errorf("after its last row: %s", schema)
+		}
+	})
+}
+
+// saveRelease gives the node a release of orders with a zone, as if it had fetched it.
+func (n nightly) saveRelease(zone string) (plain *data.Schema) {
+	n.write("n1.yaml", "name: n1\ndir: n1\nvariant: float32\n")
+	plain, err := rowsfile.ReadTableSchema(
+		n.write("plain.yaml", "%s", strings.Replace(zonedOrders, "ZONE", "", 1)))
+	n.must(err)
+	m := &model.Model{Name: "m", Variant: "float32", Schema: plain.WithZone(zone)}
+	m.Statistics, err = data.NewStatistics(m.Schema,
+		data.Collect(m.Schema, []data.Row{{0, 1, 1}, {0, 2, 0}}))
+	n.must(err)
+	m.Network, err = model.MLP(m.Schema.Features(), 4).Compile()
+	n.must(err)
+	m.Params = m.Network.Initial(1)
+	body, err := m.Encode()
+	n.must(err)
+	id := blob.ID(body)
+	n.write("n1/release-6d.choir", "%s%s%s", binary.BigEndian.AppendUint64(nil, 1), id[:], body)
+	return plain
+}
+
+func TestANewTableTakesTheZoneOfTheServedRelease(t *testing.T) {
+	t.Parallel()
+	withNightly(t, func(n nightly) {
+		plain, file := n.saveRelease("Asia/Tokyo"), "at,back\n1999-07-01 20:00,1\n"
+		n.wantLoaded(file, "--schema ./plain.yaml --zone Europe/Berlin --dry-run", "answers move")
+		n.wantLoaded(file, "--schema ./plain.yaml", "1 rows added")
+		n.wantListed("orders", "in zone Asia/Tokyo")
+
+		n.choir("data drop --config ./n1.yaml orders --yes")
+		running := &lifeShop{name: "n1", knows: n.address}
+		n.switchOn(running)
+		synctest.Wait()
+		table, err := running.node.Tables().SetSchema("", plain)
+		n.must(err)
+		if zone := table.Schema().Zone(); zone != "Asia/Tokyo" {
+			n.t.Errorf("on a running node the zone is %q", zone)
 		}
 	})
 }

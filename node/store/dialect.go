@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/timezone"
 	"choir.example/model/data"
 )
 
@@ -44,15 +45,19 @@ func (t Table) ReadAs(how data.CSV) data.CSV {
 
 // recall adds to the settings of a source what the table remembers. A file may bring its zone only
 // to an empty table: stored rows, and requests to their models, have their hours in the old one.
-func (s *Store) recall(src *Source) (data.CSV, error) {
+// While a release is served, only a zone that a person has named counts, and UTC does not.
+func (s *Store) recall(src *Source, served bool) (data.CSV, error) {
 	how := src.CSV
-	how.SetsZone = !src.batch && s.state.Load().isEmpty()
+	named := how.Zone != "" && !timezone.IsUTC(how.Zone)
+	how.SetsZone = s.takesFirstFile(src) && (named || !served)
 	if src.Unrelated {
 		return how, nil
 	}
 	dialect, err := s.Dialect()
 	return Table{Dialect: dialect}.ReadAs(how), err
 }
+
+func (s *Store) takesFirstFile(src *Source) bool { return !src.batch && s.state.Load().isEmpty() }
 
 func (st *state) isEmpty() bool {
 	return !slices.ContainsFunc(Parts(), func(p Part) bool { return st.count(p) > 0 })
@@ -65,7 +70,7 @@ func zoneNotes(schema *data.Schema, how data.CSV, read data.Skipped) []string {
 		return []string{"the table's zone is now " + read.Zone +
 			"; imports, requests and feedback take hours and days in it"}
 	case schema.Zone() == "" && how.Zone != "" && how.Earlier != nil && how.Zone != how.Earlier.Zone &&
-		slices.ContainsFunc(schema.Columns, func(c data.Column) bool { return c.Part != "" }):
+		hasParts(schema):
 		return []string{fmt.Sprintf("the table has no zone, and takes hours and days as they are "+
 			"written; choir data schema --zone %s gives it one, also for requests", how.Zone)}
 	}

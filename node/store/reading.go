@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 
@@ -11,7 +12,11 @@ import (
 // beside the store, because a router's temporary directory is in its memory.
 func (s *Store) readRows(in *input, g *data.Growth, add rowAdder) (data.Skipped, error) {
 	schema := g.Schema()
-	how, err := s.recall(in.src)
+	release, served := "", false
+	if s.takesFirstFile(in.src) && hasParts(schema) {
+		release, served = s.tables.servedZone(schema.Name)
+	}
+	how, err := s.recall(in.src, served)
 	if err != nil {
 		return data.Skipped{}, err
 	}
@@ -26,9 +31,12 @@ func (s *Store) readRows(in *input, g *data.Growth, add rowAdder) (data.Skipped,
 		return add(line, row)
 	}
 	read, err := in.src.Format.Read(in, in.src.Name, schema, how, each)
-	if in.src.batch { // one sender must not change how the nightly files are read
+	switch zone := cmp.Or(read.Zone, schema.Zone()); {
+	case in.src.batch: // one sender must not change how the nightly files are read
 		read.Dialect, read.Notes = nil, nil
-	} else {
+	case served && zone != release:
+		read.Notes = append([]string{otherThanServed(zone, release)}, read.Notes...)
+	default:
 		read.Notes = append(zoneNotes(schema, how, read), read.Notes...)
 	}
 	return read, err

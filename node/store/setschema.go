@@ -10,7 +10,8 @@ import (
 
 // SetSchema sets the schema of the store's rows. A store with rows accepts only the same schema or
 // one that has grown from it. Known categories then keep their numbers. A table with Grow also
-// accepts a schema that has less than the table, and keeps the rest; see data.Schema.Join.
+// accepts a schema that has less than the table, and keeps the rest; see data.Schema.Join. A
+// schema without a zone keeps that of the table, or takes that of a served release.
 func (s *Store) SetSchema(schema *data.Schema) error {
 	if err := schema.Validate(); err != nil {
 		return err
@@ -57,8 +58,11 @@ func (s *Store) nextSchema(given *data.Schema) (_ *schemaChange, err error) {
 		} else if record != nil || held.Grow {
 			next.declared = record.with(given)
 		}
-	case given.Grow:
-		next.declared = next.declared.with(given)
+	default:
+		schema = s.inPresentZone(held, given)
+		if given.Grow {
+			next.declared = next.declared.with(given)
+		}
 	}
 	own, err := data.ParseSchema(schema.Encode()) // a copy that the caller cannot change
 	same := err == nil && held != nil && held.Digest() == own.Digest()

@@ -62,6 +62,7 @@ type Store struct {
 	changed chan struct{} // holds a value after rows or schema changed
 	// tombstones and keep, which all tables of a node share
 	forgetting *forgetting
+	tables     *Tables // that it belongs to; nil if it was opened alone
 	// is called before each write that lasts, and can make it fail; tests inject faults with it
 	beforeWrite func() error
 	// bbolt panicked and may still hold its locks, or the file is not what state says

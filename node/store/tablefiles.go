@@ -155,6 +155,7 @@ func (t *Tables) openSlot(dir string) *slot {
 	s, err := openLogged(dir, t.key, t.log)
 	if err == nil {
 		s.changed, s.forgetting, s.now = t.changed, t.forgetting, t.forgetting.now
+		s.tables = t
 	}
 	return &slot{dir, dir == t.dir, s, err}
 }

@@ -34,7 +34,8 @@ type Tables struct {
 	first   atomic.Pointer[Store]   // in dir itself; nil if it could not be opened
 	latest  atomic.Pointer[string]  // see Find
 
-	forgetting *forgetting // of all stores
+	forgetting *forgetting           // of all stores
+	served     func() []*data.Schema // see SetServed; may be nil
 
 	mu sync.Mutex // held while tables are made, dropped or restored
 }

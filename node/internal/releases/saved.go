@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"choir.example/internal/canon/blob"
 	"choir.example/internal/mend"
 	"choir.example/model"
+	"choir.example/model/data"
 	"choir.example/node/internal/training"
 	"choir.example/privacy/audit"
 )
@@ -101,6 +103,25 @@ func (f *Follower) savedFiles() (names []string) {
 		return cmp.Compare(fileSize(filepath.Join(f.Dir, b)), fileSize(filepath.Join(f.Dir, a)))
 	})
 	return names
+}
+
+// SavedSchemas returns the schemas of the saved releases that are to be served, in the order of
+// their models' names. It passes over files that cannot be read.
+func SavedSchemas(cfg Config) (all []*data.Schema) {
+	f := &Follower{Config: cfg, Deps: Deps{Log: slog.New(slog.DiscardHandler)}}
+	for _, name := range slices.Sorted(slices.Values(f.savedFiles())) {
+		if !f.serves(savedName(name)) {
+			continue
+		}
+		file, err := os.ReadFile(filepath.Join(f.Dir, name))
+		if err != nil || len(file) < 40 {
+			continue
+		}
+		if m, err := model.Decode(file[40:]); err == nil {
+			all = append(all, m.Schema)
+		}
+	}
+	return all
 }
 
 // fileSize returns 0 for a file that cannot be read.

@@ -86,6 +86,7 @@ func (n Flag) OpenData(
 	if err != nil {
 		return nil, nil, errors.Join(err, done())
 	}
+	tables.SetServed(func() []*data.Schema { return node.SavedSchemas(file.Config()) })
 	openBudget := func() (Budget, error) {
 		return node.OpenBudget(file.Config(), box, tables, clock.Now)
 	}

@@ -112,6 +112,8 @@ zones = pa.table({"ids": [[1]], "tokyo": noon.cast(pa.timestamp("us", "Asia/Toky
 pq.write_table(zones.append_column("offset", noon.cast(pa.timestamp("ms", "-03:30"))), "zone-pyarrow.parquet",
                write_statistics=False)
 pl.from_arrow(zones).write_parquet("zone-polars.parquet", statistics=False)
+pq.write_table(pa.table({"at": zones["tokyo"], "price": [1], "back": [True]}), "zone-order.parquet",
+               write_statistics=False)
 pq.write_table(pa.table({name: noon.cast(pa.timestamp("ms", name)) for name in ["utc", "+0100", "-05", "Mars/Gale"]}),
                "zone-names.parquet", write_statistics=False)
 orders.to_parquet("orders-fastparquet-lz4.parquet", engine="fastparquet", compression="lz4", index=False)

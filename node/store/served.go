@@ -1,0 +1,54 @@
+package store
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"choir.example/model/data"
+)
+
+// A node without a table answers in the release's zone, and from then on in the table's. So a table
+// starts with the zone of the release, and gets another one only if a person names it.
+
+// SetServed tells the tables where to find the schemas of the releases that the node serves. They
+// ask only while a table has no rows. Call it before the tables are used.
+func (t *Tables) SetServed(schemas func() []*data.Schema) { t.served = schemas }
+
+// servedZone returns the zone of the first served release that takes hours or days from the times
+// of a table. ok is false if there is no such release.
+func (t *Tables) servedZone(table string) (zone string, ok bool) {
+	if t == nil || t.served == nil {
+		return "", false
+	}
+	for _, schema := range t.served() {
+		if schema.Name == table && hasParts(schema) {
+			return schema.Zone(), true
+		}
+	}
+	return "", false
+}
+
+func hasParts(schema *data.Schema) bool {
+	return slices.ContainsFunc(schema.Columns, func(c data.Column) bool { return c.Part != "" })
+}
+
+// inPresentZone returns the schema for a table without rows. If it names no zone, it gets the one
+// in which requests are read now. held is nil for a new table.
+func (s *Store) inPresentZone(held, given *data.Schema) *data.Schema {
+	switch {
+	case given.Zone() != "" || !hasParts(given):
+		return given
+	case held != nil:
+		return given.WithZone(held.Zone())
+	}
+	zone, _ := s.tables.servedZone(given.Name)
+	return given.WithZone(zone)
+}
+
+// otherThanServed says that a table reads times otherwise than a release does by itself.
+func otherThanServed(table, release string) string {
+	return fmt.Sprintf("answers move: requests take hours and days in the table's zone (%s), not in "+
+		"that of the release in use (%s); choir data schema --zone changes the table's",
+		cmp.Or(table, "none"), cmp.Or(release, "none"))
+}

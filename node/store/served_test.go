@@ -1,0 +1,85 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"os"
+	"strings"
+	"testing"
+
+	"choir.example/model/data"
+)
+
+func TestAFirstImportMovesAnswersOnlyIfAsked(t *testing.T) {
+	t.Parallel()
+	const berlin, tokyo = "Europe/Berlin", "Asia/Tokyo"
+	for _, c := range []struct{ release, schema, flag, want string }{
+		{release: tokyo, want: tokyo},
+		{release: tokyo, flag: "UTC", want: tokyo},
+		{release: tokyo, flag: tokyo, want: tokyo},
+		{release: tokyo, flag: berlin, want: berlin},
+		{release: tokyo, schema: berlin, want: berlin},
+		{}, // as releases were before there were zones
+		{flag: "UTC"},
+		{flag: berlin, want: berlin},
+		{schema: berlin, want: berlin},
+	} {
+		f, other := newForgetful(t), timedSchema(t, "+03:00")
+		other.Name = "visits"
+		f.SetServed(func() []*data.Schema { return []*data.Schema{other, timedSchema(t, c.release)} })
+		const file = "at,price,back\n2025-12-01T12:00:00Z,1,1\n"
+		src := Source{Name: "day.csv", Part: Train, CSV: data.CSV{Zone: c.flag}}
+		schema := timedSchema(t, c.schema)
+		dry, err := f.DryRun(t.Context(), "", schema, strings.NewReader(file), nil, src)
+		must(t, err)
+		s, err := f.SetSchema("", schema)
+		must(t, err)
+		got, err := s.Import(t.Context(), strings.NewReader(file), src)
+		must(t, err)
+		rows, err := s.RowsAs(s.Schema(), Train)
+		must(t, err)
+		hour := map[string]float64{"": 12, berlin: 13, tokyo: 21}[c.want]
+		if zone := s.Schema().Zone(); zone != c.want || rows[0][3] != hour {
+			t.Errorf("%+v: the zone is %q, and the hour %v", c, zone, rows[0][3])
+		}
+		for _, done := range []Imported{dry, got} {
+			notes := strings.Join(done.Skipped.Notes, "\n")
+			if strings.Contains(notes, "answers move") != (c.want != c.release) {
+				t.Errorf("%+v: the import says %q", c, notes)
+			}
+		}
+		notes, err := importOrder(t, s, data.CSV{}, "2025-12-02T12:00:00Z;1;1")
+		if err != nil || strings.Contains(notes, "answers move") {
+			t.Errorf("%+v: the next night says %q, %v", c, notes, err)
+		}
+	}
+}
+
+func TestAZoneThatAFileHasNotedMovesNoAnswers(t *testing.T) {
+	t.Parallel()
+	file, err := os.ReadFile("../../model/data/testdata/typed/zone-order.parquet")
+	must(t, err)
+	schema := timedSchema(t, "")
+	zones := map[string]string{"no release": "Asia/Tokyo", "+03:00": "+03:00", "": ""}
+	for release, want := range zones {
+		f := newForgetful(t)
+		if release != "no release" {
+			f.SetServed(func() []*data.Schema { return []*data.Schema{schema.WithZone(release)} })
+		}
+		s, err := f.SetSchema("", schema)
+		must(t, err)
+		_, err = s.Import(t.Context(), bytes.NewReader(file), Source{Name: "day.parquet"})
+		if zone := s.Schema().Zone(); err != nil || zone != want {
+			t.Errorf("beside %q the zone is %q, %v", cmp.Or(release, "none"), zone, err)
+		}
+	}
+}
+
+// A nightly command gives its schema file again, also after all rows have expired.
+func TestASchemaWithoutAZoneKeepsThatOfAnEmptyTable(t *testing.T) {
+	t.Parallel()
+	s := openTestStore(t, t.TempDir())
+	must(t, s.SetSchema(timedSchema(t, "Asia/Tokyo")))
+	must(t, s.SetSchema(timedSchema(t, "")))
+	wantOrder(t, s, data.CSV{}, "2025-12-01T12:00:00Z;1;1", "12-01 12:00", 1, 21)
+}
