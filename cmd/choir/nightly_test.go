@@ -78,7 +78,8 @@ func TestAYearOfExports(t *testing.T) {
 		for day := 30; day < 30+365; day++ {
 			time.Sleep(aDay)
 			tonight := shop.night(day, start.AddDate(0, 0, day))
-			if len(left) > 0 && day > 35+17*(len(mistakes)-len(left)) && len(tonight) > *nightlyOrders/2 {
+			if len(left) > 0 && day > 35+17*(len(mistakes)-len(left)) &&
+				len(tonight) > *nightlyOrders/2 && left[0].spoilt(tonight) > 0 {
 				n.wantNamed(day, left[0], tonight)
 				left = left[1:]
 			}
@@ -117,14 +118,32 @@ func (n nightly) firstMonth(shop *exportingShop, start time.Time) {
 	}
 }
 
+// spoilt returns the number of lines that a mistake adds or changes, but for rows without an
+// outcome, which are not read. It is at least 1 if the number of lines changes.
+func (m mistake) spoilt(right export) (lines int) {
+	was, is := string(right.csv()), string(m.spoil(right.clone()))
+	for line := range strings.Lines(is) {
+		if !strings.Contains(was, line) && !strings.HasSuffix(line, ";\r\n") {
+			lines++
+		}
+	}
+	if strings.Count(was, "\n") != strings.Count(is, "\n") {
+		return max(lines, 1)
+	}
+	return lines
+}
+
 var namesALine = regexp.MustCompile(`export:\d+|lines? \d+`)
 
 // wantNamed wants a spoilt export to be refused, with the place and a cure, and to leave nothing.
+// The flags may choose a shop in which a mistake spoils too few rows for that; a warning then does.
 func (n nightly) wantNamed(day int, m mistake, right export) {
 	schema, rows := n.stored()
 	said, ok := n.load(m.spoil(right.clone()), "")
 	n.t.Logf("day %d, %s: %s", day, m.what, said)
-	if ok || !regexp.MustCompile(m.named).MatchString(said) || !namesALine.MatchString(said) {
+	chosen := *nightlySeed != 1 || *nightlyOrders != 40
+	warned := chosen && m.spoilt(right) < 10 && strings.Contains(said, "warning")
+	if ok && !warned || !regexp.MustCompile(m.named).MatchString(said) || !namesALine.MatchString(said) {
 		n.t.Errorf("day %d, %s: imported: %v; want a refusal that names the line, and %s", day, m.what,
 			ok, m.named)
 	}

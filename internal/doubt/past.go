@@ -110,5 +110,8 @@ func (p *Past) jump(file *scale, recent []float64) *Doubt {
 	if d == nil && p.since.n < enoughPast && !p.confirmed {
 		return file.within()
 	}
+	if d == nil {
+		return p.few(file)
+	}
 	return d
 }
