@@ -18,7 +18,17 @@ func HeaderAt(lines [][]string, scores []int) int {
 	if l := look(lines[fullest], lines[fullest+1:]); l.words > 0 || len(l.numbers)+l.repeated == 0 {
 		return fullest
 	}
-	return slices.IndexFunc(near, func(n int) bool { return n >= enough })
+	at := slices.IndexFunc(near, func(n int) bool { return n >= enough })
+	if l := look(lines[at], lines[at+1:]); l.words > 0 || !l.data() {
+		return at
+	}
+	for i := range at { // many rows have notes; the names stand side by side, above most columns
+		if n := near[i]; 2*n > near[at] && !slices.Contains(lines[i][:min(n, len(lines[i]))], "") &&
+			look(lines[i], lines[i+1:]).words > 0 {
+			return i
+		}
+	}
+	return at
 }
 
 // Header returns the doubt about a header that no schema confirms, or nil. rows are the first below

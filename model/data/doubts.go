@@ -81,7 +81,7 @@ func (f *reading) review() (err error) {
 		r.Totals = w.table.totals.Found()
 	}
 	warnings, err := r.Decide(f.name, w.table.placed(all), how.AsIs)
-	f.skipped.Warnings = append(f.skipped.Warnings, warnings...)
+	f.skipped.Warnings = slices.Concat(f.skipped.Warnings, warnings, w.table.noteWarnings())
 	return err
 }
 

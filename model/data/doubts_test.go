@@ -156,7 +156,7 @@ func TestDraftJudgesTheHeader(t *testing.T) {
 		"who,money,,paid\n,pieces,euros,\n" + rows:                "f:3: the first full line looks like a row of data",
 		tillHeader + ",pieces,euros,\n" + rows:                    "f:1: the header has two rows",
 		"soup,yes\nwrap,no\nsoup,no\nwrap,yes\nsoup,yes\n":        "f:1: the header is missing",
-		"who,qty,amount,paid,,\nc1,2,9.99,1,checked,ok\n" + spare: "f:2: column 5 has the value",
+		"who,qty,amount,paid,,\nc1,2,9.99,1,checked,ok\n" + spare: "",
 		"Till 3,May\n\n" + tillHeader + rows:                      "",
 		"who,2025,2026,paid\n" + rows:                             "",
 		"0,1,2,3\n" + rows:                                        "",

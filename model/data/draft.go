@@ -279,6 +279,7 @@ func (d *drafting) readTable(r io.Reader) error {
 		o.zone = t.zoneOf(i)
 	}
 	defer t.note(columns)
+	defer func() { d.skipped.Warnings = append(d.skipped.Warnings, t.noteWarnings()...) }()
 	t.lookAhead(func(row []string) {
 		for i, o := range columns {
 			o.fields.times.learn(strings.TrimSpace(row[i]))

@@ -40,6 +40,7 @@ type table struct {
 	first   int           // line of the first row
 	opening [][]string    // the first rows, to compare the header with
 	raised  []raised
+	notes   sideNotes
 }
 
 // maxAbove is the largest number of lines above a header, such as a title, a date or an empty line.
@@ -53,6 +54,9 @@ func (c CSV) openTable(r io.Reader, name string, s *Schema) (t *table, err error
 			t.asIs = c.AsIs
 			t.findIndexes(s)
 			t.expectTotals(c)
+			if s == nil || s.Grow {
+				t.expectNotes(t.opening)
+			}
 		}
 	}()
 	if file := typedFile(r); file != nil && c.Check() == nil {
@@ -271,6 +275,7 @@ func (t *table) next() (line int, fields []string, err error) {
 		if fields, err = t.record(); err != nil {
 			return 0, nil, t.end(err)
 		}
+		t.dropNotes(fields)
 		if !blank(fields) || t.typed != nil && t.typed.columns != nil { // Parquet has no spare rows
 			break
 		}

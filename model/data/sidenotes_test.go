@@ -1,0 +1,71 @@
+package data
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// beside writes 40 rows of the till with three more columns, which have no names.
+func beside(cells func(row int) string) string {
+	rows, _ := tillRows(1, 40)
+	text := strings.TrimSpace(tillHeader) + ",,,\n"
+	for i, row := range strings.Split(strings.TrimSpace(rows), "\n") {
+		text += row + "," + cells(i) + "\n"
+	}
+	return text
+}
+
+func inRow(row int, cells string) func(int) string {
+	return func(i int) string {
+		if i == row {
+			return cells
+		}
+		return ",,"
+	}
+}
+
+func TestNotesBesideTheTableAreIgnoredAndNamed(t *testing.T) {
+	for want, text := range map[string]string{
+		"f:3: 2 cells to the right of the table are ignored": beside(inRow(1, "checked,ok,")),
+		"f:2: a cell to the right of the table is ignored":   beside(inRow(0, ",,x")),
+		"f:2: 14 cells": beside(func(i int) string { return []string{"seen,,", ",,", ",,"}[i%3] }),
+		"f:42: 2 cells": beside(inRow(-1, "")) + ",,,,,Total,12\n",
+		"f:2: 40 cells": beside(func(int) string { return ",apart," }),
+	} {
+		d, err := FormatCSV.Draft(strings.NewReader(text), "f", CSV{})
+		if err != nil {
+			t.Errorf("%s: %v", want, err)
+			continue
+		}
+		rows := 0
+		count := func(int, Row) error { rows++; return nil }
+		skipped, err := d.How.Read(strings.NewReader(text), "f", d.Schema, count)
+		if err != nil || d.Rows != 40 || rows != 40 {
+			t.Errorf("%s: %d rows drafted, %d read, %v", want, d.Rows, rows, err)
+		}
+		for _, said := range [][]string{d.Skipped.Warnings, skipped.Warnings} {
+			if len(said) != 1 || !strings.HasPrefix(said[0], want) {
+				t.Errorf("%q, want %q", said, want)
+			}
+		}
+		d.Schema.Grow = false
+		if _, err := d.How.Read(strings.NewReader(text), "f", d.Schema, count); err == nil {
+			t.Errorf("%s: a schema without grow takes the file", want)
+		}
+	}
+}
+
+func TestValuesThatMayHaveMovedAreNoNotes(t *testing.T) {
+	for want, text := range map[string]string{
+		"f:32: column 5 has the value": beside(func(i int) string {
+			return map[bool]string{true: "1,,", false: fmt.Sprint(i+1, ",,")}[i == 30]
+		}),
+		"f:3: column 5 has the value": beside(inRow(1, "x,,,")),
+	} {
+		_, err := FormatCSV.Draft(strings.NewReader(text), "f", CSV{})
+		if !strings.HasPrefix(fmt.Sprint(err), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}
