@@ -109,4 +109,7 @@ func (n nightly) byPeriod(table publicTable, rows [][]string, shop string) {
 		imports, waiting, flags = imports+1, nil, ""
 	}
 	n.t.Logf("%d imports, %d with a warning", imports, warnings)
+	if warnings > 3 {
+		n.t.Error("want at most 3 with a warning")
+	}
 }

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	core "choir.example/model/internal/data"
 )
@@ -56,9 +58,46 @@ func (o *observed) decide(rows int) {
 	case o.rounded && (o.column.Kind == ID || o.column.Kind == Category):
 		o.ignored, o.spare = "its numbers are too large for ids; write them as texts", false
 	case o.ignored == "" && len(o.words) == 1 && o.values == rows && rows >= fewRows:
-		o.leave("the same in every row")
+		o.decideConstant()
 	}
 }
+
+var (
+	// aboutTheFile matches the names of dates that say when a file was made.
+	aboutTheFile = regexp.MustCompile(`(?i)export|extract|snapshot|generated|printed|as.?of|导出`)
+	midnight     = regexp.MustCompile(`[ T]0?0:00`)
+)
+
+// decideConstant ignores a column with one value, unless that is the date of one day's export.
+func (o *observed) decideConstant() {
+	const same = "the same in every row"
+	switch {
+	case o.column.Kind == Time && o.isDay():
+		o.oneDay = true
+		o.note = same + "; if it only says when the file was made, move it to ignore"
+	case o.column.Kind == Time, o.personal != "":
+		o.leave(same)
+	case o.column.Kind == Category:
+		o.leave(same + "; if later files differ, move it to columns, with kind: category and its " +
+			"value under categories")
+	default:
+		o.leave(same + "; if later files differ, move it to columns")
+	}
+}
+
+// isDay reports whether a time column's one value is clearly the day of its rows. A placeholder
+// such as 9999-12-31 is not, nor is a moment that all rows share.
+func (o *observed) isDay() bool {
+	times, texts := sortedNumbers(o.sampled(Time)), o.distinct(1)
+	if len(times) == 0 || len(texts) == 0 || o.clock || o.fits(Numeric) && !o.header.Time ||
+		aboutTheFile.MatchString(o.name) {
+		return false
+	}
+	t, _ := core.TimeOf(times[0])
+	return ofThisCentury(t) && (!strings.Contains(texts[0], ":") || midnight.MatchString(texts[0]))
+}
+
+func ofThisCentury(t time.Time) bool { return t.Year() >= 1995 && t.Year() <= 2040 }
 
 // leave ignores a column that a model could read.
 func (o *observed) leave(why string) { o.ignored, o.spare = why, true }
@@ -76,7 +115,7 @@ func (o *observed) stamps() bool {
 	return !slices.ContainsFunc(append(sortedNumbers(o.sampled(Numeric)), o.low, o.high),
 		func(x float64) bool {
 			t, u := core.TimeOf(x)
-			return u != unit || t.Year() < 1995 || t.Year() > 2040
+			return u != unit || !ofThisCentury(t)
 		})
 }
 

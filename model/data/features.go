@@ -40,7 +40,8 @@ func (d *drafting) features(label *observed, out *Draft) {
 			o.warn(explained, label, out)
 		}
 	}
-	bare := !slices.ContainsFunc(others, func(o *observed) bool { return o.ignored == "" })
+	bare := !slices.ContainsFunc(others,
+		func(o *observed) bool { return o.ignored == "" && !o.oneDay })
 	for _, o := range d.columns {
 		switch {
 		case o.ignored == "", bare && o.spare:
@@ -90,15 +91,26 @@ func (o *observed) warn(explained float64, label *observed, out *Draft) {
 	out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", o.name, text))
 }
 
-// time returns the time column of the schema: the first of those with dates and most values.
+// time returns the time column of the schema: the first of those with dates and most values. A
+// date that all rows share counts only if no other varies.
 func (d *drafting) time() (best *observed) {
 	for _, o := range d.columns {
-		if o.column.Kind == Time && o.ignored == "" && (best == nil || best.clock && !o.clock ||
-			best.clock == o.clock && o.missing(d.rows) < best.missing(d.rows)) {
+		if o.column.Kind == Time && o.ignored == "" && (best == nil || o.timeRank() < best.timeRank() ||
+			o.timeRank() == best.timeRank() && o.missing(d.rows) < best.missing(d.rows)) {
 			best = o
 		}
 	}
 	return best
+}
+
+func (o *observed) timeRank() int {
+	switch {
+	case o.clock:
+		return 2
+	case o.oneDay:
+		return 1
+	}
+	return 0
 }
 
 // parts adds the parts of the time that vary in the file, and offers the others. Months are added

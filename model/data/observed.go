@@ -65,6 +65,7 @@ type observed struct {
 	note     string          // what a person should look at
 	ignored  string          // why the column is ignored, if so
 	spare    bool            // whether it could be included all the same
+	oneDay   bool            // whether it holds one date, which is that of its rows
 	personal string          // what personal values it holds, if any
 	private  map[string]bool // words that only one person has
 	withheld bool            // whether some of its values are personal
