@@ -143,7 +143,8 @@ func (n nightly) wantNamed(day int, m mistake, right export) {
 	n.t.Logf("day %d, %s: %s", day, m.what, said)
 	chosen := *nightlySeed != 1 || *nightlyOrders != 40
 	warned := chosen && m.spoilt(right) < 10 && strings.Contains(said, "warning")
-	if ok && !warned || !regexp.MustCompile(m.named).MatchString(said) || !namesALine.MatchString(said) {
+	named := regexp.MustCompile(m.named).MatchString(said) && namesALine.MatchString(said)
+	if ok && !warned || !named {
 		n.t.Errorf("day %d, %s: imported: %v; want a refusal that names the line, and %s", day, m.what,
 			ok, m.named)
 	}

@@ -34,3 +34,18 @@ func TestDraftFromOneDay(t *testing.T) {
 		want("1999-12-22,1,sun", "--schema ./orders.yaml")
 	})
 }
+
+// In a small file, rounded keys are too few to be sure of. If they repeat, that is the cause.
+func TestKeysThatRepeatAreBlamedOnRounding(t *testing.T) {
+	t.Parallel()
+	withNightly(t, func(n nightly) {
+		n.write("orders.yaml", "name: orders\nunit: row\nlabel: sold\ncolumns:\n"+
+			"  - {name: order, key: true}\n  - {name: price, kind: numeric, max: 9}\n"+
+			"  - {name: sold, kind: boolean, required: true}\n")
+		said, ok := n.load([]byte("order,price,sold\n4826300012345670,1,yes\n4826300012345670,2,no\n"),
+			"--schema ./orders.yaml")
+		if ok || !strings.Contains(said, "rounded") || strings.Contains(said, "further column") {
+			n.t.Error(said)
+		}
+	})
+}

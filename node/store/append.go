@@ -250,7 +250,7 @@ func (b *arrivals) part(n int) Part { return b.shares.part(b.digest+b.token, b.n
 
 // merge adds and replaces rows by their keys.
 func (b *arrivals) merge(ctx context.Context, c *change) error {
-	u := c.newUpsert(b.src.Name)
+	u := c.newUpsert(b.src)
 	defer u.close()
 	u.onlyAdds = b.Already // later batches may have replaced its rows
 	u.row = func(n int) (data.Row, error) { return b.rows[n], nil }

@@ -273,7 +273,7 @@ func (s *Store) beginImport(src Source) (*importWriter, error) {
 	f := &importWriter{c: c, src: src, gate: c.gate(), part: shares.only(), from: from, growth: growth,
 		file: stagedRows{to: c.newImport(src.Name, shares)}}
 	if c.schema.Keyed() {
-		f.keyed, f.file.to.record.ByKey = c.newUpsert(src.Name), true
+		f.keyed, f.file.to.record.ByKey = c.newUpsert(&src), true
 		f.keyed.place, f.keyed.news = src.CSV.Place, newNews(c.schema, c.shape)
 	}
 	return f, nil

@@ -9,6 +9,7 @@ import (
 	"sort"
 	"strings"
 
+	"choir.example/internal/doubt"
 	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
@@ -36,7 +37,8 @@ type upsert struct {
 	index     *keyIndex // nil before match
 	absences  absences
 	moved     movedTimes
-	news      news // nil for a batch
+	news      news          // nil for a batch
+	review    *doubt.Review // of the arriving rows; may be nil
 
 	// row returns an arriving row by its number from 0, valid until the next call. It is fast for
 	// rising numbers.
@@ -52,8 +54,9 @@ type upsert struct {
 	counts    struct{ replaced, unchanged, recognised int }
 }
 
-func (c *change) newUpsert(name string) *upsert {
-	return &upsert{c: c, name: name, keys: data.NewKeys(c.schema), byKey: c.newSorter(),
+func (c *change) newUpsert(src *Source) *upsert {
+	return &upsert{c: c, name: src.Name, review: src.CSV.Review,
+		keys: data.NewKeys(c.schema), byKey: c.newSorter(),
 		times: forget.TimesOf(c.schema), histories: forget.HistoriesOf(c.schema),
 		moved:     newMovedTimes(c.schema, c.shape),
 		absences:  absences{shape: c.shape, schema: c.schema},
@@ -149,8 +152,18 @@ func (u *upsert) lookUp(known *sorter.Sorter) error {
 		return err
 	}
 	return errkind.Of(fmt.Errorf("%s: %s have the same key (%s), and %d of its rows repeat "+
-		"a key; give key: true to a further column that tells such rows apart, or remove the copies",
-		u.name, twoLines(u.place, lines), strings.Join(u.index.Columns, ", "), repeats), ErrRepeatedKey)
+		"a key; %s", u.name, twoLines(u.place, lines), strings.Join(u.index.Columns, ", "), repeats,
+		u.repeatCure()), ErrRepeatedKey)
+}
+
+// repeatCure says what to do about keys that repeat. A further column would hide rounded ones.
+func (u *upsert) repeatCure() string {
+	for _, d := range cmp.Or(u.review, &doubt.Review{}).Warned {
+		if d.Kind == doubt.Rounded && slices.Contains(u.index.Columns, d.Column) {
+			return fmt.Sprintf("column %s: %s; %s", d.Column, d.What, d.Cure)
+		}
+	}
+	return "give key: true to a further column that tells such rows apart, or remove the copies"
 }
 
 // compare compares arriving rows with the block that got their keys. They are sorted by key.
