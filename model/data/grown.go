@@ -61,7 +61,11 @@ func (g *Growth) whyUnknown(c *Column) string {
 	case g.room(c) > 0:
 		return "too long for a category"
 	}
-	return fmt.Sprintf("its list is full at %d", len(placeholder.Without(c.Categories)))
+	why := fmt.Sprintf("its list is full at %d", len(c.Categories))
+	if blanked := len(c.Categories) - len(placeholder.Without(c.Categories)); blanked > 0 {
+		why += fmt.Sprintf(", with %d places of removed values", blanked)
+	}
+	return why
 }
 
 // String describes the growth in a line; empty if there is none.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/placeholder"
 	core "choir.example/model/internal/data"
 )
 
@@ -261,5 +262,17 @@ func BenchmarkGrowth(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+func TestAFullListCountsItsBlankedPlaces(t *testing.T) {
+	names := []string{"a", "b"}
+	for len(names) < core.MaxCategories {
+		names = append(names, placeholder.Word(len(names)))
+	}
+	schema := &Schema{Columns: []Column{{Name: "x", Kind: Category, Categories: names}}}
+	got := (&Growth{schema: schema}).whyUnknown(&schema.Columns[0])
+	if want := "its list is full at 1024, with 1022 places of removed values"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
