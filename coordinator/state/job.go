@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/job/review"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -90,6 +91,9 @@ type Job struct {
 	Broken []string `json:",omitempty"`
 
 	Onward int `json:",omitempty"` // runs in a row that started from a model that was not released
+
+	Plan   review.Plan    `json:",omitzero"`  // of the present run, or of the last while it rests
+	Review *review.Review `json:",omitempty"` // of the last evaluation round that had one
 
 	parsed *parsedSpec // of Spec; see read
 }

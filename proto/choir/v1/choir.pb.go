@@ -1524,9 +1524,10 @@ type PollRequest struct {
 	Report      *NodeReport `protobuf:"bytes,13,opt,name=report,proto3" json:"report,omitempty"`                                 // absent if it is the same as in the last poll on this connection
 	RoundTripMs uint32      `protobuf:"varint,14,opt,name=round_trip_ms,json=roundTripMs,proto3" json:"round_trip_ms,omitempty"` // of the node's line, as measured
 	// how the node's releases do, for the models in the last reply's canaries
-	Serving       []*Serving `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"`
-	Keeps         []string   `protobuf:"bytes,21,rep,name=keeps,proto3" json:"keeps,omitempty"`                           // jobs whose models the node keeps on disk
-	LastOrder     uint64     `protobuf:"varint,55,opt,name=last_order,json=lastOrder,proto3" json:"last_order,omitempty"` // as in the last reply's orders; the reply comes at once if it changes
+	Serving       []*Serving   `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"`
+	Keeps         []string     `protobuf:"bytes,21,rep,name=keeps,proto3" json:"keeps,omitempty"`                             // jobs whose models the node keeps on disk
+	LastOrder     uint64       `protobuf:"varint,55,opt,name=last_order,json=lastOrder,proto3" json:"last_order,omitempty"`   // as in the last reply's orders; the reply comes at once if it changes
+	OddColumns    []*OddColumn `protobuf:"bytes,80,rep,name=odd_columns,json=oddColumns,proto3" json:"odd_columns,omitempty"` // in jobs that are neither masked nor private
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1678,6 +1679,13 @@ func (x *PollRequest) GetLastOrder() uint64 {
 		return x.LastOrder
 	}
 	return 0
+}
+
+func (x *PollRequest) GetOddColumns() []*OddColumn {
+	if x != nil {
+		return x.OddColumns
+	}
+	return nil
 }
 
 // Progress says how far a node is with a task. It has no count of rows or training steps.
@@ -2716,8 +2724,15 @@ type Task struct {
 	Day int64 `protobuf:"varint,70,opt,name=day,proto3" json:"day,omitempty"`
 	// masked: names the job's fixed sets; 0: it has none. Above 1 it is the index of the audit record
 	// of a regrouping, which regrouping proves.
-	Grouping      uint64 `protobuf:"varint,40,opt,name=grouping,proto3" json:"grouping,omitempty"`
-	Regrouping    []byte `protobuf:"bytes,41,opt,name=regrouping,proto3" json:"regrouping,omitempty"`
+	Grouping    uint64     `protobuf:"varint,40,opt,name=grouping,proto3" json:"grouping,omitempty"`
+	Regrouping  []byte     `protobuf:"bytes,41,opt,name=regrouping,proto3" json:"regrouping,omitempty"`
+	TrainWindow *RowWindow `protobuf:"bytes,80,opt,name=train_window,json=trainWindow,proto3" json:"train_window,omitempty"` // the training rows to read; absent: all
+	JudgeWindow *RowWindow `protobuf:"bytes,81,opt,name=judge_window,json=judgeWindow,proto3" json:"judge_window,omitempty"` // the validation rows to read; absent: all
+	// number of the statistics round with which the job last began a model anew; 0: its first round
+	Began uint64 `protobuf:"varint,82,opt,name=began,proto3" json:"began,omitempty"`
+	// evaluate: indexes of the candidates that the update's review covers; empty: it has no review
+	Reviewed      []uint32 `protobuf:"varint,83,rep,packed,name=reviewed,proto3" json:"reviewed,omitempty"`
+	AgainstServed bool     `protobuf:"varint,84,opt,name=against_served,json=againstServed,proto3" json:"against_served,omitempty"` // the last of them is the served model, which the others must beat
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2897,6 +2912,41 @@ func (x *Task) GetRegrouping() []byte {
 		return x.Regrouping
 	}
 	return nil
+}
+
+func (x *Task) GetTrainWindow() *RowWindow {
+	if x != nil {
+		return x.TrainWindow
+	}
+	return nil
+}
+
+func (x *Task) GetJudgeWindow() *RowWindow {
+	if x != nil {
+		return x.JudgeWindow
+	}
+	return nil
+}
+
+func (x *Task) GetBegan() uint64 {
+	if x != nil {
+		return x.Began
+	}
+	return 0
+}
+
+func (x *Task) GetReviewed() []uint32 {
+	if x != nil {
+		return x.Reviewed
+	}
+	return nil
+}
+
+func (x *Task) GetAgainstServed() bool {
+	if x != nil {
+		return x.AgainstServed
+	}
+	return false
 }
 
 type ExchangeRequest struct {
@@ -4613,7 +4663,9 @@ type Release struct {
 	Fleet        []*UptakeGroup `protobuf:"bytes,24,rep,name=fleet,proto3" json:"fleet,omitempty"` // which releases of this model the nodes have, newest first
 	// settings as in JobSpec.algorithm that give the model's architecture and inputs; empty if its files
 	// are deleted
-	Algorithm     []byte `protobuf:"bytes,25,opt,name=algorithm,proto3" json:"algorithm,omitempty"`
+	Algorithm     []byte     `protobuf:"bytes,25,opt,name=algorithm,proto3" json:"algorithm,omitempty"`
+	TrainWindow   *RowWindow `protobuf:"bytes,81,opt,name=train_window,json=trainWindow,proto3" json:"train_window,omitempty"` // the rows that its model learnt from; absent: all
+	JudgeWindow   *RowWindow `protobuf:"bytes,82,opt,name=judge_window,json=judgeWindow,proto3" json:"judge_window,omitempty"` // the validation rows of its figures; absent: all
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4756,6 +4808,20 @@ func (x *Release) GetFleet() []*UptakeGroup {
 func (x *Release) GetAlgorithm() []byte {
 	if x != nil {
 		return x.Algorithm
+	}
+	return nil
+}
+
+func (x *Release) GetTrainWindow() *RowWindow {
+	if x != nil {
+		return x.TrainWindow
+	}
+	return nil
+}
+
+func (x *Release) GetJudgeWindow() *RowWindow {
+	if x != nil {
+		return x.JudgeWindow
 	}
 	return nil
 }
@@ -7947,6 +8013,7 @@ type SubmitJobRequest struct {
 	Validation    []byte                 `protobuf:"bytes,2,opt,name=validation,proto3" json:"validation,omitempty"`
 	Public        []byte                 `protobuf:"bytes,3,opt,name=public,proto3" json:"public,omitempty"`
 	FitDuration   bool                   `protobuf:"varint,4,opt,name=fit_duration,json=fitDuration,proto3" json:"fit_duration,omitempty"` // the user named no duration: the coordinator sets spec.longest_ms
+	Update        bool                   `protobuf:"varint,80,opt,name=update,proto3" json:"update,omitempty"`                             // spec replaces that of the recurring job of its name, from its next run
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8005,6 +8072,13 @@ func (x *SubmitJobRequest) GetPublic() []byte {
 func (x *SubmitJobRequest) GetFitDuration() bool {
 	if x != nil {
 		return x.FitDuration
+	}
+	return false
+}
+
+func (x *SubmitJobRequest) GetUpdate() bool {
+	if x != nil {
+		return x.Update
 	}
 	return false
 }
@@ -8154,7 +8228,14 @@ type JobStatus struct {
 	MinGainPpm uint32   `protobuf:"varint,25,opt,name=min_gain_ppm,json=minGainPpm,proto3" json:"min_gain_ppm,omitempty"` // as in JobSpec
 	Notes      []string `protobuf:"bytes,26,rep,name=notes,proto3" json:"notes,omitempty"`                                // how the training ended, and what to do about it
 	// records of the audit log that make up its terms and their approval; only GetJob sets them
-	TermRecords   [][]byte `protobuf:"bytes,50,rep,name=term_records,json=termRecords,proto3" json:"term_records,omitempty"`
+	TermRecords [][]byte `protobuf:"bytes,50,rep,name=term_records,json=termRecords,proto3" json:"term_records,omitempty"`
+	Plan        *RunPlan `protobuf:"bytes,80,opt,name=plan,proto3" json:"plan,omitempty"`     // of its present or last run
+	Review      *Review  `protobuf:"bytes,81,opt,name=review,proto3" json:"review,omitempty"` // of its last evaluation round
+	// nodes whose rows are far from the job's statistics; only in jobs that are neither masked nor private
+	OddNodes      []*OddNode `protobuf:"bytes,82,rep,name=odd_nodes,json=oddNodes,proto3" json:"odd_nodes,omitempty"`
+	NextRunMs     int64      `protobuf:"varint,83,opt,name=next_run_ms,json=nextRunMs,proto3" json:"next_run_ms,omitempty"`           // when a resting job trains again, in Unix time
+	FailedRuns    uint32     `protobuf:"varint,84,opt,name=failed_runs,json=failedRuns,proto3" json:"failed_runs,omitempty"`          // in a row
+	UpdatePending bool       `protobuf:"varint,85,opt,name=update_pending,json=updatePending,proto3" json:"update_pending,omitempty"` // an update takes effect with its next run
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8369,6 +8450,48 @@ func (x *JobStatus) GetTermRecords() [][]byte {
 		return x.TermRecords
 	}
 	return nil
+}
+
+func (x *JobStatus) GetPlan() *RunPlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
+func (x *JobStatus) GetReview() *Review {
+	if x != nil {
+		return x.Review
+	}
+	return nil
+}
+
+func (x *JobStatus) GetOddNodes() []*OddNode {
+	if x != nil {
+		return x.OddNodes
+	}
+	return nil
+}
+
+func (x *JobStatus) GetNextRunMs() int64 {
+	if x != nil {
+		return x.NextRunMs
+	}
+	return 0
+}
+
+func (x *JobStatus) GetFailedRuns() uint32 {
+	if x != nil {
+		return x.FailedRuns
+	}
+	return 0
+}
+
+func (x *JobStatus) GetUpdatePending() bool {
+	if x != nil {
+		return x.UpdatePending
+	}
+	return false
 }
 
 type SlowNode struct {
@@ -11544,6 +11667,7 @@ type SubmitJob struct {
 	Prices        *Prices                `protobuf:"bytes,21,opt,name=prices,proto3" json:"prices,omitempty"`     // empty without protection; absent in older logs
 	Baseline      *Baseline              `protobuf:"bytes,22,opt,name=baseline,proto3" json:"baseline,omitempty"` // of a job with every_ms, if its model has a release
 	Reads         *Reads                 `protobuf:"bytes,50,opt,name=reads,proto3" json:"reads,omitempty"`       // absent before protocol 3
+	Update        bool                   `protobuf:"varint,80,opt,name=update,proto3" json:"update,omitempty"`    // as in SubmitJobRequest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11618,6 +11742,13 @@ func (x *SubmitJob) GetReads() *Reads {
 		return x.Reads
 	}
 	return nil
+}
+
+func (x *SubmitJob) GetUpdate() bool {
+	if x != nil {
+		return x.Update
+	}
+	return false
 }
 
 // Reads says what a job reads on nodes, for its terms. It is empty for a job without a schema.
@@ -11767,6 +11898,7 @@ type OpenRound struct {
 	TimeMs        int64      `protobuf:"varint,11,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the leader's clock; 0 in older logs
 	Adopt         *FixGroups `protobuf:"bytes,20,opt,name=adopt,proto3" json:"adopt,omitempty"`                  // masked: the groups that the round before has prepared
 	Sets          bool       `protobuf:"varint,21,opt,name=sets,proto3" json:"sets,omitempty"`                   // masked: from this round on the job sums its figures over fixed sets
+	Reviewed      []uint32   `protobuf:"varint,80,rep,packed,name=reviewed,proto3" json:"reviewed,omitempty"`    // as in Task
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11890,6 +12022,13 @@ func (x *OpenRound) GetSets() bool {
 		return x.Sets
 	}
 	return false
+}
+
+func (x *OpenRound) GetReviewed() []uint32 {
+	if x != nil {
+		return x.Reviewed
+	}
+	return nil
 }
 
 // FixGroups ends the step keys of a masked round.
@@ -12562,6 +12701,7 @@ type CloseRound struct {
 	Shadow        *Shadow          `protobuf:"bytes,20,opt,name=shadow,proto3" json:"shadow,omitempty"`         // what the next round trains from; absent: the model itself
 	Steps         []int32          `protobuf:"zigzag32,10,rep,packed,name=steps,proto3" json:"steps,omitempty"` // of the adaptive codec, for the next round (train); see Task.steps
 	Sets          []*SetEvaluation `protobuf:"bytes,40,rep,name=sets,proto3" json:"sets,omitempty"`             // masked: the fixed sets that are in the evaluations
+	Review        *Review          `protobuf:"bytes,80,opt,name=review,proto3" json:"review,omitempty"`         // of an evaluation round that has one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12687,6 +12827,13 @@ func (x *CloseRound) GetSets() []*SetEvaluation {
 	return nil
 }
 
+func (x *CloseRound) GetReview() *Review {
+	if x != nil {
+		return x.Review
+	}
+	return nil
+}
+
 // Shadow is a rounded copy of a round's model, which nodes reach by a difference.
 type Shadow struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -12764,9 +12911,10 @@ type AbandonRound struct {
 	// an invited node had spent its privacy budget, so the attempt does not count toward max_attempts
 	Spent bool `protobuf:"varint,4,opt,name=spent,proto3" json:"spent,omitempty"`
 	// members of fixed groups were missing, so the attempt does not count toward max_attempts
-	Waits         bool `protobuf:"varint,5,opt,name=waits,proto3" json:"waits,omitempty"`
-	Skip          bool `protobuf:"varint,6,opt,name=skip,proto3" json:"skip,omitempty"`       // nodes unmasked this round before a restore, so the job goes on with the next
-	Wrapped       bool `protobuf:"varint,7,opt,name=wrapped,proto3" json:"wrapped,omitempty"` // a group's sum outgrew its ring
+	Waits         bool  `protobuf:"varint,5,opt,name=waits,proto3" json:"waits,omitempty"`
+	Skip          bool  `protobuf:"varint,6,opt,name=skip,proto3" json:"skip,omitempty"`                    // nodes unmasked this round before a restore, so the job goes on with the next
+	Wrapped       bool  `protobuf:"varint,7,opt,name=wrapped,proto3" json:"wrapped,omitempty"`              // a group's sum outgrew its ring
+	TimeMs        int64 `protobuf:"varint,80,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the leader's clock, from which a recurring job rests if its run fails
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12848,6 +12996,13 @@ func (x *AbandonRound) GetWrapped() bool {
 		return x.Wrapped
 	}
 	return false
+}
+
+func (x *AbandonRound) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
 }
 
 type PublishRelease struct {
@@ -13598,6 +13753,7 @@ type ControlJob struct {
 	TimeMs        int64                  `protobuf:"varint,20,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`            // again: the leader's clock
 	Term          uint64                 `protobuf:"varint,21,opt,name=term,proto3" json:"term,omitempty"`                              // again: the leader's term
 	Baseline      *Baseline              `protobuf:"bytes,22,opt,name=baseline,proto3" json:"baseline,omitempty"`                       // again: absent if the model has no release
+	Plan          *RunPlan               `protobuf:"bytes,80,opt,name=plan,proto3" json:"plan,omitempty"`                               // again: absent if the run reads all rows and trains on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13681,12 +13837,20 @@ func (x *ControlJob) GetBaseline() *Baseline {
 	return nil
 }
 
+func (x *ControlJob) GetPlan() *RunPlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
 type EndJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
 	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	Term          uint64                 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
+	TimeMs        int64                  `protobuf:"varint,80,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // as in AbandonRound
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13745,6 +13909,13 @@ func (x *EndJob) GetReason() string {
 func (x *EndJob) GetTerm() uint64 {
 	if x != nil {
 		return x.Term
+	}
+	return 0
+}
+
+func (x *EndJob) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
 	}
 	return 0
 }
@@ -15306,6 +15477,541 @@ func (x *Baseline) GetStatistics() []byte {
 	return nil
 }
 
+// RowWindow names a node's newest rows: a share of those that it had at a time, and all that came
+// later.
+type RowWindow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	AtMs          int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`                // Unix time
+	NewestPpm     uint32                 `protobuf:"varint,2,opt,name=newest_ppm,json=newestPpm,proto3" json:"newest_ppm,omitempty"` // the share, in millionths
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RowWindow) Reset() {
+	*x = RowWindow{}
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RowWindow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RowWindow) ProtoMessage() {}
+
+func (x *RowWindow) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
+func (*RowWindow) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+}
+
+func (x *RowWindow) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *RowWindow) GetNewestPpm() uint32 {
+	if x != nil {
+		return x.NewestPpm
+	}
+	return 0
+}
+
+// RunPlan says how a recurring job trains in one run. The leader chooses it from the last review.
+type RunPlan struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Train         *RowWindow             `protobuf:"bytes,1,opt,name=train,proto3" json:"train,omitempty"`      // absent: all rows
+	Judge         *RowWindow             `protobuf:"bytes,2,opt,name=judge,proto3" json:"judge,omitempty"`      // absent: all rows
+	Anew          bool                   `protobuf:"varint,3,opt,name=anew,proto3" json:"anew,omitempty"`       // it begins with a statistics round and a new model
+	Trial         bool                   `protobuf:"varint,4,opt,name=trial,proto3" json:"trial,omitempty"`     // it follows another run at once, to try other rows or statistics
+	Margin        int32                  `protobuf:"zigzag32,5,opt,name=margin,proto3" json:"margin,omitempty"` // by how many tenths of a standard error it must beat the served model
+	Why           string                 `protobuf:"bytes,6,opt,name=why,proto3" json:"why,omitempty"`          // for people
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunPlan) Reset() {
+	*x = RunPlan{}
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunPlan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunPlan) ProtoMessage() {}
+
+func (x *RunPlan) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
+func (*RunPlan) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+}
+
+func (x *RunPlan) GetTrain() *RowWindow {
+	if x != nil {
+		return x.Train
+	}
+	return nil
+}
+
+func (x *RunPlan) GetJudge() *RowWindow {
+	if x != nil {
+		return x.Judge
+	}
+	return nil
+}
+
+func (x *RunPlan) GetAnew() bool {
+	if x != nil {
+		return x.Anew
+	}
+	return false
+}
+
+func (x *RunPlan) GetTrial() bool {
+	if x != nil {
+		return x.Trial
+	}
+	return false
+}
+
+func (x *RunPlan) GetMargin() int32 {
+	if x != nil {
+		return x.Margin
+	}
+	return 0
+}
+
+func (x *RunPlan) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+// Review holds what an evaluation round sums up beside the models' figures.
+type Review struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// rows by age, newest first: each band ends at a fixed share of each node's rows
+	Rows   []int64        `protobuf:"varint,1,rep,packed,name=rows,proto3" json:"rows,omitempty"`
+	Models []*ModelReview `protobuf:"bytes,2,rep,name=models,proto3" json:"models,omitempty"` // in the order of Task.reviewed
+	// columns with values that are left out or beyond the statistics, the worst first
+	Columns       []*ColumnReview `protobuf:"bytes,3,rep,name=columns,proto3" json:"columns,omitempty"`
+	LeftOutRows   int64           `protobuf:"varint,4,opt,name=left_out_rows,json=leftOutRows,proto3" json:"left_out_rows,omitempty"` // rows that the job's schema leaves out
+	CheckedRows   int64           `protobuf:"varint,5,opt,name=checked_rows,json=checkedRows,proto3" json:"checked_rows,omitempty"`   // the newest rows, which were compared with the statistics
+	WindowRows    int64           `protobuf:"varint,6,opt,name=window_rows,json=windowRows,proto3" json:"window_rows,omitempty"`      // rows in the window of training
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Review) Reset() {
+	*x = Review{}
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Review) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Review) ProtoMessage() {}
+
+func (x *Review) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Review.ProtoReflect.Descriptor instead.
+func (*Review) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+}
+
+func (x *Review) GetRows() []int64 {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+func (x *Review) GetModels() []*ModelReview {
+	if x != nil {
+		return x.Models
+	}
+	return nil
+}
+
+func (x *Review) GetColumns() []*ColumnReview {
+	if x != nil {
+		return x.Columns
+	}
+	return nil
+}
+
+func (x *Review) GetLeftOutRows() int64 {
+	if x != nil {
+		return x.LeftOutRows
+	}
+	return 0
+}
+
+func (x *Review) GetCheckedRows() int64 {
+	if x != nil {
+		return x.CheckedRows
+	}
+	return 0
+}
+
+func (x *Review) GetWindowRows() int64 {
+	if x != nil {
+		return x.WindowRows
+	}
+	return 0
+}
+
+type ModelReview struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ages          []*Moments             `protobuf:"bytes,1,rep,name=ages,proto3" json:"ages,omitempty"`                                // of the loss on validation rows, in the bands of Review.rows
+	Gain          *Moments               `protobuf:"bytes,2,opt,name=gain,proto3" json:"gain,omitempty"`                                // of the served model's loss less this one's, in the judging window
+	WorseNodes    uint32                 `protobuf:"varint,3,opt,name=worse_nodes,json=worseNodes,proto3" json:"worse_nodes,omitempty"` // nodes for which it is clearly worse than the served model
+	Nodes         uint32                 `protobuf:"varint,4,opt,name=nodes,proto3" json:"nodes,omitempty"`                             // nodes that compared the two
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ModelReview) Reset() {
+	*x = ModelReview{}
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ModelReview) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ModelReview) ProtoMessage() {}
+
+func (x *ModelReview) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
+func (*ModelReview) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+}
+
+func (x *ModelReview) GetAges() []*Moments {
+	if x != nil {
+		return x.Ages
+	}
+	return nil
+}
+
+func (x *ModelReview) GetGain() *Moments {
+	if x != nil {
+		return x.Gain
+	}
+	return nil
+}
+
+func (x *ModelReview) GetWorseNodes() uint32 {
+	if x != nil {
+		return x.WorseNodes
+	}
+	return 0
+}
+
+func (x *ModelReview) GetNodes() uint32 {
+	if x != nil {
+		return x.Nodes
+	}
+	return 0
+}
+
+// Moments are sums over rows, from which a mean and its standard error follow.
+type Moments struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Count         int64                  `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	Sum           int64                  `protobuf:"varint,2,opt,name=sum,proto3" json:"sum,omitempty"`
+	Squares       int64                  `protobuf:"varint,3,opt,name=squares,proto3" json:"squares,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Moments) Reset() {
+	*x = Moments{}
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Moments) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Moments) ProtoMessage() {}
+
+func (x *Moments) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Moments.ProtoReflect.Descriptor instead.
+func (*Moments) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+}
+
+func (x *Moments) GetCount() int64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Moments) GetSum() int64 {
+	if x != nil {
+		return x.Sum
+	}
+	return 0
+}
+
+func (x *Moments) GetSquares() int64 {
+	if x != nil {
+		return x.Squares
+	}
+	return 0
+}
+
+type ColumnReview struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	LeftOutRows   int64                  `protobuf:"varint,2,opt,name=left_out_rows,json=leftOutRows,proto3" json:"left_out_rows,omitempty"`       // rows that are left out for their value in this column
+	LeftOutValues int64                  `protobuf:"varint,3,opt,name=left_out_values,json=leftOutValues,proto3" json:"left_out_values,omitempty"` // values that count as missing or unknown, or are cut to the range
+	Beyond        int64                  `protobuf:"varint,4,opt,name=beyond,proto3" json:"beyond,omitempty"`                                      // of Review.checked_rows: values beyond what the statistics have seen
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ColumnReview) Reset() {
+	*x = ColumnReview{}
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ColumnReview) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ColumnReview) ProtoMessage() {}
+
+func (x *ColumnReview) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
+func (*ColumnReview) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+}
+
+func (x *ColumnReview) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ColumnReview) GetLeftOutRows() int64 {
+	if x != nil {
+		return x.LeftOutRows
+	}
+	return 0
+}
+
+func (x *ColumnReview) GetLeftOutValues() int64 {
+	if x != nil {
+		return x.LeftOutValues
+	}
+	return 0
+}
+
+func (x *ColumnReview) GetBeyond() int64 {
+	if x != nil {
+		return x.Beyond
+	}
+	return 0
+}
+
+type OddColumn struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Column        string                 `protobuf:"bytes,2,opt,name=column,proto3" json:"column,omitempty"`
+	How           string                 `protobuf:"bytes,3,opt,name=how,proto3" json:"how,omitempty"` // for people; it has no values
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OddColumn) Reset() {
+	*x = OddColumn{}
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OddColumn) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OddColumn) ProtoMessage() {}
+
+func (x *OddColumn) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
+func (*OddColumn) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+}
+
+func (x *OddColumn) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *OddColumn) GetColumn() string {
+	if x != nil {
+		return x.Column
+	}
+	return ""
+}
+
+func (x *OddColumn) GetHow() string {
+	if x != nil {
+		return x.How
+	}
+	return ""
+}
+
+type OddNode struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Columns       []*OddColumn           `protobuf:"bytes,2,rep,name=columns,proto3" json:"columns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OddNode) Reset() {
+	*x = OddNode{}
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OddNode) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OddNode) ProtoMessage() {}
+
+func (x *OddNode) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
+func (*OddNode) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+}
+
+func (x *OddNode) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *OddNode) GetColumns() []*OddColumn {
+	if x != nil {
+		return x.Columns
+	}
+	return nil
+}
+
 var File_choir_v1_choir_proto protoreflect.FileDescriptor
 
 const file_choir_v1_choir_proto_rawDesc = "" +
@@ -15403,7 +16109,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bRoundKey\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x18\n" +
-	"\aattempt\x18\x03 \x01(\rR\aattempt\"\xce\x05\n" +
+	"\aattempt\x18\x03 \x01(\rR\aattempt\"\x84\x06\n" +
 	"\vPollRequest\x12&\n" +
 	"\x04done\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x04done\x12\x17\n" +
 	"\await_ms\x18\x02 \x01(\x04R\x06waitMs\x12?\n" +
@@ -15423,7 +16129,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aserving\x18\x14 \x03(\v2\x11.choir.v1.ServingR\aserving\x12\x14\n" +
 	"\x05keeps\x18\x15 \x03(\tR\x05keeps\x12\x1d\n" +
 	"\n" +
-	"last_order\x187 \x01(\x04R\tlastOrder\x1a;\n" +
+	"last_order\x187 \x01(\x04R\tlastOrder\x124\n" +
+	"\vodd_columns\x18P \x03(\v2\x13.choir.v1.OddColumnR\n" +
+	"oddColumns\x1a;\n" +
 	"\rVersionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x81\x01\n" +
@@ -15508,7 +16216,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"ReleaseRef\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\x97\x05\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xe0\x06\n" +
 	"\x04Task\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -15539,7 +16247,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bgrouping\x18( \x01(\x04R\bgrouping\x12\x1e\n" +
 	"\n" +
 	"regrouping\x18) \x01(\fR\n" +
-	"regrouping\"\xc2\x01\n" +
+	"regrouping\x126\n" +
+	"\ftrain_window\x18P \x01(\v2\x13.choir.v1.RowWindowR\vtrainWindow\x126\n" +
+	"\fjudge_window\x18Q \x01(\v2\x13.choir.v1.RowWindowR\vjudgeWindow\x12\x14\n" +
+	"\x05began\x18R \x01(\x04R\x05began\x12\x1a\n" +
+	"\breviewed\x18S \x03(\rR\breviewed\x12%\n" +
+	"\x0eagainst_served\x18T \x01(\bR\ragainstServed\"\xc2\x01\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\"\n" +
 	"\x04step\x18\x02 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x18\n" +
@@ -15690,7 +16403,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05fleet\x18\x03 \x01(\bR\x05fleet\x12\x1c\n" +
 	"\talgorithm\x18\x04 \x01(\bR\talgorithm\x12.\n" +
-	"\x04head\x18P \x01(\v2\x1a.choir.v1.ProveHeadRequestR\x04head\"\xfd\x03\n" +
+	"\x04head\x18P \x01(\v2\x1a.choir.v1.ProveHeadRequestR\x04head\"\xed\x04\n" +
 	"\aRelease\x12,\n" +
 	"\x04head\x18P \x01(\v2\x18.choir.v1.ProveHeadReplyR\x04head\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
@@ -15709,7 +16422,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06canary\x18\x16 \x01(\v2\x10.choir.v1.CanaryR\x06canary\x12#\n" +
 	"\rprune_percent\x18\x17 \x01(\rR\fprunePercent\x12+\n" +
 	"\x05fleet\x18\x18 \x03(\v2\x15.choir.v1.UptakeGroupR\x05fleet\x12\x1c\n" +
-	"\talgorithm\x18\x19 \x01(\fR\talgorithm\"\xac\x01\n" +
+	"\talgorithm\x18\x19 \x01(\fR\talgorithm\x126\n" +
+	"\ftrain_window\x18Q \x01(\v2\x13.choir.v1.RowWindowR\vtrainWindow\x126\n" +
+	"\fjudge_window\x18R \x01(\v2\x13.choir.v1.RowWindowR\vjudgeWindow\"\xac\x01\n" +
 	"\x06Canary\x12\x18\n" +
 	"\apercent\x18\x01 \x01(\rR\apercent\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12&\n" +
@@ -15947,21 +16662,22 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"j\n" +
 	"\x11ListReleasesReply\x12-\n" +
 	"\breleases\x18\x01 \x03(\v2\x11.choir.v1.ReleaseR\breleases\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x94\x01\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xac\x01\n" +
 	"\x10SubmitJobRequest\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x1e\n" +
 	"\n" +
 	"validation\x18\x02 \x01(\fR\n" +
 	"validation\x12\x16\n" +
 	"\x06public\x18\x03 \x01(\fR\x06public\x12!\n" +
-	"\ffit_duration\x18\x04 \x01(\bR\vfitDuration\"$\n" +
+	"\ffit_duration\x18\x04 \x01(\bR\vfitDuration\x12\x16\n" +
+	"\x06update\x18P \x01(\bR\x06update\"$\n" +
 	"\x0eSubmitJobReply\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"i\n" +
 	"\rGetJobRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
-	"\achanges\x18\x04 \x01(\bR\achanges\"\xcb\x06\n" +
+	"\achanges\x18\x04 \x01(\bR\achanges\"\xb4\b\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -15995,7 +16711,14 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\fmin_gain_ppm\x18\x19 \x01(\rR\n" +
 	"minGainPpm\x12\x14\n" +
 	"\x05notes\x18\x1a \x03(\tR\x05notes\x12!\n" +
-	"\fterm_records\x182 \x03(\fR\vtermRecords\"\x81\x01\n" +
+	"\fterm_records\x182 \x03(\fR\vtermRecords\x12%\n" +
+	"\x04plan\x18P \x01(\v2\x11.choir.v1.RunPlanR\x04plan\x12(\n" +
+	"\x06review\x18Q \x01(\v2\x10.choir.v1.ReviewR\x06review\x12.\n" +
+	"\todd_nodes\x18R \x03(\v2\x11.choir.v1.OddNodeR\boddNodes\x12\x1e\n" +
+	"\vnext_run_ms\x18S \x01(\x03R\tnextRunMs\x12\x1f\n" +
+	"\vfailed_runs\x18T \x01(\rR\n" +
+	"failedRuns\x12%\n" +
+	"\x0eupdate_pending\x18U \x01(\bR\rupdatePending\"\x81\x01\n" +
 	"\bSlowNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12.\n" +
 	"\bprogress\x18\x02 \x01(\v2\x12.choir.v1.ProgressR\bprogress\x12\x1d\n" +
@@ -16268,14 +16991,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x04 \x01(\fR\tpublicKey\x12\x17\n" +
-	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"\xdc\x01\n" +
+	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"\xf4\x01\n" +
 	"\tSubmitJob\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x0e\n" +
 	"\x02by\x18\x14 \x01(\tR\x02by\x12(\n" +
 	"\x06prices\x18\x15 \x01(\v2\x10.choir.v1.PricesR\x06prices\x12.\n" +
 	"\bbaseline\x18\x16 \x01(\v2\x12.choir.v1.BaselineR\bbaseline\x12%\n" +
-	"\x05reads\x182 \x01(\v2\x0f.choir.v1.ReadsR\x05reads\"p\n" +
+	"\x05reads\x182 \x01(\v2\x0f.choir.v1.ReadsR\x05reads\x12\x16\n" +
+	"\x06update\x18P \x01(\bR\x06update\"p\n" +
 	"\x05Reads\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
 	"\acolumns\x18\x02 \x03(\tR\acolumns\x12!\n" +
@@ -16284,7 +17008,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06Prices\x12\x14\n" +
 	"\x05entry\x18\x01 \x03(\x03R\x05entry\x12\x14\n" +
 	"\x05round\x18\x02 \x03(\x03R\x05round\x12\x16\n" +
-	"\x06budget\x18\x03 \x03(\x03R\x06budget\"\x8c\x03\n" +
+	"\x06budget\x18\x03 \x03(\x03R\x06budget\"\xa8\x03\n" +
 	"\tOpenRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -16302,7 +17026,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	" \x01(\fR\rstrategyState\x12\x17\n" +
 	"\atime_ms\x18\v \x01(\x03R\x06timeMs\x12)\n" +
 	"\x05adopt\x18\x14 \x01(\v2\x13.choir.v1.FixGroupsR\x05adopt\x12\x12\n" +
-	"\x04sets\x18\x15 \x01(\bR\x04sets\"\xb6\x01\n" +
+	"\x04sets\x18\x15 \x01(\bR\x04sets\x12\x1a\n" +
+	"\breviewed\x18P \x03(\rR\breviewed\"\xb6\x01\n" +
 	"\tFixGroups\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
@@ -16354,7 +17079,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tmechanism\x18\x02 \x01(\tR\tmechanism\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12$\n" +
 	"\rconfirmations\x18\x04 \x01(\fR\rconfirmations\x12\x1c\n" +
-	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\xaf\x03\n" +
+	"\tconfirmed\x18\x05 \x01(\fR\tconfirmed\"\xd9\x03\n" +
 	"\n" +
 	"CloseRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x10\n" +
@@ -16373,14 +17098,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06shadow\x18\x14 \x01(\v2\x10.choir.v1.ShadowR\x06shadow\x12\x14\n" +
 	"\x05steps\x18\n" +
 	" \x03(\x11R\x05steps\x12+\n" +
-	"\x04sets\x18( \x03(\v2\x17.choir.v1.SetEvaluationR\x04sets\"}\n" +
+	"\x04sets\x18( \x03(\v2\x17.choir.v1.SetEvaluationR\x04sets\x12(\n" +
+	"\x06review\x18P \x01(\v2\x10.choir.v1.ReviewR\x06review\"}\n" +
 	"\x06Shadow\x12\x12\n" +
 	"\x04blob\x18\x01 \x01(\fR\x04blob\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1e\n" +
 	"\n" +
 	"difference\x18\x03 \x01(\fR\n" +
 	"difference\x12)\n" +
-	"\x10difference_bytes\x18\x04 \x01(\x04R\x0fdifferenceBytes\"\xba\x01\n" +
+	"\x10difference_bytes\x18\x04 \x01(\x04R\x0fdifferenceBytes\"\xd3\x01\n" +
 	"\fAbandonRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
@@ -16388,7 +17114,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05spent\x18\x04 \x01(\bR\x05spent\x12\x14\n" +
 	"\x05waits\x18\x05 \x01(\bR\x05waits\x12\x12\n" +
 	"\x04skip\x18\x06 \x01(\bR\x04skip\x12\x18\n" +
-	"\awrapped\x18\a \x01(\bR\awrapped\"\xaf\x02\n" +
+	"\awrapped\x18\a \x01(\bR\awrapped\x12\x17\n" +
+	"\atime_ms\x18P \x01(\x03R\x06timeMs\"\xaf\x02\n" +
 	"\x0ePublishRelease\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x122\n" +
@@ -16447,7 +17174,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"SignRoster\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06signer\x18\x02 \x01(\tR\x06signer\x12\x1c\n" +
-	"\tsignature\x18\x03 \x01(\fR\tsignature\"\xcc\x01\n" +
+	"\tsignature\x18\x03 \x01(\fR\tsignature\"\xf3\x01\n" +
 	"\n" +
 	"ControlJob\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
@@ -16457,12 +17184,14 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"keepModels\x12\x17\n" +
 	"\atime_ms\x18\x14 \x01(\x03R\x06timeMs\x12\x12\n" +
 	"\x04term\x18\x15 \x01(\x04R\x04term\x12.\n" +
-	"\bbaseline\x18\x16 \x01(\v2\x12.choir.v1.BaselineR\bbaseline\"\\\n" +
+	"\bbaseline\x18\x16 \x01(\v2\x12.choir.v1.BaselineR\bbaseline\x12%\n" +
+	"\x04plan\x18P \x01(\v2\x11.choir.v1.RunPlanR\x04plan\"u\n" +
 	"\x06EndJob\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x12\n" +
-	"\x04term\x18\x04 \x01(\x04R\x04term\"\xbd\x01\n" +
+	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x17\n" +
+	"\atime_ms\x18P \x01(\x03R\x06timeMs\"\xbd\x01\n" +
 	"\n" +
 	"RotateRoot\x12\x10\n" +
 	"\x03old\x18\x01 \x01(\fR\x03old\x12\x12\n" +
@@ -16566,7 +17295,48 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05start\x18\x03 \x01(\fR\x05start\x12\x1e\n" +
 	"\n" +
 	"statistics\x18\x04 \x01(\fR\n" +
-	"statistics*q\n" +
+	"statistics\"?\n" +
+	"\tRowWindow\x12\x13\n" +
+	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x1d\n" +
+	"\n" +
+	"newest_ppm\x18\x02 \x01(\rR\tnewestPpm\"\xb3\x01\n" +
+	"\aRunPlan\x12)\n" +
+	"\x05train\x18\x01 \x01(\v2\x13.choir.v1.RowWindowR\x05train\x12)\n" +
+	"\x05judge\x18\x02 \x01(\v2\x13.choir.v1.RowWindowR\x05judge\x12\x12\n" +
+	"\x04anew\x18\x03 \x01(\bR\x04anew\x12\x14\n" +
+	"\x05trial\x18\x04 \x01(\bR\x05trial\x12\x16\n" +
+	"\x06margin\x18\x05 \x01(\x11R\x06margin\x12\x10\n" +
+	"\x03why\x18\x06 \x01(\tR\x03why\"\xe5\x01\n" +
+	"\x06Review\x12\x12\n" +
+	"\x04rows\x18\x01 \x03(\x03R\x04rows\x12-\n" +
+	"\x06models\x18\x02 \x03(\v2\x15.choir.v1.ModelReviewR\x06models\x120\n" +
+	"\acolumns\x18\x03 \x03(\v2\x16.choir.v1.ColumnReviewR\acolumns\x12\"\n" +
+	"\rleft_out_rows\x18\x04 \x01(\x03R\vleftOutRows\x12!\n" +
+	"\fchecked_rows\x18\x05 \x01(\x03R\vcheckedRows\x12\x1f\n" +
+	"\vwindow_rows\x18\x06 \x01(\x03R\n" +
+	"windowRows\"\x92\x01\n" +
+	"\vModelReview\x12%\n" +
+	"\x04ages\x18\x01 \x03(\v2\x11.choir.v1.MomentsR\x04ages\x12%\n" +
+	"\x04gain\x18\x02 \x01(\v2\x11.choir.v1.MomentsR\x04gain\x12\x1f\n" +
+	"\vworse_nodes\x18\x03 \x01(\rR\n" +
+	"worseNodes\x12\x14\n" +
+	"\x05nodes\x18\x04 \x01(\rR\x05nodes\"K\n" +
+	"\aMoments\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x03R\x05count\x12\x10\n" +
+	"\x03sum\x18\x02 \x01(\x03R\x03sum\x12\x18\n" +
+	"\asquares\x18\x03 \x01(\x03R\asquares\"\x86\x01\n" +
+	"\fColumnReview\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
+	"\rleft_out_rows\x18\x02 \x01(\x03R\vleftOutRows\x12&\n" +
+	"\x0fleft_out_values\x18\x03 \x01(\x03R\rleftOutValues\x12\x16\n" +
+	"\x06beyond\x18\x04 \x01(\x03R\x06beyond\"G\n" +
+	"\tOddColumn\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
+	"\x06column\x18\x02 \x01(\tR\x06column\x12\x10\n" +
+	"\x03how\x18\x03 \x01(\tR\x03how\"L\n" +
+	"\aOddNode\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12-\n" +
+	"\acolumns\x18\x02 \x03(\v2\x13.choir.v1.OddColumnR\acolumns*q\n" +
 	"\tRoundKind\x12\x1a\n" +
 	"\x16ROUND_KIND_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15ROUND_KIND_STATISTICS\x10\x01\x12\x14\n" +
@@ -16683,7 +17453,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 208)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 216)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -16891,11 +17661,19 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*RestorationRequest)(nil),        // 203: choir.v1.RestorationRequest
 	(*RestorationReply)(nil),          // 204: choir.v1.RestorationReply
 	(*Baseline)(nil),                  // 205: choir.v1.Baseline
-	nil,                               // 206: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 207: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 208: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 209: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 210: choir.v1.CreateToken.LabelsEntry
+	(*RowWindow)(nil),                 // 206: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 207: choir.v1.RunPlan
+	(*Review)(nil),                    // 208: choir.v1.Review
+	(*ModelReview)(nil),               // 209: choir.v1.ModelReview
+	(*Moments)(nil),                   // 210: choir.v1.Moments
+	(*ColumnReview)(nil),              // 211: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 212: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 213: choir.v1.OddNode
+	nil,                               // 214: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 215: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 216: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 217: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 218: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	6,   // 0: choir.v1.LearntReply.releases:type_name -> choir.v1.LearntRelease
@@ -16906,7 +17684,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	18,  // 5: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	145, // 6: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	23,  // 7: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	206, // 8: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	214, // 8: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	23,  // 9: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	30,  // 10: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	23,  // 11: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -16914,293 +17692,310 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	25,  // 13: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	26,  // 14: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	28,  // 15: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	23,  // 16: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
-	1,   // 17: choir.v1.Progress.stage:type_name -> choir.v1.Stage
-	27,  // 18: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	23,  // 19: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
-	38,  // 20: choir.v1.PollReply.task:type_name -> choir.v1.Task
-	36,  // 21: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
-	37,  // 22: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
-	35,  // 23: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
-	37,  // 24: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	198, // 25: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	34,  // 26: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
-	23,  // 27: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
-	23,  // 28: choir.v1.Task.key:type_name -> choir.v1.RoundKey
-	0,   // 29: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
-	43,  // 30: choir.v1.Task.job:type_name -> choir.v1.JobSpec
-	22,  // 31: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
-	21,  // 32: choir.v1.Task.signatures:type_name -> choir.v1.Signature
-	23,  // 33: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	23,  // 34: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
-	2,   // 35: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
-	2,   // 36: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
-	39,  // 37: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
-	45,  // 38: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	44,  // 39: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	37,  // 40: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	47,  // 41: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
-	23,  // 42: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	50,  // 43: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
-	23,  // 44: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	51,  // 45: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	52,  // 46: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
-	21,  // 47: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
-	21,  // 48: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	32,  // 49: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
-	33,  // 50: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
-	60,  // 51: choir.v1.Release.variants:type_name -> choir.v1.Variant
-	21,  // 52: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	58,  // 53: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	75,  // 54: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	59,  // 55: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	59,  // 56: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	61,  // 57: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	62,  // 58: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	62,  // 59: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	207, // 60: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	67,  // 61: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	208, // 62: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	72,  // 63: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	209, // 64: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	76,  // 65: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	26,  // 66: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	74,  // 67: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	73,  // 68: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	74,  // 69: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	83,  // 70: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	90,  // 71: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	180, // 72: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	91,  // 73: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	180, // 74: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	180, // 75: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	114, // 76: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	111, // 77: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	54,  // 78: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	57,  // 79: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	43,  // 80: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	116, // 81: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	134, // 82: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	60,  // 83: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	115, // 84: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	25,  // 85: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 86: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	61,  // 87: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	117, // 88: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	2,   // 89: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	118, // 90: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	154, // 91: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	121, // 92: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	23,  // 93: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	37,  // 94: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	23,  // 95: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 96: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	134, // 97: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	134, // 98: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	133, // 99: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	132, // 100: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	130, // 101: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	28,  // 102: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	25,  // 103: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	26,  // 104: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	21,  // 105: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	144, // 106: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	146, // 107: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	147, // 108: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	148, // 109: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	149, // 110: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	152, // 111: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	158, // 112: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	160, // 113: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	161, // 114: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	162, // 115: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	164, // 116: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	165, // 117: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	166, // 118: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	178, // 119: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	167, // 120: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	168, // 121: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	172, // 122: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	173, // 123: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	174, // 124: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	175, // 125: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	177, // 126: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	179, // 127: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	181, // 128: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	182, // 129: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	189, // 130: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	183, // 131: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	184, // 132: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	143, // 133: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	185, // 134: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	186, // 135: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	187, // 136: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	188, // 137: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	10,  // 138: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	176, // 139: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	153, // 140: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	157, // 141: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	190, // 142: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	191, // 143: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	169, // 144: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	140, // 145: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	142, // 146: choir.v1.Command.act:type_name -> choir.v1.Act
-	140, // 147: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	141, // 148: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	145, // 149: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	22,  // 150: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	210, // 151: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	43,  // 152: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	151, // 153: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	205, // 154: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	150, // 155: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	23,  // 156: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 157: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	153, // 158: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	23,  // 159: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	155, // 160: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	154, // 161: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	23,  // 162: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	23,  // 163: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	159, // 164: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	23,  // 165: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	23,  // 166: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	23,  // 167: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	61,  // 168: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	163, // 169: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	156, // 170: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	23,  // 171: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	23,  // 172: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	60,  // 173: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	61,  // 174: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	23,  // 175: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	205, // 176: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	180, // 177: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	180, // 178: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	196, // 179: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	197, // 180: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	14,  // 181: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	201, // 182: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	198, // 183: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	11,  // 184: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	13,  // 185: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	19,  // 186: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	14,  // 187: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	24,  // 188: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	46,  // 189: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	49,  // 190: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	53,  // 191: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	56,  // 192: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	39,  // 193: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	63,  // 194: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	65,  // 195: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	68,  // 196: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	70,  // 197: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	77,  // 198: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	79,  // 199: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	81,  // 200: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	84,  // 201: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	88,  // 202: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	92,  // 203: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	94,  // 204: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	96,  // 205: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	86,  // 206: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	98,  // 207: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	100, // 208: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	109, // 209: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	111, // 210: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	113, // 211: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	113, // 212: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	56,  // 213: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	53,  // 214: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	119, // 215: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	122, // 216: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	102, // 217: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	104, // 218: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	202, // 219: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	108, // 220: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	107, // 221: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	106, // 222: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	123, // 223: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	125, // 224: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	192, // 225: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	194, // 226: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	199, // 227: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	3,   // 228: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	170, // 229: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	203, // 230: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	16,  // 231: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	8,   // 232: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	32,  // 233: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	127, // 234: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	54,  // 235: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	53,  // 236: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	129, // 237: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	135, // 238: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	137, // 239: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	41,  // 240: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	12,  // 241: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	12,  // 242: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	20,  // 243: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	15,  // 244: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	31,  // 245: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	48,  // 246: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	50,  // 247: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	54,  // 248: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	57,  // 249: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	40,  // 250: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	64,  // 251: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	66,  // 252: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	69,  // 253: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	71,  // 254: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	78,  // 255: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	80,  // 256: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	82,  // 257: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	85,  // 258: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	89,  // 259: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	93,  // 260: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	95,  // 261: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	97,  // 262: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	87,  // 263: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	99,  // 264: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	101, // 265: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	110, // 266: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	112, // 267: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	114, // 268: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	114, // 269: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	57,  // 270: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	54,  // 271: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	120, // 272: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	54,  // 273: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	103, // 274: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	105, // 275: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	54,  // 276: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	57,  // 277: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	57,  // 278: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	112, // 279: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	124, // 280: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	126, // 281: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	193, // 282: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	195, // 283: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	200, // 284: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	4,   // 285: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	171, // 286: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	204, // 287: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	17,  // 288: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	9,   // 289: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	33,  // 290: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	128, // 291: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	55,  // 292: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	54,  // 293: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	131, // 294: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	136, // 295: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	138, // 296: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	42,  // 297: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	241, // [241:298] is the sub-list for method output_type
-	184, // [184:241] is the sub-list for method input_type
-	184, // [184:184] is the sub-list for extension type_name
-	184, // [184:184] is the sub-list for extension extendee
-	0,   // [0:184] is the sub-list for field type_name
+	212, // 16: choir.v1.PollRequest.odd_columns:type_name -> choir.v1.OddColumn
+	23,  // 17: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
+	1,   // 18: choir.v1.Progress.stage:type_name -> choir.v1.Stage
+	27,  // 19: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
+	23,  // 20: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
+	38,  // 21: choir.v1.PollReply.task:type_name -> choir.v1.Task
+	36,  // 22: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
+	37,  // 23: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
+	35,  // 24: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
+	37,  // 25: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
+	198, // 26: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	34,  // 27: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
+	23,  // 28: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
+	23,  // 29: choir.v1.Task.key:type_name -> choir.v1.RoundKey
+	0,   // 30: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
+	43,  // 31: choir.v1.Task.job:type_name -> choir.v1.JobSpec
+	22,  // 32: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
+	21,  // 33: choir.v1.Task.signatures:type_name -> choir.v1.Signature
+	23,  // 34: choir.v1.Task.next:type_name -> choir.v1.RoundKey
+	206, // 35: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	206, // 36: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	23,  // 37: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
+	2,   // 38: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
+	2,   // 39: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
+	39,  // 40: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
+	45,  // 41: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	44,  // 42: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	37,  // 43: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	47,  // 44: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	23,  // 45: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
+	50,  // 46: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	23,  // 47: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
+	51,  // 48: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	52,  // 49: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	21,  // 50: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
+	21,  // 51: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
+	32,  // 52: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
+	33,  // 53: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
+	60,  // 54: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	21,  // 55: choir.v1.Release.signatures:type_name -> choir.v1.Signature
+	58,  // 56: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	75,  // 57: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	206, // 58: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	206, // 59: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	59,  // 60: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	59,  // 61: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	61,  // 62: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	62,  // 63: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	62,  // 64: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
+	215, // 65: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	67,  // 66: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	216, // 67: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	72,  // 68: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	217, // 69: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	76,  // 70: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	26,  // 71: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	74,  // 72: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	73,  // 73: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	74,  // 74: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	83,  // 75: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	90,  // 76: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	180, // 77: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	91,  // 78: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	180, // 79: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	180, // 80: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	114, // 81: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	111, // 82: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	54,  // 83: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	57,  // 84: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	43,  // 85: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	116, // 86: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	134, // 87: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	60,  // 88: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	115, // 89: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	207, // 90: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	208, // 91: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	213, // 92: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	25,  // 93: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 94: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	61,  // 95: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	117, // 96: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	2,   // 97: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	118, // 98: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	154, // 99: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	121, // 100: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	23,  // 101: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	37,  // 102: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	23,  // 103: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 104: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	134, // 105: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	134, // 106: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	133, // 107: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	132, // 108: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	130, // 109: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	28,  // 110: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	25,  // 111: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	26,  // 112: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	21,  // 113: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	144, // 114: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	146, // 115: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	147, // 116: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	148, // 117: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	149, // 118: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	152, // 119: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	158, // 120: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	160, // 121: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	161, // 122: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	162, // 123: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	164, // 124: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	165, // 125: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	166, // 126: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	178, // 127: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	167, // 128: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	168, // 129: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	172, // 130: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	173, // 131: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	174, // 132: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	175, // 133: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	177, // 134: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	179, // 135: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	181, // 136: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	182, // 137: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	189, // 138: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	183, // 139: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	184, // 140: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	143, // 141: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	185, // 142: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	186, // 143: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	187, // 144: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	188, // 145: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	10,  // 146: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	176, // 147: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	153, // 148: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	157, // 149: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	190, // 150: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	191, // 151: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	169, // 152: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	140, // 153: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	142, // 154: choir.v1.Command.act:type_name -> choir.v1.Act
+	140, // 155: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	141, // 156: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	145, // 157: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	22,  // 158: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	218, // 159: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	43,  // 160: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	151, // 161: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	205, // 162: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	150, // 163: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	23,  // 164: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 165: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	153, // 166: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	23,  // 167: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	155, // 168: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	154, // 169: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	23,  // 170: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	23,  // 171: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	159, // 172: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	23,  // 173: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	23,  // 174: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	23,  // 175: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	61,  // 176: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	163, // 177: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	156, // 178: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	208, // 179: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	23,  // 180: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	23,  // 181: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	60,  // 182: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	61,  // 183: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	23,  // 184: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	205, // 185: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	207, // 186: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	180, // 187: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	180, // 188: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	196, // 189: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	197, // 190: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	14,  // 191: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	201, // 192: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	198, // 193: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	206, // 194: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	206, // 195: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	209, // 196: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	211, // 197: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	210, // 198: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	210, // 199: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	212, // 200: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	11,  // 201: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	13,  // 202: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	19,  // 203: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	14,  // 204: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	24,  // 205: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	46,  // 206: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	49,  // 207: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	53,  // 208: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	56,  // 209: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	39,  // 210: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	63,  // 211: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	65,  // 212: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	68,  // 213: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	70,  // 214: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	77,  // 215: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	79,  // 216: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	81,  // 217: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	84,  // 218: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	88,  // 219: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	92,  // 220: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	94,  // 221: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	96,  // 222: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	86,  // 223: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	98,  // 224: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	100, // 225: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	109, // 226: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	111, // 227: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	113, // 228: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	113, // 229: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	56,  // 230: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	53,  // 231: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	119, // 232: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	122, // 233: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	102, // 234: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	104, // 235: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	202, // 236: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	108, // 237: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	107, // 238: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	106, // 239: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	123, // 240: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	125, // 241: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	192, // 242: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	194, // 243: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	199, // 244: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	3,   // 245: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	170, // 246: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	203, // 247: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	16,  // 248: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	8,   // 249: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	32,  // 250: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	127, // 251: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	54,  // 252: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	53,  // 253: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	129, // 254: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	135, // 255: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	137, // 256: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	41,  // 257: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	12,  // 258: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	12,  // 259: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	20,  // 260: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	15,  // 261: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	31,  // 262: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	48,  // 263: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	50,  // 264: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	54,  // 265: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	57,  // 266: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	40,  // 267: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	64,  // 268: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	66,  // 269: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	69,  // 270: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	71,  // 271: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	78,  // 272: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	80,  // 273: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	82,  // 274: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	85,  // 275: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	89,  // 276: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	93,  // 277: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	95,  // 278: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	97,  // 279: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	87,  // 280: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	99,  // 281: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	101, // 282: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	110, // 283: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	112, // 284: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	114, // 285: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	114, // 286: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	57,  // 287: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	54,  // 288: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	120, // 289: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	54,  // 290: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	103, // 291: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	105, // 292: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	54,  // 293: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	57,  // 294: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	57,  // 295: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	112, // 296: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	124, // 297: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	126, // 298: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	193, // 299: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	195, // 300: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	200, // 301: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	4,   // 302: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	171, // 303: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	204, // 304: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	17,  // 305: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	9,   // 306: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	33,  // 307: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	128, // 308: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	55,  // 309: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	54,  // 310: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	131, // 311: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	136, // 312: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	138, // 313: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	42,  // 314: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	258, // [258:315] is the sub-list for method output_type
+	201, // [201:258] is the sub-list for method input_type
+	201, // [201:201] is the sub-list for extension type_name
+	201, // [201:201] is the sub-list for extension extendee
+	0,   // [0:201] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -17275,7 +18070,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   208,
+			NumMessages:   216,
 			NumExtensions: 0,
 			NumServices:   16,
 		},

@@ -1,0 +1,71 @@
+// Package review holds what a job learns about its models and rows in an evaluation round, beside
+// the models' figures, and the plan of a recurring job's run that follows from it.
+//
+// Each node sums up its own rows, and the sums of all nodes add up exactly, masked or not:
+//
+//	if r.Models[0].Gain.Exceeds(20) { … } // better than the served model by two standard errors
+package review
+
+import "math"
+
+// Bands is the number of bands of age into which a node sorts its rows.
+const Bands = 25
+
+// BandEnd returns the share of a node's rows, in millionths, that lie in a band or a newer one. The
+// last band ends with all rows, and two bands halve the share.
+func BandEnd(band int) uint32 {
+	older := Bands - 1 - band
+	return [2]uint32{1_000_000, 707_107}[older%2] >> (older / 2)
+}
+
+// Review is the sum of the nodes' reviews. It never changes once it is made.
+type Review struct {
+	Rows    []int64  `json:",omitempty"` // training and validation rows in each band, newest first
+	Models  []Model  `json:",omitempty"` // the contenders, and then the served model if there is one
+	Columns []Column `json:",omitempty"` // only those with a count above 0, the worst first
+
+	LeftOutRows int64 `json:",omitempty"` // rows that the job's schema leaves out
+	CheckedRows int64 `json:",omitempty"` // the newest rows, which were compared with the statistics
+	WindowRows  int64 `json:",omitempty"` // rows in the window of training
+}
+
+// Model says how one model did.
+type Model struct {
+	Ages []Moments `json:",omitempty"` // of the loss on the validation rows of each band
+	// of the served model's loss less this one's, row by row in the judging window
+	Gain       Moments `json:",omitzero"`
+	WorseNodes uint32  `json:",omitempty"` // nodes for which it is clearly worse than the served one
+	Nodes      uint32  `json:",omitempty"` // nodes that compared the two
+}
+
+// Column counts the values of a column that a job cannot use as they are.
+type Column struct {
+	Name          string
+	LeftOutRows   int64 `json:",omitempty"` // rows that are left out for their value
+	LeftOutValues int64 `json:",omitempty"` // values that count as unknown, or are cut to the range
+	Beyond        int64 `json:",omitempty"` // checked values beyond what the statistics have seen
+}
+
+// Moments are sums over rows, from which a mean and its standard error follow. Sum and Squares are
+// in units of 1/Grid.
+type Moments struct{ Count, Sum, Squares int64 }
+
+// Grid is the number of units in 1.
+const Grid = 1 << 20
+
+// Plus returns the sums over the rows of both.
+func (m Moments) Plus(o Moments) Moments {
+	return Moments{m.Count + o.Count, m.Sum + o.Sum, m.Squares + o.Squares}
+}
+
+// Mean is 0 without rows.
+func (m Moments) Mean() float64 { return float64(m.Sum) / Grid / float64(max(m.Count, 1)) }
+
+// Variance is that of one row, and 0 for fewer than two.
+func (m Moments) Variance() float64 {
+	if m.Count < 2 {
+		return 0
+	}
+	n, mean := float64(m.Count), m.Mean()
+	return math.Max(float64(m.Squares)/Grid-n*mean*mean, 0) / (n - 1)
+}
