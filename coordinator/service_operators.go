@@ -64,7 +64,8 @@ func (c *Coordinator) release(req *choirv1.ReleaseRequest) (*choirv1.Release, er
 		return nil, status.Errorf(codes.NotFound, "model %q has no release %d", req.Model, req.Version)
 	}
 	out := &choirv1.Release{Model: rel.Model, Version: rel.Version, Job: rel.Job, Round: rel.Round,
-		Deleted: rel.Deleted, Recalled: rel.Recalled, From: rel.From, By: rel.By}
+		Deleted: rel.Deleted, Recalled: rel.Recalled, From: rel.From, By: rel.By,
+		TrainWindow: rel.Train.Message(), JudgeWindow: rel.Judge.Message()}
 	if rel.IsCanary() {
 		out.Canary = &choirv1.Canary{Percent: rel.Canary.Percent, After: rel.Canary.After}
 	}

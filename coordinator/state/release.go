@@ -87,7 +87,8 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		}
 	}
 	rel := Release{Model: spec.Model, Version: t.nextRelease(spec.Model), Job: j.Name, Round: c.Round,
-		Index: t.index, Protocol: spec.Protocol, MadeUp: j.Declared().Synthetic}
+		Index: t.index, Protocol: spec.Protocol, MadeUp: j.Declared().Synthetic,
+		Train: j.Plan.Train, Judge: j.Plan.Judge}
 	if label := task.LabelKind(spec.Schema); label != data.Boolean {
 		rel.Label = label
 	}

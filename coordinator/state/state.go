@@ -21,6 +21,7 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/job/review"
 	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
@@ -154,6 +155,9 @@ type Release struct {
 	From   uint64 `json:",omitempty"` // earlier release whose model it has; 0: it has one of its own
 	By     string `json:",omitempty"` // operator who ordered it; empty: the job made it
 	Canary Canary `json:",omitzero"`  // which nodes get it, if not all
+
+	Train review.Window `json:",omitzero"` // the rows that its model learnt from
+	Judge review.Window `json:",omitzero"` // the validation rows of its figures
 }
 
 // Task returns what the release's models are asked.
