@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/encoding"
 	"choir.example/internal/metrics/reported"
 	"choir.example/internal/protocol"
 	"choir.example/model"
@@ -93,6 +94,8 @@ func (t *transition) readEvaluation(
 	switch err := judge.Check(&m, most); {
 	case err != nil:
 		return e, fmt.Errorf("%w: evaluation: %w", ErrFormat, err)
+	case !slices.Equal(m.Sums, encoding.EvaluationIn(t.Speaks(), judge, m).Sums):
+		return e, fmt.Errorf("%w: evaluation: windows that do not fit %d examples", ErrFormat, m.Examples)
 	case s.AucMillionths != 0 || len(s.Figures) > 0:
 		return e, fmt.Errorf("%w: evaluation with an AUC; it follows from the histograms", ErrFormat)
 	}

@@ -35,7 +35,8 @@ func (n number) ends(row []float32) (low, high float64) {
 // squared labels, and the exponent of the unit. All but the last are in units of the label's
 // deviation, rounded up to a power of two, which the exponent tells: so they suit cents and
 // millions alike. Labels are counted from the mean. Then come the number of windows, those that
-// hold their label, and their widths.
+// hold their label, and their widths. The number of windows shares its place with the remainders of
+// the squared errors; see remainders.go.
 const (
 	sumErrors = iota
 	sumSquares
@@ -76,13 +77,12 @@ func (n number) Measure(outputs, y []float32) (e model.Evaluation) {
 		e.Loss += int64(bounded(float64(row[0]-truth)*float64(row[0]-truth)) * errorGrid)
 		far := min(max((label-mean)/unit, -farthest), farthest)
 		add(sumErrors, off, errorGrid)
-		add(sumSquares, off*off, squareGrid)
+		addSquare(e.Sums, off*off)
 		add(sumLabels, far, errorGrid)
 		add(sumLabelSquares, far*far, squareGrid)
 		e.Sums[sumExponents] += int64(exponent + noExponent)
 		if n.window {
 			low, high := n.ends(row)
-			e.Sums[sumWindows]++
 			if low <= label && label <= high {
 				e.Sums[sumInside]++
 			}
@@ -125,8 +125,7 @@ func (number) Check(e *model.Evaluation, most int64) error {
 		return fmt.Errorf("errors or squares below 0")
 	case n == 0:
 		return fmt.Errorf("further sums without examples")
-	case e.Sums[sumInside] < 0 || e.Sums[sumInside] > e.Sums[sumWindows] || e.Sums[sumWindows] > n ||
-		e.Sums[sumWidths] < 0:
+	case e.Sums[sumInside] < 0 || e.Sums[sumInside] > windows(e) || e.Sums[sumWidths] < 0:
 		return fmt.Errorf("windows that do not fit %d examples", n)
 	case e.Sums[sumExponents]%n != 0 || e.Sums[sumExponents]/n > 2*noExponent ||
 		e.Sums[sumExponents] < 0:
@@ -139,7 +138,7 @@ func (number) Check(e *model.Evaluation, most int64) error {
 func (number) Figures() []Figure {
 	return []Figure{
 		{"rmse", "RMSE", true, func(e *model.Evaluation) int64 {
-			return inUnit(e, math.Sqrt(meanOf(e, sumSquares)/squareGrid))
+			return inUnit(e, math.Sqrt(meanSquare(e)))
 		}},
 		{"mae", "MAE", true, func(e *model.Evaluation) int64 {
 			return inUnit(e, meanOf(e, sumErrors)/errorGrid)
@@ -148,10 +147,10 @@ func (number) Figures() []Figure {
 			if len(e.Sums) != numberSums {
 				return Unknown
 			}
-			return ratio(e.Sums[sumInside], e.Sums[sumWindows])
+			return ratio(e.Sums[sumInside], windows(e))
 		}},
 		{"window_width", "window width", true, func(e *model.Evaluation) int64 {
-			if meanOf(e, sumWindows) == 0 {
+			if windows(e) == 0 {
 				return Unknown
 			}
 			return inUnit(e, meanOf(e, sumWidths)/errorGrid)
@@ -190,7 +189,7 @@ func explained(e *model.Evaluation) int64 {
 	if variance <= 0 {
 		return Unknown
 	}
-	share := meanOf(e, sumSquares) / squareGrid / variance
+	share := meanSquare(e) / variance
 	return int64(math.RoundToEven(max(1-share, -1e6) * 1e6))
 }
 
@@ -204,15 +203,15 @@ func (number) Within(reference, variant *model.Evaluation, ppm int64) bool {
 		return false
 	}
 	// v/m ≤ (1 + ppm/10^6)²·r/n  ⇔  10^12·v·n ≤ (10^6 + ppm)²·r·m
-	product := func(factors ...int64) *big.Int {
-		p := big.NewInt(1)
+	product := func(of *model.Evaluation, factors ...int64) *big.Int {
+		p := exactSquares(of)
 		for _, f := range factors {
 			p.Mul(p, big.NewInt(f))
 		}
 		return p
 	}
-	return product(1e12, variant.Sums[sumSquares], reference.Examples).Cmp(
-		product(1e6+ppm, 1e6+ppm, reference.Sums[sumSquares], variant.Examples)) <= 0
+	return product(variant, 1e12, reference.Examples).Cmp(
+		product(reference, 1e6+ppm, 1e6+ppm, variant.Examples)) <= 0
 }
 
 // Answer returns the label in its own unit, and its window if the model has one.

@@ -9,6 +9,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/canon/seeds"
+	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/stopping"
 	"choir.example/internal/metrics/reported"
@@ -71,7 +72,7 @@ func (rs *Rounds) evaluatePublic(
 		if err != nil {
 			return &abandonError{err.Error()}
 		}
-		v.Evaluation = evaluationSum(0, e)
+		v.Evaluation = evaluationSum(0, encoding.EvaluationIn(rs.Replica.State().Speaks(), p.Task, e))
 	}
 	if i := slices.IndexFunc(vs,
 		func(v *choirv1.Variant) bool { return bytes.Equal(v.Blob, j.Served[:]) }); i >= 0 {

@@ -5,7 +5,9 @@ import (
 	"fmt"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/job/encoding"
 	"choir.example/internal/protocol"
+	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -108,6 +110,8 @@ func (rs *Rounds) close(
 		cmd.StrategyState = m.strategy[:]
 	}
 	for i := range sum.Evaluations {
+		sum.Evaluations[i] = encoding.EvaluationIn(rs.Replica.State().Speaks(),
+			task.ByKind(task.LabelKind(spec.Schema)), sum.Evaluations[i])
 		e := published(sum, i, least)
 		if rs.Replica.State().Speaks() >= protocol.V3 {
 			e.Reported = publishedMetrics(sum.Evaluations[i].Reported, least)

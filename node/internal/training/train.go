@@ -8,6 +8,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/canon/seeds"
+	"choir.example/internal/job/encoding"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/protocol"
 	"choir.example/model"
@@ -114,7 +115,7 @@ func (w *Trainer) measure(
 	if t.Protocol < protocol.V2 {
 		e.Sums = nil // an older coordinator cannot read them
 	}
-	return e, cmp.Or(err, p.Err())
+	return encoding.EvaluationIn(t.Protocol, measured, e), cmp.Or(err, p.Err())
 }
 
 // globalModel fetches the model to train. In protocol V1 a model of several classes has its
