@@ -33,6 +33,10 @@ type (
 	Unseen = core.Unseen
 	// Statistics holds federated sums, and standardises features by them.
 	Statistics = core.Statistics
+	// Seen is what statistics know of one column.
+	Seen = core.Seen
+	// Quantile is an edge of a bin or ramp, with the shares of the values at it and above it.
+	Quantile = core.Quantile
 	// Bin describes an input that is the number of a bin.
 	Bin = core.Bin
 	// Bounded are statistics that one row or user can move only so far, so that noise can hide it.
