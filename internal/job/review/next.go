@@ -1,9 +1,10 @@
 package review
 
-import (
-	"fmt"
-	"math"
-)
+import "fmt"
+
+// A recurring job trains once when it is due: on from the served model, on that model's rows and
+// all that came since. Only if the review of that run gives a reason, a trial follows at once. It
+// trains anew, on other rows or with new statistics, and the release rule decides whether that paid.
 
 // Past is what the next plan of a job follows from.
 type Past struct {
@@ -22,59 +23,103 @@ type Past struct {
 	AnewRows int64
 }
 
+const (
+	// A run is judged on the newest eighth of its rows, but on at least so many, of which about a
+	// fifth are validation rows. Fewer would stop training by chance.
+	leastJudged = 4000
+	// To forget rows, a trial must win clearly, since it also stops on the rows that judge it. To
+	// use more rows or newer statistics, it must only not lose.
+	forgetMargin, renewMargin = 15, -5
+	// longestWait is the number of runs after which a trial is repeated in any case.
+	longestWait = 16
+)
+
 // Next plans a job's next run. If the run is not due yet, it plans a trial or returns false.
-func Next(p Past, now int64, due bool) (Plan, bool) {
+func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 	switch {
 	case p.Review == nil:
 		return Plan{Train: p.Train}, due
 	case due:
-		return Plan{Train: p.Train, Judge: p.judged(p.Train)}, true
-	case p.Plan.Trial:
+		return Plan{Train: p.Train, Judge: p.newest(p.Ended)}, true
+	case !p.Plan.Trial:
+		if plan, ok = p.renewal(now); !ok {
+			plan, ok = p.otherWindow(now)
+		}
+	case p.Plan.Margin == renewMargin: // new statistics may not have been enough
+		plan, ok = p.otherWindow(now)
+		ok = ok && plan.Margin == forgetMargin
+	}
+	if !ok {
 		return Plan{}, false
 	}
-	plan, ok := p.trial(now)
 	plan.Trial, plan.Anew = true, p.Renews
-	return plan, ok
+	return plan, true
 }
 
-func (p Past) trial(now int64) (Plan, bool) {
-	if band, ok := p.Review.change(p.Review.Models[len(p.Review.Models)-1].Ages); ok {
-		w := Window{now, BandEnd(band)}
-		return Plan{Train: w, Judge: w, Margin: 10, Why: fmt.Sprintf(
-			"the newest %.2g%% of the rows differ from older ones", float64(w.Newest)/1e4)}, true
+// newest returns the window that judges a run on the served release's rows.
+func (p Past) newest(at int64) Window {
+	rows := min(max(leastJudged, p.Review.WindowRows/8), p.Review.WindowRows)
+	return Window{at, p.Review.shareOf(rows)}
+}
+
+// renewal plans a run anew on the same rows, if the statistics no longer fit them.
+func (p Past) renewal(now int64) (Plan, bool) {
+	column, misfit := p.Review.Misfit()
+	if !misfit || !p.Renews || p.LostTrials > 0 && !p.fresh(p.Review.CheckedRows) {
+		return Plan{}, false
+	}
+	return Plan{Train: p.Train, Judge: p.newest(now), Margin: renewMargin,
+		Why: "the statistics no longer fit column " + column}, true
+}
+
+// otherWindow plans a run on the rows since the last change, if those are far fewer or far more
+// than the served release has learnt from.
+func (p Past) otherWindow(now int64) (Plan, bool) {
+	band, used := p.lastChange(), p.Review.WindowRows
+	rows, w := p.Review.rowsTo(band), Window{now, BandEnd(band)}
+	switch {
+	case 4*rows <= 3*used && (p.LostTrials == 0 || p.fresh(rows)):
+		return Plan{Train: w, Judge: w, Margin: forgetMargin,
+			Why: fmt.Sprintf("the newest %d rows differ from older ones", rows)}, true
+	case 2*rows >= 3*used && p.fresh(used):
+		if band == Bands-1 {
+			w = Window{}
+		}
+		return Plan{Train: w, Judge: p.newest(now), Margin: renewMargin,
+			Why: "older rows are like the newest ones"}, true
 	}
 	return Plan{}, false
 }
 
-func (p Past) judged(train Window) Window {
-	var all int64
-	for _, n := range p.Review.Rows {
-		all += n
+// lastChange returns the oldest band since the last change. The model from before the run shows a
+// change most sharply, because it has learnt least from the new rows.
+func (p Past) lastChange() int {
+	models, band := p.Review.Models, Bands-1
+	if p.Served && (!p.Plan.Trial || !p.Released) {
+		band = steadySince(models[len(models)-1].Ages)
 	}
-	rows := min(max(2000, p.Review.WindowRows/8), p.Review.WindowRows)
-	if rows >= all {
-		return Window{}
+	if band == Bands-1 && p.Winner >= 0 && p.Winner < len(models) {
+		band = steadySince(models[p.Winner].Ages)
 	}
-	return Window{p.Ended, uint32(max(1e6*rows/all, 1))}
+	return band
 }
 
-func (r *Review) change(ages []Moments) (band int, ok bool) {
-	var all, newer Moments
-	for _, m := range ages {
-		all = all.Plus(m)
+// fresh reports whether enough of so many newest rows came after the last trial, so that another
+// may end otherwise. A cause that lasts is thus tried ever more rarely, and a new one at once.
+func (p Past) fresh(rows int64) bool {
+	runs := int64(max(p.SinceTrial, 1))
+	return runs >= longestWait || 5*runs*p.Review.NewRows >= 2*rows
+}
+
+// rowsTo returns the number of rows in a band and all newer ones.
+func (r *Review) rowsTo(band int) (rows int64) {
+	for _, n := range r.Rows[:min(band+1, len(r.Rows))] {
+		rows += n
 	}
-	best := 3.5
-	for i, m := range ages {
-		newer = newer.Plus(m)
-		older := Moments{all.Count - newer.Count, all.Sum - newer.Sum, all.Squares - newer.Squares}
-		if newer.Count < 30 || older.Count < 30 {
-			continue
-		}
-		z := (newer.Mean() - older.Mean()) /
-			math.Sqrt(newer.Variance()/float64(newer.Count)+older.Variance()/float64(older.Count))
-		if z > best {
-			best, band, ok = z, i, true
-		}
-	}
-	return band, ok
+	return rows
+}
+
+// shareOf returns the share that so many rows have of all, in millionths from 1.
+func (r *Review) shareOf(rows int64) uint32 {
+	return uint32(min(max(1e6*float64(rows)/float64(max(r.rowsTo(Bands-1), 1)), 1), 1e6))
 }

@@ -27,6 +27,7 @@ type Review struct {
 	LeftOutRows int64 `json:",omitempty"` // rows that the job's schema leaves out
 	CheckedRows int64 `json:",omitempty"` // the newest rows, which were compared with the statistics
 	WindowRows  int64 `json:",omitempty"` // rows in the window of training
+	NewRows     int64 `json:",omitempty"` // rows that came after the time of the judging window
 }
 
 // Model says how one model did.

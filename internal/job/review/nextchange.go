@@ -1,0 +1,55 @@
+package review
+
+import "math"
+
+const (
+	// leastSide is the fewest validation rows on each side of a change.
+	leastSide = 25
+	// A change is a step in the mean loss of at least so many standard errors, and of at least this
+	// share: very many rows prove steps that no training would gain from.
+	leastErrors, leastStep = 3.5, .08
+)
+
+// steadySince returns the oldest band since the last step in a model's loss, and the last band if
+// there is none. It splits the rows where the step is clearest, and searches the newer part again:
+// binary segmentation, as in Scott and Knott, "A cluster analysis method for grouping means in the
+// analysis of variance", 1974. A fall counts too: when returns get rare, an old model's loss falls,
+// although it overrates them.
+func steadySince(ages []Moments) (band int) {
+	band = Bands - 1
+	for {
+		at, ok := clearestStep(ages)
+		if !ok {
+			return band
+		}
+		band, ages = at, ages[:at+1]
+	}
+}
+
+// clearestStep returns the last band before the clearest step, if there is one.
+func clearestStep(ages []Moments) (band int, ok bool) {
+	var all, newer Moments
+	for _, m := range ages {
+		all = all.Plus(m)
+	}
+	clearest := 0.0
+	for i, m := range ages {
+		newer = newer.Plus(m)
+		older := Moments{all.Count - newer.Count, all.Sum - newer.Sum, all.Squares - newer.Squares}
+		if newer.Count < leastSide || older.Count < leastSide {
+			continue
+		}
+		// Losses are skewed, so a few rows often have both a low mean and a low variance.
+		variance := func(m Moments) float64 { return max(m.Variance(), all.Variance()) / float64(m.Count) }
+		step := math.Abs(newer.Mean() - older.Mean())
+		if step < leastStep*all.Mean() || step <= leastErrors*math.Sqrt(variance(newer)+variance(older)) {
+			continue
+		}
+		// the part of the variance that this split explains
+		explained := step * step / (1/float64(newer.Count) + 1/float64(older.Count))
+		if explained > clearest {
+			clearest, band, ok = explained, i, true
+		}
+	}
+	return band, ok
+}
