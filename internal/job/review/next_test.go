@@ -1,0 +1,159 @@
+package review
+
+import (
+	"math"
+	"math/rand/v2"
+	"testing"
+)
+
+// world is a fleet's rows in the order of time, and a job that follows Next on them.
+type world struct {
+	random *rand.Rand
+	losses []float64 // of the served model; NaN for a training row
+	past   Past
+	forgot int // rows before the served release's window
+	trials []Plan
+}
+
+func newWorld(seed uint64) *world {
+	return &world{random: rand.New(rand.NewPCG(seed, 0)), past: Past{Renews: true, Served: true}}
+}
+
+// day adds rows whose loss has a mean and a long tail, and runs the job. A trial wins if wins is set.
+func (w *world) day(rows int, mean float64, wins bool) (trial Plan) {
+	for range rows {
+		loss := math.NaN()
+		if w.random.IntN(5) == 0 {
+			loss = mean * math.Pow(w.random.NormFloat64(), 2)
+		}
+		w.losses = append(w.losses, loss)
+	}
+	p := &w.past
+	p.Plan, _ = Next(*p, 1, true)
+	p.Review, p.SinceTrial = w.review(rows), p.SinceTrial+1
+	trial, ok := Next(*p, 1, false)
+	if !ok {
+		return trial
+	}
+	w.trials, p.SinceTrial = append(w.trials, trial), 0
+	if p.LostTrials++; wins {
+		p.Train, p.LostTrials, w.forgot = trial.Train, 0, 0
+		if trial.Train != (Window{}) {
+			w.forgot = len(w.losses) - len(w.losses)*int(trial.Train.Newest)/1e6
+		}
+	}
+	return trial
+}
+
+func (w *world) review(added int) *Review {
+	all := len(w.losses)
+	r := &Review{Rows: make([]int64, Bands), Models: []Model{{Ages: make([]Moments, Bands)}},
+		WindowRows: int64(all - w.forgot), NewRows: int64(added)}
+	band := 0
+	for age := range all {
+		for age >= all*int(BandEnd(band))/1e6 {
+			band++
+		}
+		r.Rows[band]++
+		if loss := w.losses[all-1-age]; !math.IsNaN(loss) {
+			sums := &r.Models[0].Ages[band]
+			*sums = sums.Plus(Moments{1, int64(loss * Grid), int64(loss * loss * Grid)})
+		}
+	}
+	return r
+}
+
+func TestASteadyYearCostsAboutOneTrainingADay(t *testing.T) {
+	for seed, rows := range []int{20, 100, 300, 600} {
+		w := newWorld(uint64(seed))
+		for range 365 {
+			w.day(rows, 1, false)
+		}
+		if len(w.trials) > 18 {
+			t.Errorf("%d rows a day: %d trials in a year, want at most one in twenty days", rows,
+				len(w.trials))
+		}
+	}
+}
+
+func TestAChangeOnDay180IsTriedWithinTwoRuns(t *testing.T) {
+	for seed := range uint64(10) {
+		w := newWorld(seed)
+		for range 180 {
+			w.day(600, 1, false)
+		}
+		trial, since := w.day(600, 3, false), 600.
+		if !trial.Trial {
+			trial, since = w.day(600, 3, false), 1200
+		}
+		rows := float64(len(w.losses)) * float64(trial.Train.Newest) / 1e6
+		if !trial.Anew || trial.Judge != trial.Train || rows < since/2 || rows > since*2 {
+			t.Errorf("seed %d: %+v has %.0f rows, want about %.0f", seed, trial, rows, since)
+		}
+	}
+}
+
+func TestATrialThatKeepsLosingGetsRare(t *testing.T) {
+	w := newWorld(1)
+	for day := range 200 {
+		w.day(300, float64(1+2*min(day/100, 1)), false)
+	}
+	if n := len(w.trials); n < 3 || n > 20 {
+		t.Errorf("%d trials in 100 days after a step, want 3 to 20", n)
+	}
+}
+
+func TestForgottenRowsComeBackIfTheyAreLikeTheNewest(t *testing.T) {
+	w := newWorld(1)
+	for range 30 {
+		w.day(600, 1, false)
+	}
+	w.day(600, 4, true)
+	if w.forgot == 0 {
+		t.Fatal("the job forgot nothing")
+	}
+	for i := len(w.losses) - 600; i < len(w.losses); i++ {
+		w.losses[i] /= 4 // the rows were wrong, and have been corrected
+	}
+	w.day(600, 1, true)
+	if w.past.Train != (Window{}) {
+		t.Errorf("the job still learns from %+v", w.past.Train)
+	}
+}
+
+func TestMisfitStatisticsAreRenewedOnTheSameRows(t *testing.T) {
+	w := newWorld(1)
+	w.day(5000, 1, false)
+	p := w.past
+	p.Review.CheckedRows, p.Review.Columns = 1000, []Column{{Name: "km", Beyond: 500}}
+	plan, ok := Next(p, 1, false)
+	if !ok || !plan.Anew || plan.Train != p.Train || plan.Margin > 0 {
+		t.Errorf("got %+v, want a run anew on the same rows", plan)
+	}
+	p.Plan = plan
+	if again, ok := Next(p, 1, false); ok {
+		t.Errorf("a second trial follows: %+v", again)
+	}
+	p.Plan, p.Renews = Plan{}, false
+	if plan, ok := Next(p, 1, false); ok {
+		t.Errorf("a job that may not renew its statistics plans %+v", plan)
+	}
+}
+
+func TestExceeds(t *testing.T) {
+	// 1, 2 and 3 have the mean 2 and a standard error of 0.577, so they are 3.46 of them above 0.
+	up, down := Moments{3, 6 * Grid, 14 * Grid}, Moments{3, -6 * Grid, 14 * Grid}
+	for _, c := range []struct {
+		m      Moments
+		tenths int32
+		want   bool
+	}{
+		{up, 34, true}, {up, 35, false}, {up, 0, true}, {up, -10, true},
+		{down, -35, true}, {down, -34, false}, {down, 0, false}, {down, 10, false},
+		{Moments{}, -10, false}, {Moments{Count: 5}, 0, false},
+	} {
+		if got := c.m.Exceeds(c.tenths); got != c.want {
+			t.Errorf("%+v exceeds %d tenths: %v", c.m, c.tenths, got)
+		}
+	}
+}
