@@ -87,6 +87,21 @@ func (sn *Snapshot) Count(part Part) int { return sn.state.count(part) }
 // Blocks returns the number of blocks. Their rows are in the order of Store.Rows.
 func (sn *Snapshot) Blocks() int { return len(sn.state.blocks) }
 
+// BlockVersion is equal for two blocks of an open store only if they show the same rows, as long as
+// none are erased.
+type BlockVersion struct {
+	Place uint64 // lasts when the block's rows change; later blocks have higher ones
+
+	blob   uint64
+	hidden int32
+}
+
+// Version returns the version of block i.
+func (sn *Snapshot) Version(i int) BlockVersion {
+	b := sn.state.inOrder()[i]
+	return BlockVersion{b.place, b.body.id, b.hidden}
+}
+
 // CountIn returns how many rows of block i are in a part.
 func (sn *Snapshot) CountIn(i int, part Part) int {
 	if part.check() != nil {

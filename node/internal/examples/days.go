@@ -32,7 +32,8 @@ func (r *Reader) rowsIn(place protect.Places, user string) (*rows, error) {
 	if user != "" {
 		d.user, _ = r.schema.Place(user)
 	}
-	s := &rows{Reader: r, counts: make([]int32, r.snapshot.Blocks()), days: d}
+	s := &rows{Reader: r, days: d, selection: selection{
+		filter: filter{from: earliest, until: always}, counts: make([]int32, r.snapshot.Blocks())}}
 	for i := range s.counts {
 		if err := s.read(i, func(data.Row, bool) { s.counts[i]++ }); err != nil {
 			return nil, err

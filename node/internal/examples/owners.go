@@ -18,7 +18,7 @@ type owners struct {
 	alone  bool     // whether the window is known to be full with the rows of one owner
 	place  int      // of the owner in a row
 	hashes []uint64 // of the window's rows
-	mine   []bool
+	marks  []mark
 	share  float64 // of the hashes that a window begins with
 
 	// pick chooses owners; nil chooses all.
@@ -29,6 +29,12 @@ type owners struct {
 
 	seed, from uint64 // from is the first hash of the next window
 	done       bool
+}
+
+// mark is what a window knows about a row.
+type mark struct {
+	mine  bool
+	class class
 }
 
 // ownedBytes is what owners, gathering and holdings need beside each row.
@@ -83,7 +89,7 @@ func (o *owners) begin(seed uint64) { o.seed, o.from, o.done = seed, 0, false }
 // fill reads the next window.
 func (o *owners) fill() error {
 	o.w.reset()
-	o.hashes, o.mine, o.alone = o.hashes[:0], o.mine[:0], false
+	o.hashes, o.marks, o.alone = o.hashes[:0], o.marks[:0], false
 	to, number, large := uint64(math.MaxUint64), uint64(0), map[uint64]int{}
 	if span := o.share * 0x1p64; span < float64(to-o.from) {
 		to = o.from + min(uint64(span), to-o.from)
@@ -103,7 +109,7 @@ func (o *owners) fill() error {
 				large[h]++
 			} else if h <= to {
 				o.w.add(row)
-				o.hashes, o.mine = append(o.hashes, h), append(o.mine, mine)
+				o.hashes, o.marks = append(o.hashes, h), append(o.marks, mark{mine, o.class()})
 			}
 		}); err != nil {
 			return err
@@ -142,11 +148,11 @@ func (o *owners) narrow(h, to uint64) uint64 {
 	for i, h := range o.hashes {
 		if h <= to {
 			o.w.add(all[i]) // it moves to the front, or stays
-			o.hashes[kept], o.mine[kept] = h, o.mine[i]
+			o.hashes[kept], o.marks[kept] = h, o.marks[i]
 			kept++
 		}
 	}
-	o.hashes, o.mine = o.hashes[:kept], o.mine[:kept]
+	o.hashes, o.marks = o.hashes[:kept], o.marks[:kept]
 	return to
 }
 
@@ -156,9 +162,10 @@ func (o *owners) gathered() []data.Row {
 	all := o.w.rows
 	o.schema.Gather(all)
 	kept := all[:0]
+	o.classes = o.classes[:0]
 	for i, row := range all {
-		if o.mine[i] {
-			kept = append(kept, row)
+		if o.marks[i].mine {
+			kept, o.classes = append(kept, row), append(o.classes, o.marks[i].class)
 		}
 	}
 	return kept

@@ -34,6 +34,8 @@ type kept struct {
 	streamed bool         // whether the cache is a source's, which outlasts changes of the rows
 	tallied  bool         // whether bytes include that cache
 
+	order *order // outlasts changes of the key and the rows
+
 	bytes int64
 	stop  func() bool // ends the wait for an erasure
 }
@@ -66,9 +68,11 @@ func (p *Pool) Round(table *store.Store, schema *data.Schema) (*Reader, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if k := p.kept[table]; k != nil && k.stop() {
-		r.kept = k
+		r.kept, r.order = k, k.order
+		r.order.follow(r.snapshot)
 	}
 	k := r.kept
+	k.order = r.order
 	p.kept[table] = k
 	k.stop = r.snapshot.AfterErase(func() {
 		p.mu.Lock()
@@ -109,8 +113,8 @@ func (r *Reader) reserve(stay, passing int64) {
 
 // keptFor returns what is kept for the reader's rows with these statistics.
 func (r *Reader) keptFor(stats *data.Statistics) *kept {
-	digest := r.schema.Digest()
-	key := string(digest[:]) + fmt.Sprint(r.limits) + string(stats.Encode())
+	key := string(r.digest[:]) + fmt.Sprint(r.limits, r.least, r.train, r.judge) +
+		string(stats.Encode())
 	k, revision := r.kept, r.snapshot.Revision()
 	if key == k.key && revision == k.revision {
 		return k

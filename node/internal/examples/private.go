@@ -33,7 +33,7 @@ func (r *Reader) Private(p fedavg.Privacy, days protect.Places) (_ *Private, err
 	}
 	var s *rows
 	if days == nil {
-		s, err = r.rowsOf("", allRows)
+		s, err = r.count(filter{from: earliest, until: always})
 	} else {
 		s, err = r.rowsIn(days, p.User)
 	}

@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"hash"
+	"maps"
 	"math"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/review"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -33,6 +35,12 @@ type Reader struct {
 	kept     *kept
 	shared   bool               // whether kept is the pool's
 	limits   map[store.Part]int // see Limit
+	least    map[store.Part]int // see AtLeast
+	digest   [32]byte           // of schema
+
+	train, judge review.Window
+	order        *order
+	bands        []stamp // see bandStarts
 
 	batch     store.Batch
 	converted data.Row
@@ -47,22 +55,26 @@ type set struct {
 
 // reader takes over the snapshot.
 func (p *Pool) reader(sn *store.Snapshot, schema *data.Schema, room int64) (*Reader, error) {
-	r := &Reader{pool: p, snapshot: sn, room: room}
+	r := &Reader{pool: p, snapshot: sn, room: room, order: &order{}}
 	r, err := r.As(schema)
 	if err != nil {
 		sn.Close()
+		return nil, err
 	}
-	return r, err
+	r.order.follow(sn)
+	return r, nil
 }
 
-// As returns a reader of the same snapshot for another schema. Closing one closes both.
+// As returns a reader of the same snapshot for another schema, with the same windows. Closing one
+// closes both.
 func (r *Reader) As(schema *data.Schema) (*Reader, error) {
 	other := &Reader{pool: r.pool, snapshot: r.snapshot, schema: schema, values: schema.Values(),
-		gathers: schema.Gathers(), room: r.room, kept: &kept{}}
+		gathers: schema.Gathers(), room: r.room, kept: &kept{}, digest: schema.Digest(),
+		least: maps.Clone(r.least), train: r.train, judge: r.judge, order: r.order}
 	switch own := r.snapshot.Schema(); {
 	case own == nil:
 		return nil, &ReadError{store.ErrNoSchema}
-	case own.Digest() == schema.Digest():
+	case own.Digest() == other.digest:
 	case store.Misfit(own, schema) != "":
 		return nil, &ReadError{fmt.Errorf("the table has rows of another schema than %s: %s",
 			schema.Name, store.Misfit(own, schema))}
@@ -94,7 +106,7 @@ func (r *Reader) Watch(ctx context.Context) (_ context.Context, stop func()) {
 
 // Count returns how many rows of a part a round uses.
 func (r *Reader) Count(part store.Part) (int, error) {
-	s, err := r.rowsOf(part, r.most(part))
+	s, err := r.rowsOf(part, r.windowOf(part), r.most(part))
 	if err != nil {
 		return 0, err
 	}
@@ -113,17 +125,25 @@ func (r *Reader) most(part store.Part) int {
 	return cmp.Or(r.limits[part], r.pool.budget.Limit(r.schema, part))
 }
 
+func (r *Reader) windowOf(part store.Part) review.Window {
+	if part == store.Train {
+		return r.train
+	}
+	return r.judge
+}
+
 // used returns the rows of a part that a round uses.
 func (r *Reader) used(part store.Part) (*rows, error) {
-	s, err := r.rowsOf(part, r.most(part))
+	s, err := r.rowsOf(part, r.windowOf(part), r.most(part))
 	if err == nil && part == store.Train && s.n == 0 {
 		err = ErrNone
 	}
 	return s, err
 }
 
-// Statistics sums up the first training rows, at most so many. Of more rows than the usual limit
-// it takes every few, because the first may be those of one year or one class.
+// Statistics sums up the first training rows, at most so many. Of more rows than the usual limit,
+// and in a run with a window, it takes every few, because the first may be those of one year or one
+// class.
 func (r *Reader) Statistics(most int64) (sums []int64, summed int64, err error) {
 	s, err := r.used(store.Train)
 	if err != nil {
@@ -131,7 +151,8 @@ func (r *Reader) Statistics(most int64) (sums []int64, summed int64, err error) 
 	}
 	all, at := int64(s.n), int64(0)
 	most = min(most, all)
-	if all <= UsualRows || r.schema.LabelColumn().Kind == data.ID {
+	windowed := cmp.Or(r.train, r.judge) != review.Window{}
+	if all <= UsualRows && !windowed || r.schema.LabelColumn().Kind == data.ID {
 		all = most
 	}
 	sums = make([]int64, r.schema.StatLen())
@@ -255,7 +276,7 @@ func (r *Reader) Validation(do func(rows []data.Row, has [][]int32, all int)) er
 // Digest writes the training and validation rows to a hash.
 func (r *Reader) Digest(h hash.Hash) error {
 	for _, part := range []store.Part{store.Train, store.Validation} {
-		s, err := r.rowsOf(part, r.pool.budget.Limit(r.schema, part))
+		s, err := r.rowsOf(part, r.windowOf(part), r.pool.budget.Limit(r.schema, part))
 		if err != nil {
 			return err
 		}

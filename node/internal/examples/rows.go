@@ -3,8 +3,10 @@ package examples
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
+	"choir.example/internal/job/review"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )
@@ -12,41 +14,122 @@ import (
 // rows are some rows of a snapshot, in terms of a job's schema.
 type rows struct {
 	*Reader
-	part   store.Part // empty: those of a private job
-	counts []int32    // by block
-	n      int        // their sum
-	// the newest rows begin in this block, after so many of the part
-	first, skip int
-	days        *days // nil unless a private job has a window
+	selection
+	days *days // nil unless a private job has a window
+
+	stamped  bool              // whether read sets at, also if the filter does not need it
+	at       stamp             // of the row that read passes on
+	classify func(stamp) class // may be nil
+	classes  []class           // with classify, of the rows that each or inOrder passes on
 }
 
-// rowsOf returns the rows of a part: all, or the newest if there are more than most.
-func (r *Reader) rowsOf(part store.Part, most int) (*rows, error) {
-	s := &rows{Reader: r, part: part, counts: make([]int32, r.snapshot.Blocks())}
-	lossy := r.terms != nil && !r.terms.Keep()
-	for i := range s.counts {
-		switch {
-		case lossy:
-			if err := s.read(i, func(_ data.Row, mine bool) {
+// class is what a pass notes about a row.
+type class uint8
+
+// filter says which rows of a table are wanted.
+type filter struct {
+	part  store.Part // or both; empty: those of a private job
+	from  stamp      // of the oldest
+	until int64      // the last arrival
+	raw   bool       // also those that the job's schema leaves out, and in the table's terms
+}
+
+const (
+	both   store.Part = "train and validation"
+	always int64      = math.MaxInt64
+)
+
+func (f filter) cuts() bool { return f.from != earliest || f.until != always }
+
+// selection is a filter with the counts of its rows.
+type selection struct {
+	filter
+	counts []int32 // by block
+	n      int     // their sum
+}
+
+// choice is what decides a selection.
+type choice struct {
+	schema      [32]byte
+	part        store.Part
+	window      review.Window
+	least, most int
+}
+
+// keptChoices is the number of selections that a table remembers. A round needs up to six.
+const keptChoices = 16
+
+// rowsOf returns the rows of a part in a window: all, or the newest if there are more than most.
+func (r *Reader) rowsOf(part store.Part, w review.Window, most int) (*rows, error) {
+	c := choice{r.digest, part, w, max(r.least[part], 1), most}
+	if known := r.order.chosen[c]; known != nil {
+		return &rows{Reader: r, selection: *known}, nil
+	}
+	from, err := r.startOf(w)
+	if err != nil {
+		return nil, err
+	}
+	f := filter{part: part, from: from, until: always}
+	s, err := r.count(f)
+	if err == nil && s.n < c.least && f.cuts() {
+		f.from, most = earliest, min(most, c.least)
+		s, err = r.count(f)
+	}
+	if err == nil && s.n > most {
+		if f.from, err = s.nth(most); err == nil {
+			s, err = r.count(f)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(r.order.chosen) >= keptChoices {
+		clear(r.order.chosen)
+	}
+	r.order.chosen[c] = new(s.selection)
+	return s, nil
+}
+
+// count returns the rows of a filter. It reads only the blocks that it must.
+func (r *Reader) count(f filter) (*rows, error) {
+	s := &rows{Reader: r, selection: selection{filter: f, counts: make([]int32, r.snapshot.Blocks())}}
+	lossy := r.terms != nil && !r.terms.Keep() && !f.raw
+	for block := range s.counts {
+		n, whole := r.countIn(block, f.part), !lossy
+		if n > 0 && f.cuts() {
+			span, err := r.spanOf(block)
+			if err != nil {
+				return nil, err
+			}
+			if span.newest.before(f.from) || span.first > f.until {
+				continue
+			}
+			whole = whole && !span.oldest.before(f.from) && span.last <= f.until
+		}
+		if n > 0 && !whole {
+			n = 0
+			if err := s.read(block, func(_ data.Row, mine bool) {
 				if mine {
-					s.counts[i]++
+					n++
 				}
 			}); err != nil {
 				return nil, err
 			}
-		case part != "":
-			s.counts[i] = int32(r.snapshot.CountIn(i, part))
-		case r.snapshot.TrainsPrivately(i):
-			s.counts[i] = int32(r.snapshot.CountIn(i, store.Train) +
-				r.snapshot.CountIn(i, store.Validation))
 		}
-		s.n += int(s.counts[i])
-	}
-	for i := 0; s.n > most; i++ {
-		s.first, s.skip = i, min(int(s.counts[i]), s.n-most)
-		s.counts[i], s.n = s.counts[i]-int32(s.skip), s.n-s.skip
+		s.counts[block], s.n = int32(n), s.n+n
 	}
 	return s, nil
+}
+
+// countIn returns the number of a block's rows in the part of a filter.
+func (r *Reader) countIn(block int, part store.Part) int {
+	switch {
+	case part == "" && !r.snapshot.TrainsPrivately(block):
+		return 0
+	case part == "" || part == both:
+		return r.snapshot.CountIn(block, store.Train) + r.snapshot.CountIn(block, store.Validation)
+	}
+	return r.snapshot.CountIn(block, part)
 }
 
 // read calls each for the rows of a block that it needs: its own, and those from which histories
@@ -61,13 +144,15 @@ func (s *rows) read(block int, each func(row data.Row, mine bool)) error {
 	if err := s.snapshot.Read(block, &s.batch); err != nil {
 		return &ReadError{err}
 	}
-	others, skip := s.gathers && s.part != "", 0
-	if block == s.first {
-		skip = s.skip
-	}
+	others, either := s.gathers && s.part != "" && !s.raw, s.part == "" || s.part == both
+	stamped := s.stamped || s.cuts()
 	for i := range s.batch.Len() {
 		part := s.batch.Meta[i].Part
-		mine := (part == s.part || s.part == "" && part != store.Held) && block >= s.first
+		mine := part == s.part || either && part != store.Held
+		if mine && stamped {
+			s.at = s.order.stampOf(block, &s.batch, i)
+			mine = !s.at.before(s.from) && s.at.arrived <= s.until
+		}
 		if !mine && !others {
 			continue
 		}
@@ -75,20 +160,25 @@ func (s *rows) read(block int, each func(row data.Row, mine bool)) error {
 		if s.days != nil && !s.days.hold(row, &s.batch.Meta[i]) {
 			continue
 		}
-		if s.terms != nil {
+		if s.terms != nil && !s.raw {
 			mine, row = s.terms.Into(s.converted, row) && mine, s.converted
 		}
 		if s.days != nil {
 			s.days.split(row, &s.batch.Meta[i])
-		}
-		if mine && skip > 0 {
-			mine, skip = false, skip-1
 		}
 		if mine || others {
 			each(row, mine)
 		}
 	}
 	return nil
+}
+
+// class returns that of the row that read passes on.
+func (s *rows) class() class {
+	if s.classify == nil {
+		return 0
+	}
+	return s.classify(s.at)
 }
 
 // ReadError says that the store did not give its rows.
@@ -104,12 +194,16 @@ func (s *rows) inOrder(most int, do func([]data.Row) error) error {
 			failed = do(w.rows)
 		}
 		w.reset()
+		s.classes = s.classes[:0]
 	}
 	for block, n := range s.counts {
 		if n == 0 {
 			continue
 		}
 		if err := s.read(block, func(row data.Row, mine bool) {
+			if mine && s.classify != nil {
+				s.classes = append(s.classes, s.class())
+			}
 			if mine && w.add(row) {
 				flush()
 			}

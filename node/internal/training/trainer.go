@@ -23,6 +23,7 @@ import (
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/job/review"
 	"choir.example/internal/platform/memory"
 	"choir.example/node/internal/budget"
 	"choir.example/node/internal/examples"
@@ -192,9 +193,26 @@ func (w *Trainer) computeOnce(
 	if err := w.countWeighed(t, s); err != nil {
 		return nil, err
 	}
+	if err := w.narrow(t, s); err != nil {
+		return nil, err
+	}
 	u, err := s.spec.guard.compute(ctx, w, t, s)
 	if erased := rows.Err(); erased != nil {
 		return nil, erased
 	}
 	return u, err
+}
+
+// narrow applies a task's windows. They hold the job's minimum_examples, which the table has. In a
+// private job, one row must not decide which others are read.
+func (w *Trainer) narrow(t *choirv1.Task, s *ParsedJob) error {
+	train, judge := review.WindowOf(t.TrainWindow), review.WindowOf(t.JudgeWindow)
+	if err := cmp.Or(train.Check(), judge.Check()); err != nil {
+		return fmt.Errorf("job %s: %w", t.Job.Name, err)
+	}
+	if !s.spec.IsPrivate() {
+		w.rows.Within(w.boundWindows(t, s, train, judge))
+		w.rows.AtLeast(store.Train, int(min(t.Job.MinimumExamples, fedavg.MaxWeight)))
+	}
+	return nil
 }

@@ -2,9 +2,11 @@ package training
 
 import (
 	"fmt"
+	"math"
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/review"
 	"choir.example/internal/job/weight"
 	"choir.example/model/data"
 	"choir.example/node/internal/masking"
@@ -33,9 +35,11 @@ func (w *Trainer) Weigh(
 	return round.Weigh(u, public, w.Policy.MaxShare > 0 && s.Schema != nil), nil
 }
 
-// countWeighed counts the training rows of a masked task. weight_cap alone limits neither tallies
-// nor evaluations. So if the owner bounds the node's share, a tally reads no more rows than the
-// cap, and an evaluation the same part of the validation rows.
+// countWeighed counts the training rows of a masked task. It counts those outside its windows, too:
+// coordinators choose windows freely, so weights that followed them would count single rows.
+//
+// weight_cap alone limits neither tallies nor evaluations. So if the owner bounds the node's share,
+// a tally reads no more rows than the cap, and an evaluation the same part of the validation rows.
 func (w *Trainer) countWeighed(t *choirv1.Task, s *ParsedJob) error {
 	if !s.Masks().On || s.spec.IsPrivate() {
 		return nil
@@ -51,6 +55,28 @@ func (w *Trainer) countWeighed(t *choirv1.Task, s *ParsedJob) error {
 		w.rows.Limit(store.Train, int(t.Job.WeightCap))
 	}
 	return err
+}
+
+// boundWindows keeps an owner's bound on the node's share. Weights say how many rows the peers have
+// at least in a window: its share of theirs. So the node sums up no more than that share of its own
+// weight, however many rows it got since the window's time. A gradient counts by its weight alone.
+func (w *Trainer) boundWindows(
+	t *choirv1.Task, s *ParsedJob, train, judge review.Window,
+) (_, _ review.Window) {
+	if w.weighed == 0 || w.Policy.MaxShare == 0 {
+		return train, judge
+	}
+	bound := func(window review.Window) review.Window {
+		if window.All() {
+			return window
+		}
+		share := int64(window.Newest) * min(t.Job.WeightCap, w.weighed) / w.weighed
+		return review.Window{At: math.MaxInt64, Newest: uint32(max(share, 1))}
+	}
+	if t.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || s.Counts(t.Key.Round) {
+		train = bound(train)
+	}
+	return train, bound(judge)
 }
 
 // toldRows returns the number of training rows by which a node meets a job's minimum_examples.

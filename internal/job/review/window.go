@@ -1,0 +1,18 @@
+package review
+
+import "fmt"
+
+// Whole is the share of all rows, in millionths.
+const Whole = 1_000_000
+
+// All reports whether the window has all rows, also those that come later and are older.
+func (w Window) All() bool { return w.Newest == 0 || w.Newest >= Whole }
+
+// Check refuses a window that no leader makes.
+func (w Window) Check() error {
+	if w != (Window{}) && (w.At < 0 || w.Newest < 1 || w.Newest > Whole) {
+		return fmt.Errorf("a window of %d millionths of the rows at %d ms, want 1 to %d at a time "+
+			"since 1970", w.Newest, w.At, Whole)
+	}
+	return nil
+}

@@ -1,0 +1,259 @@
+package examples
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"choir.example/model/data"
+	"choir.example/node/store"
+)
+
+// stamp is a row's place in the order of time. No two rows have the same, and other rows that come
+// or change leave it as it is.
+type stamp struct {
+	time    int64  // its own if that is plausible, else arrived; in seconds since 1970
+	arrived int64  // when the node first had the row
+	place   uint64 // of its block, and in that
+}
+
+// The stamps of all rows lie between these.
+var (
+	earliest = stamp{time: math.MinInt64}
+	latest   = stamp{time: math.MaxInt64}
+)
+
+func (a stamp) compare(b stamp) int {
+	if a.time != b.time {
+		return cmp.Compare(a.time, b.time)
+	}
+	return cmp.Or(cmp.Compare(a.arrived, b.arrived), cmp.Compare(a.place, b.place))
+}
+
+func (a stamp) before(b stamp) bool { return a.compare(b) < 0 }
+
+// next returns the first stamp after a.
+func (a stamp) next() stamp { return stamp{a.time, a.arrived, a.place + 1} }
+
+func newestFirst(a, b stamp) int { return b.compare(a) }
+
+// span has the bounds of the stamps in a block.
+type span struct {
+	oldest, newest stamp
+	first, last    int64 // arrivals
+}
+
+// order is what a node knows about the order of a table's rows in time. It has nothing for single
+// rows, and a change of the table costs only a read of the changed blocks.
+type order struct {
+	column   string // with the times; empty if there is none
+	place    int    // of that column in a row
+	revision uint64
+	blocks   []store.BlockVersion
+	spans    map[store.BlockVersion]span // of the blocks that were needed
+	starts   map[windowKey]start
+	chosen   map[choice]*selection // in these blocks
+}
+
+// follow drops what does not hold for a snapshot.
+func (o *order) follow(sn *store.Snapshot) {
+	column, place, schema := "", 0, sn.Schema()
+	for i := range schema.Columns {
+		if c := &schema.Columns[i]; c.Kind == data.Time && column == "" {
+			column = c.Name
+			place, _ = schema.Place(column)
+		}
+	}
+	blocks := make([]store.BlockVersion, sn.Blocks())
+	for i := range blocks {
+		blocks[i] = sn.Version(i)
+	}
+	switch {
+	case o.spans == nil || o.column != column:
+		*o = order{starts: map[windowKey]start{}}
+	case o.revision == sn.Revision() && slices.Equal(o.blocks, blocks):
+		return
+	}
+	spans := map[store.BlockVersion]span{}
+	for _, b := range blocks {
+		if s, known := o.spans[b]; known {
+			spans[b] = s
+		}
+	}
+	for key, s := range o.starts {
+		if !s.settled {
+			delete(o.starts, key)
+		}
+	}
+	*o = order{column, place, sn.Revision(), blocks, spans, o.starts, map[choice]*selection{}}
+}
+
+const (
+	day = 24 * 60 * 60
+	// clockSet is 1 January 2002. An earlier arrival comes from a clock that was never set.
+	clockSet = 1_009_843_200
+)
+
+// stampOf returns the stamp of row i of a block. A time near 1970 is a counter or a placeholder,
+// and one that follows the arrival by more than any zone is wrong. Unlike expiry, the order trusts
+// other old times: those of an archive must not count as today's.
+func (o *order) stampOf(block int, rows *store.Batch, i int) stamp {
+	m := &rows.Meta[i]
+	s := stamp{arrived: m.Arrived, place: o.blocks[block].Place<<16 | uint64(i)}
+	if m.FirstSeen > day { // else a restore has lost it
+		s.arrived = min(m.FirstSeen, m.Arrived)
+	}
+	if s.time = s.arrived; o.column == "" {
+		return s
+	}
+	t := data.TimeOf(rows.Row(i)[o.place])
+	own := t.Unix()
+	if !t.IsZero() && max(own, -own) > 366*day && (own <= m.Arrived+day || m.Arrived < clockSet) {
+		s.time = own
+	}
+	return s
+}
+
+// spanOf returns the span of a block that has rows.
+func (r *Reader) spanOf(block int) (span, error) {
+	version := r.order.blocks[block]
+	s, known := r.order.spans[version]
+	if known {
+		return s, nil
+	}
+	if err := r.snapshot.Read(block, &r.batch); err != nil {
+		return s, &ReadError{err}
+	}
+	s = span{latest, earliest, math.MaxInt64, math.MinInt64}
+	for i := range r.batch.Len() {
+		at := r.order.stampOf(block, &r.batch, i)
+		if at.before(s.oldest) {
+			s.oldest = at
+		}
+		if s.newest.before(at) {
+			s.newest = at
+		}
+		s.first, s.last = min(s.first, at.arrived), max(s.last, at.arrived)
+	}
+	r.order.spans[version] = s
+	return s, nil
+}
+
+// sampleStamps is the most stamps that are in memory at once.
+const sampleStamps = 1 << 15
+
+// sample has evenly spaced stamps of the rows within some bounds.
+type sample struct {
+	stamps []stamp // newest first
+	inside int     // rows within the bounds; as many as stamps if the sample is complete
+	newer  int     // rows after the bounds
+}
+
+// sample reads the blocks that may have rows from one stamp up to another, without that one.
+func (s *rows) sample(from, to stamp) (m sample, err error) {
+	stride := 1
+	take := func(_ data.Row, mine bool) {
+		switch {
+		case !mine || s.at.before(from):
+		case !s.at.before(to):
+			m.newer++
+		default:
+			if len(m.stamps) == sampleStamps && m.inside%stride == 0 {
+				for i := range sampleStamps / 2 {
+					m.stamps[i] = m.stamps[2*i]
+				}
+				m.stamps, stride = m.stamps[:sampleStamps/2], 2*stride
+			}
+			if m.inside%stride == 0 {
+				m.stamps = append(m.stamps, s.at)
+			}
+			m.inside++
+		}
+	}
+	s.stamped = true
+	for block, n := range s.counts {
+		if n == 0 {
+			continue
+		}
+		switch span, err := s.spanOf(block); {
+		case err != nil:
+			return m, err
+		case !span.oldest.before(to):
+			m.newer += int(n)
+		case !span.newest.before(from):
+			if err := s.read(block, take); err != nil {
+				return m, err
+			}
+		}
+	}
+	slices.SortFunc(m.stamps, newestFirst)
+	return m, nil
+}
+
+// index returns where the nth newest of the rows within the bounds is in the sample, roughly.
+func (m sample) index(n int) int {
+	return int(int64(n-1) * int64(len(m.stamps)) / int64(m.inside))
+}
+
+// nth returns the stamp of the nth newest row, counted from 1. Each pass narrows the bounds around
+// it some 40 times (Floyd and Rivest 1975, "Expected time bounds for selection").
+func (s *rows) nth(n int) (stamp, error) {
+	outerFrom, outerTo, err := s.bounds(n)
+	for from, to := outerFrom, outerTo; err == nil; {
+		var m sample
+		switch m, err = s.sample(from, to); {
+		case err != nil:
+		case n <= m.newer && to != outerTo:
+			from, to, outerFrom = to, outerTo, to
+		case n > m.newer+m.inside && from != outerFrom:
+			from, to, outerTo = outerFrom, from, from
+		case n <= m.newer || n > m.newer+m.inside:
+			err = errMiscounted(s.n)
+		case len(m.stamps) == m.inside:
+			return m.stamps[n-m.newer-1], nil
+		default:
+			const margin = 360 // four standard deviations of a rank in a full sample
+			outerFrom, outerTo = from, to
+			i := m.index(n - m.newer)
+			if i+margin < len(m.stamps) {
+				from = m.stamps[i+margin]
+			}
+			if i >= margin {
+				to = m.stamps[i-margin]
+			}
+		}
+	}
+	return stamp{}, err
+}
+
+// bounds returns what the spans say about the nth newest row. In a table that is nearly in the
+// order of time, that leaves a few blocks to read.
+func (s *rows) bounds(n int) (from, to stamp, _ error) {
+	type end struct {
+		stamp
+		rows int
+	}
+	var oldest, newest []end
+	for block, rows := range s.counts {
+		if rows == 0 {
+			continue
+		}
+		span, err := s.spanOf(block)
+		if err != nil {
+			return from, to, err
+		}
+		oldest = append(oldest, end{span.oldest, int(rows)})
+		newest = append(newest, end{span.newest, int(rows)})
+	}
+	reach := func(ends []end) stamp {
+		slices.SortFunc(ends, func(a, b end) int { return newestFirst(a.stamp, b.stamp) })
+		left := n
+		for _, e := range ends {
+			if left -= e.rows; left <= 0 {
+				return e.stamp
+			}
+		}
+		return earliest
+	}
+	return reach(oldest), reach(newest).next(), nil
+}

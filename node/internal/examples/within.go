@@ -1,0 +1,202 @@
+package examples
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/internal/job/review"
+	"choir.example/model/data"
+	"choir.example/node/store"
+)
+
+// Within makes the reader use only the training rows of one window, and the validation rows of
+// another. Histories still come from all rows. Private ignores it.
+//
+// A window begins at one point in the order of time, for both parts. So rows that come later but
+// are older, such as a backfill, stay outside. A window with too few rows of a part begins earlier
+// for that part: see AtLeast.
+func (r *Reader) Within(train, judge review.Window) { r.train, r.judge = train, judge }
+
+// AtLeast makes windows hold so many rows of a part, if the table has them. The default is 1.
+func (r *Reader) AtLeast(part store.Part, rows int) {
+	if r.least == nil {
+		r.least = map[store.Part]int{}
+	}
+	r.least[part] = rows
+}
+
+// windowKey is a window in terms of the store.
+type windowKey struct {
+	at     int64 // seconds
+	newest uint32
+}
+
+// start is where a window begins.
+type start struct {
+	stamp
+	settled bool // rows have arrived after the window's time, so further ones do not move it
+}
+
+// keptStarts is the number of windows whose starts a table remembers. A run needs two.
+const keptStarts = 32
+
+// startOf returns the stamp with which a window begins. It counts the table's rows, whichever of
+// them a job's schema leaves out.
+func (r *Reader) startOf(w review.Window) (stamp, error) {
+	if w.All() {
+		return earliest, nil
+	}
+	key := windowKey{w.At / 1000, w.Newest}
+	if s, known := r.order.starts[key]; known {
+		return s.stamp, nil
+	}
+	first, last := int64(math.MaxInt64), int64(math.MinInt64)
+	for block := range r.order.blocks {
+		if r.countIn(block, both) == 0 {
+			continue
+		}
+		span, err := r.spanOf(block)
+		if err != nil {
+			return earliest, err
+		}
+		first, last = min(first, span.first), max(last, span.last)
+	}
+	until := max(key.at, first) // a node without rows at that time takes its first import
+	had, err := r.count(filter{part: both, from: earliest, until: until, raw: true})
+	if err != nil || had.n == 0 {
+		return earliest, err
+	}
+	s := start{settled: last > until}
+	if s.stamp, err = had.nth(shareOf(had.n, w.Newest)); err != nil {
+		return earliest, err
+	}
+	if len(r.order.starts) >= keptStarts {
+		clear(r.order.starts)
+	}
+	r.order.starts[key] = s
+	return s.stamp, nil
+}
+
+// shareOf returns so many millionths of some rows, rounded up.
+func shareOf(rows int, millionths uint32) int {
+	return int((int64(rows)*int64(millionths) + review.Whole - 1) / review.Whole)
+}
+
+// bandStarts returns the stamps with which the bands of age begin. They are exact in a table of up
+// to sampleStamps rows, and otherwise come from one sample.
+func (r *Reader) bandStarts() ([]stamp, error) {
+	if r.bands != nil {
+		return r.bands, nil
+	}
+	all, err := r.count(filter{part: both, from: earliest, until: always, raw: true})
+	if err != nil {
+		return nil, err
+	}
+	m, err := all.sample(earliest, latest)
+	if err != nil {
+		return nil, err
+	}
+	r.bands = slices.Repeat([]stamp{earliest}, review.Bands)
+	for band := 0; band < review.Bands-1 && m.inside > 0; band++ {
+		r.bands[band] = m.stamps[m.index(shareOf(m.inside, review.BandEnd(band)))]
+	}
+	return r.bands, nil
+}
+
+func bandOf(starts []stamp, at stamp) int {
+	band, _ := slices.BinarySearchFunc(starts, at, newestFirst)
+	return band
+}
+
+// Ages counts the training and validation rows in each band of age, and in the window of training.
+func (r *Reader) Ages() (bands [review.Bands]int64, window int64, err error) {
+	starts, err := r.bandStarts()
+	if err != nil {
+		return bands, 0, err
+	}
+	all, err := r.rowsOf(both, review.Window{}, allRows)
+	if err != nil {
+		return bands, 0, err
+	}
+	all.stamped = true
+	for block, n := range all.counts {
+		if n == 0 {
+			continue
+		}
+		span, err := r.spanOf(block)
+		if band := bandOf(starts, span.oldest); err == nil && band == bandOf(starts, span.newest) {
+			bands[band] += int64(n)
+		} else if err == nil {
+			err = all.read(block, func(_ data.Row, mine bool) {
+				if mine {
+					bands[bandOf(starts, all.at)]++
+				}
+			})
+		}
+		if err != nil {
+			return bands, 0, err
+		}
+	}
+	within, err := r.rowsOf(both, r.train, allRows)
+	if err != nil {
+		return bands, 0, err
+	}
+	return bands, int64(within.n), nil
+}
+
+// ByAge calls do with the validation rows of all ages, up to the round's limit, and with the items
+// that each row's owner had already. Each call has some rows of one band. The rows that are judged
+// are those of Evaluate. They are valid during the call.
+func (r *Reader) ByAge(do func(band int, judged bool, rows []data.Row, has [][]int32) error) error {
+	starts, err := r.bandStarts()
+	if err != nil {
+		return err
+	}
+	judged, err := r.used(store.Validation)
+	if err != nil {
+		return err
+	}
+	s, err := r.rowsOf(store.Validation, review.Window{}, r.most(store.Validation))
+	if err != nil {
+		return err
+	}
+	s.stamped, s.classify = true, func(at stamp) class {
+		if at.before(judged.from) {
+			return class(2*bandOf(starts, at) + 1)
+		}
+		return class(2 * bandOf(starts, at))
+	}
+	r.reserve(0, r.passing())
+	var some []data.Row
+	var theirs [][]int32
+	return s.each(true, func(rows []data.Row, has [][]int32) error {
+		for c := range class(2 * review.Bands) {
+			some, theirs = some[:0], theirs[:0]
+			for i, row := range rows {
+				if s.classes[i] != c {
+					continue
+				}
+				if some = append(some, row); has != nil {
+					theirs = append(theirs, has[i])
+				}
+			}
+			if len(some) == 0 {
+				continue
+			}
+			if err := do(int(c/2), c%2 == 0, some, theirs); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// Judged calls do with the training and validation rows of the judging window, some at a time and
+// without histories. They are valid during the call.
+func (r *Reader) Judged(do func(rows []data.Row) error) error {
+	s, err := r.rowsOf(both, r.judge, allRows)
+	if err != nil {
+		return err
+	}
+	return s.inOrder(r.fit(min(r.room/8, inOrderBytes)), do)
+}
