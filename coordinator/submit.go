@@ -79,6 +79,7 @@ func (c *Coordinator) submit(
 			return nil, status.Errorf(codes.InvalidArgument, "submit job: %v", err)
 		}
 	}
+	cmd.Renews = c.replica.State().Speaks() >= protocol.V4 && renewsByDefault(req.Spec)
 	if err := c.fitIntoLog(ctx, cmd); err != nil {
 		return nil, err
 	}
@@ -99,6 +100,12 @@ func (c *Coordinator) submit(
 			"memory", memory.Size(needs))
 	}
 	return &choirv1.SubmitJobReply{Name: req.Spec.Name}, nil
+}
+
+// renewsByDefault reports whether the terms of a new job say that it renews its statistics. Only
+// those of a masked job need to, and a private job renews none by itself.
+func renewsByDefault(spec *choirv1.JobSpec) bool {
+	return spec.EveryMs > 0 && len(spec.Schema) > 0 && jobspec.Declare(spec).NeedsSets()
 }
 
 // submitted reports whether the state holds a job with exactly this specification.

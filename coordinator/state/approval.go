@@ -48,7 +48,7 @@ func scopeOf(c *choirv1.SubmitJob, d jobspec.Declared) audit.Scope {
 	}
 	s := audit.Scope{Model: spec.Model, Table: reads.Table, Columns: reads.Columns,
 		MoreColumns: reads.MoreColumns, Label: reads.Label, Goal: spec.Goal,
-		EveryMS: spec.EveryMs, EveryRounds: spec.EveryRounds}
+		EveryMS: spec.EveryMs, EveryRounds: spec.EveryRounds, Renews: c.Renews}
 	if d.Family.Has(capability.Trainer) {
 		s.Trainer = cmp.Or(d.Settings, "{}")
 	}
@@ -57,6 +57,9 @@ func scopeOf(c *choirv1.SubmitJob, d jobspec.Declared) audit.Scope {
 	}
 	return s
 }
+
+// MayRenew reports whether the job's terms let it gather its statistics again.
+func (j *Job) MayRenew() bool { return j.Renews || !j.Declared().Guarded() }
 
 // termKinds are the records that make up terms and approvals.
 var termKinds = []audit.Kind{audit.KindJobSubmitted, audit.KindJobTerms, audit.KindStartModel,

@@ -69,6 +69,7 @@ type Job struct {
 	Approved string       `json:",omitempty"` // officer whose approval holds
 	Halted   string       `json:",omitempty"` // who halted it and why, until an officer approves it
 	Limits   audit.Limits `json:",omitzero"`  // of the last approval
+	Renews   bool         `json:",omitempty"` // as in the scope of its terms
 
 	Shadow Shadow `json:",omitzero"` // of Model
 

@@ -36,7 +36,7 @@ func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
 		return fmt.Errorf("%w: job %s has masks and no terms", ErrFormat, j.Name)
 	}
 	if c.Prices != nil { // older logs have no terms
-		j.Terms = terms.Digest()
+		j.Terms, j.Renews = terms.Digest(), terms.Scope.Renews
 		t.record(terms)
 	}
 	return nil

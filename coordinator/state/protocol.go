@@ -234,6 +234,9 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 	"choir.v1.AbandonRound.time_ms": protocol.V4,
 	"choir.v1.EndJob.time_ms":       protocol.V4,
 	"choir.v1.SubmitJob.update":     protocol.V4,
+	"choir.v1.SubmitJob.renews":     protocol.V4,
+	"choir.v1.SubmitJob.reshapes":   protocol.V4,
+	"choir.v1.SubmitJob.terms":      protocol.V4,
 }
 
 // Needs returns the oldest protocol version that has all fields of a command. An older program

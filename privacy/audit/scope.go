@@ -21,6 +21,8 @@ type Scope struct {
 	EveryMS, EveryRounds uint64
 	// if trainers do the job: the JSON object of its settings for them, which may have no keys
 	Trainer string
+	// whether a masked or private job may gather its statistics again; other jobs always may
+	Renews bool
 }
 
 // Condition holds for nodes whose label has one of the values.
@@ -48,11 +50,17 @@ func (s *Scope) visit(v visitor) {
 	if s.IsZero() {
 		v.fail("an empty scope")
 	}
-	if v.more(s.Trainer != "") {
-		v.str(&s.Trainer)
-		if s.Trainer == "" {
-			v.fail("empty settings")
+	if !v.more(s.Trainer != "" || s.Renews) {
+		return
+	}
+	v.str(&s.Trainer)
+	if v.more(s.Renews) {
+		v.bool(&s.Renews)
+		if !s.Renews {
+			v.fail("no renewal at the end")
 		}
+	} else if s.Trainer == "" {
+		v.fail("empty settings")
 	}
 }
 

@@ -21,7 +21,8 @@ const Unprotected = mechanism.None
 const UncoveredStart = mechanism.UncoveredStart
 
 // JobTerms says why a job runs, what it protects and what that costs. It is what an officer
-// approves, and it never changes. Jobs from before protocol 2 have none, and no protection.
+// approves, and only a JobUpdated replaces it. Jobs from before protocol 2 have none, and no
+// protection.
 type JobTerms struct {
 	Job           string
 	Spec          [32]byte // as submitted
@@ -108,6 +109,12 @@ func (r *JobTerms) Masking() (m Masks, masked bool) {
 		return m, false
 	}
 	return r.Masks, r.Masks != Masks{}
+}
+
+// MayRenew reports whether the job may gather its statistics again. r may be nil.
+func (r *JobTerms) MayRenew() bool {
+	_, masked := r.Masking()
+	return !masked && !r.Protects() || r.Scope.Renews
 }
 
 // Protects reports whether the job is private. r may be nil.

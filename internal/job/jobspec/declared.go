@@ -102,6 +102,9 @@ func (d Declared) onlyFigures(kind choirv1.RoundKind, round uint64) bool {
 		!d.Family.Has(capability.Gradients) || d.Family.Recounts && family.Recounts(round, d.period)
 }
 
+// Guarded reports whether the job is masked or private.
+func (d Declared) Guarded() bool { return d.Masks.On || d.Privacy.Protects() }
+
 // NeedsSets reports whether the job's figures may only be summed over fixed sets of nodes. A
 // private job has no evaluations, and pays for each of its statistics.
 func (d Declared) NeedsSets() bool { return d.Masks.On && !d.Privacy.Protects() }

@@ -8008,14 +8008,17 @@ func (x *ListReleasesReply) GetNextPageToken() string {
 // SubmitJobRequest sends a job with its files. The coordinator stores the files and puts their blob
 // ids into the specification.
 type SubmitJobRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Spec          *JobSpec               `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
-	Validation    []byte                 `protobuf:"bytes,2,opt,name=validation,proto3" json:"validation,omitempty"`
-	Public        []byte                 `protobuf:"bytes,3,opt,name=public,proto3" json:"public,omitempty"`
-	FitDuration   bool                   `protobuf:"varint,4,opt,name=fit_duration,json=fitDuration,proto3" json:"fit_duration,omitempty"` // the user named no duration: the coordinator sets spec.longest_ms
-	Update        bool                   `protobuf:"varint,80,opt,name=update,proto3" json:"update,omitempty"`                             // spec replaces that of the recurring job of its name, from its next run
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Spec        *JobSpec               `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
+	Validation  []byte                 `protobuf:"bytes,2,opt,name=validation,proto3" json:"validation,omitempty"`
+	Public      []byte                 `protobuf:"bytes,3,opt,name=public,proto3" json:"public,omitempty"`
+	FitDuration bool                   `protobuf:"varint,4,opt,name=fit_duration,json=fitDuration,proto3" json:"fit_duration,omitempty"` // the user named no duration: the coordinator sets spec.longest_ms
+	// in place of spec: the settings of the recurring job of its name, from its next run. An older
+	// coordinator finds no spec, so it cannot take this for a new job.
+	Update          *JobSpec `protobuf:"bytes,80,opt,name=update,proto3" json:"update,omitempty"`
+	RenewStatistics bool     `protobuf:"varint,81,opt,name=renew_statistics,json=renewStatistics,proto3" json:"renew_statistics,omitempty"` // update: the job's terms are to allow that, if it is masked
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SubmitJobRequest) Reset() {
@@ -8076,9 +8079,16 @@ func (x *SubmitJobRequest) GetFitDuration() bool {
 	return false
 }
 
-func (x *SubmitJobRequest) GetUpdate() bool {
+func (x *SubmitJobRequest) GetUpdate() *JobSpec {
 	if x != nil {
 		return x.Update
+	}
+	return nil
+}
+
+func (x *SubmitJobRequest) GetRenewStatistics() bool {
+	if x != nil {
+		return x.RenewStatistics
 	}
 	return false
 }
@@ -8086,6 +8096,7 @@ func (x *SubmitJobRequest) GetUpdate() bool {
 type SubmitJobReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Update        *JobUpdate             `protobuf:"bytes,80,opt,name=update,proto3" json:"update,omitempty"` // only in the reply to one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8127,6 +8138,150 @@ func (x *SubmitJobReply) GetName() string {
 	return ""
 }
 
+func (x *SubmitJobReply) GetUpdate() *JobUpdate {
+	if x != nil {
+		return x.Update
+	}
+	return nil
+}
+
+// JobUpdate says what an update of a recurring job changes, and when.
+type JobUpdate struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Changes       []*JobChange           `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`                    // against the job's present settings; none: no update is pending
+	Anew          bool                   `protobuf:"varint,2,opt,name=anew,proto3" json:"anew,omitempty"`                         // its first run gathers statistics and trains a new model
+	Replaces      bool                   `protobuf:"varint,3,opt,name=replaces,proto3" json:"replaces,omitempty"`                 // that model cannot be compared with the served one
+	Waits         string                 `protobuf:"bytes,4,opt,name=waits,proto3" json:"waits,omitempty"`                        // what it waits for besides the next run, with the cure
+	BeginsMs      int64                  `protobuf:"varint,5,opt,name=begins_ms,json=beginsMs,proto3" json:"begins_ms,omitempty"` // Unix time of that run; 0: not known yet
+	Repeated      bool                   `protobuf:"varint,6,opt,name=repeated,proto3" json:"repeated,omitempty"`                 // in a reply: the request has changed nothing
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobUpdate) Reset() {
+	*x = JobUpdate{}
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobUpdate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobUpdate) ProtoMessage() {}
+
+func (x *JobUpdate) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobUpdate.ProtoReflect.Descriptor instead.
+func (*JobUpdate) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+}
+
+func (x *JobUpdate) GetChanges() []*JobChange {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *JobUpdate) GetAnew() bool {
+	if x != nil {
+		return x.Anew
+	}
+	return false
+}
+
+func (x *JobUpdate) GetReplaces() bool {
+	if x != nil {
+		return x.Replaces
+	}
+	return false
+}
+
+func (x *JobUpdate) GetWaits() string {
+	if x != nil {
+		return x.Waits
+	}
+	return ""
+}
+
+func (x *JobUpdate) GetBeginsMs() int64 {
+	if x != nil {
+		return x.BeginsMs
+	}
+	return 0
+}
+
+func (x *JobUpdate) GetRepeated() bool {
+	if x != nil {
+		return x.Repeated
+	}
+	return false
+}
+
+type JobChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"` // of a job's file, such as local.epochs
+	How           string                 `protobuf:"bytes,2,opt,name=how,proto3" json:"how,omitempty"` // for people
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobChange) Reset() {
+	*x = JobChange{}
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobChange) ProtoMessage() {}
+
+func (x *JobChange) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobChange.ProtoReflect.Descriptor instead.
+func (*JobChange) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+}
+
+func (x *JobChange) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *JobChange) GetHow() string {
+	if x != nil {
+		return x.How
+	}
+	return ""
+}
+
 type GetJobRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -8140,7 +8295,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8152,7 +8307,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8165,7 +8320,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -8236,13 +8391,15 @@ type JobStatus struct {
 	NextRunMs     int64      `protobuf:"varint,83,opt,name=next_run_ms,json=nextRunMs,proto3" json:"next_run_ms,omitempty"`           // when a resting job trains again, in Unix time
 	FailedRuns    uint32     `protobuf:"varint,84,opt,name=failed_runs,json=failedRuns,proto3" json:"failed_runs,omitempty"`          // in a row
 	UpdatePending bool       `protobuf:"varint,85,opt,name=update_pending,json=updatePending,proto3" json:"update_pending,omitempty"` // an update takes effect with its next run
+	Spec          *JobSpec   `protobuf:"bytes,90,opt,name=spec,proto3" json:"spec,omitempty"`                                         // only GetJob sets it and the next, for a recurring job
+	Update        *JobUpdate `protobuf:"bytes,91,opt,name=update,proto3" json:"update,omitempty"`                                     // the pending one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8254,7 +8411,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8267,7 +8424,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *JobStatus) GetName() string {
@@ -8494,6 +8651,20 @@ func (x *JobStatus) GetUpdatePending() bool {
 	return false
 }
 
+func (x *JobStatus) GetSpec() *JobSpec {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+func (x *JobStatus) GetUpdate() *JobUpdate {
+	if x != nil {
+		return x.Update
+	}
+	return nil
+}
+
 type SlowNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -8506,7 +8677,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8518,7 +8689,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8531,7 +8702,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -8590,7 +8761,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8602,7 +8773,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8615,7 +8786,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -8751,7 +8922,7 @@ type MaskingStatus struct {
 
 func (x *MaskingStatus) Reset() {
 	*x = MaskingStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8763,7 +8934,7 @@ func (x *MaskingStatus) String() string {
 func (*MaskingStatus) ProtoMessage() {}
 
 func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8776,7 +8947,7 @@ func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingStatus.ProtoReflect.Descriptor instead.
 func (*MaskingStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *MaskingStatus) GetStep() Step {
@@ -8831,7 +9002,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8843,7 +9014,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8856,7 +9027,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *GroupStatus) GetThreshold() uint32 {
@@ -8932,7 +9103,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8944,7 +9115,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8957,7 +9128,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -8999,7 +9170,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9011,7 +9182,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9024,7 +9195,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -9144,7 +9315,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9156,7 +9327,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9169,7 +9340,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -9250,7 +9421,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9262,7 +9433,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9275,7 +9446,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 type PolicyRequest struct {
@@ -9286,7 +9457,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9298,7 +9469,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9311,7 +9482,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 type Policy struct {
@@ -9329,7 +9500,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9341,7 +9512,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9354,7 +9525,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -9415,7 +9586,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9427,7 +9598,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9440,7 +9611,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -9458,7 +9629,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9470,7 +9641,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9483,7 +9654,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 type ProposeRequest struct {
@@ -9495,7 +9666,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9507,7 +9678,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9520,7 +9691,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -9542,7 +9713,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9554,7 +9725,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9567,7 +9738,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -9613,7 +9784,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9625,7 +9796,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9638,7 +9809,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -9706,7 +9877,7 @@ type MaskingReport struct {
 
 func (x *MaskingReport) Reset() {
 	*x = MaskingReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9718,7 +9889,7 @@ func (x *MaskingReport) String() string {
 func (*MaskingReport) ProtoMessage() {}
 
 func (x *MaskingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9731,7 +9902,7 @@ func (x *MaskingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingReport.ProtoReflect.Descriptor instead.
 func (*MaskingReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *MaskingReport) GetTerm() uint64 {
@@ -9809,7 +9980,7 @@ type PresenceReply struct {
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9821,7 +9992,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9834,7 +10005,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -9960,7 +10131,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9972,7 +10143,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9985,7 +10156,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -10031,7 +10202,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10043,7 +10214,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10056,7 +10227,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *Sighting) GetNode() string {
@@ -10160,7 +10331,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10172,7 +10343,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10185,7 +10356,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -10212,7 +10383,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10224,7 +10395,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10237,7 +10408,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -10264,7 +10435,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10276,7 +10447,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10289,7 +10460,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -10314,7 +10485,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10326,7 +10497,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10339,7 +10510,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 type CommittedReply struct {
@@ -10351,7 +10522,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10363,7 +10534,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10376,7 +10547,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -10440,7 +10611,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10452,7 +10623,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10465,7 +10636,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -11110,7 +11281,7 @@ type Weights struct {
 
 func (x *Weights) Reset() {
 	*x = Weights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11122,7 +11293,7 @@ func (x *Weights) String() string {
 func (*Weights) ProtoMessage() {}
 
 func (x *Weights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11135,7 +11306,7 @@ func (x *Weights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Weights.ProtoReflect.Descriptor instead.
 func (*Weights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *Weights) GetFiles() []*FileWeights {
@@ -11155,7 +11326,7 @@ type FileWeights struct {
 
 func (x *FileWeights) Reset() {
 	*x = FileWeights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11167,7 +11338,7 @@ func (x *FileWeights) String() string {
 func (*FileWeights) ProtoMessage() {}
 
 func (x *FileWeights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11180,7 +11351,7 @@ func (x *FileWeights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileWeights.ProtoReflect.Descriptor instead.
 func (*FileWeights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *FileWeights) GetBlob() []byte {
@@ -11211,7 +11382,7 @@ type Act struct {
 
 func (x *Act) Reset() {
 	*x = Act{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11223,7 +11394,7 @@ func (x *Act) String() string {
 func (*Act) ProtoMessage() {}
 
 func (x *Act) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11236,7 +11407,7 @@ func (x *Act) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Act.ProtoReflect.Descriptor instead.
 func (*Act) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *Act) GetName() string {
@@ -11284,7 +11455,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11296,7 +11467,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11309,7 +11480,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -11332,7 +11503,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11344,7 +11515,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11357,7 +11528,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -11406,7 +11577,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11418,7 +11589,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11431,7 +11602,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -11464,7 +11635,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11476,7 +11647,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11489,7 +11660,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -11513,7 +11684,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11525,7 +11696,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11538,7 +11709,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *CreateToken) GetId() string {
@@ -11596,7 +11767,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11608,7 +11779,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11621,7 +11792,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -11663,18 +11834,21 @@ type SubmitJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Spec          *JobSpec               `protobuf:"bytes,1,opt,name=spec,proto3" json:"spec,omitempty"`
 	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
-	By            string                 `protobuf:"bytes,20,opt,name=by,proto3" json:"by,omitempty"`             // name of the operator; required if the specification names a first model
-	Prices        *Prices                `protobuf:"bytes,21,opt,name=prices,proto3" json:"prices,omitempty"`     // empty without protection; absent in older logs
-	Baseline      *Baseline              `protobuf:"bytes,22,opt,name=baseline,proto3" json:"baseline,omitempty"` // of a job with every_ms, if its model has a release
-	Reads         *Reads                 `protobuf:"bytes,50,opt,name=reads,proto3" json:"reads,omitempty"`       // absent before protocol 3
-	Update        bool                   `protobuf:"varint,80,opt,name=update,proto3" json:"update,omitempty"`    // as in SubmitJobRequest
+	By            string                 `protobuf:"bytes,20,opt,name=by,proto3" json:"by,omitempty"`              // name of the operator; required if the specification names a first model
+	Prices        *Prices                `protobuf:"bytes,21,opt,name=prices,proto3" json:"prices,omitempty"`      // empty without protection; absent in older logs
+	Baseline      *Baseline              `protobuf:"bytes,22,opt,name=baseline,proto3" json:"baseline,omitempty"`  // of a job with every_ms, if its model has a release
+	Reads         *Reads                 `protobuf:"bytes,50,opt,name=reads,proto3" json:"reads,omitempty"`        // absent before protocol 3
+	Update        bool                   `protobuf:"varint,80,opt,name=update,proto3" json:"update,omitempty"`     // spec replaces that of the recurring job of its name, from its next run
+	Renews        bool                   `protobuf:"varint,81,opt,name=renews,proto3" json:"renews,omitempty"`     // the terms of a masked or private job let it gather statistics again
+	Reshapes      bool                   `protobuf:"varint,82,opt,name=reshapes,proto3" json:"reshapes,omitempty"` // update: the job's models so far do not fit spec
+	Terms         []byte                 `protobuf:"bytes,83,opt,name=terms,proto3" json:"terms,omitempty"`        // update: digest of the job's terms when that was found out
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11686,7 +11860,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11699,7 +11873,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -11751,6 +11925,27 @@ func (x *SubmitJob) GetUpdate() bool {
 	return false
 }
 
+func (x *SubmitJob) GetRenews() bool {
+	if x != nil {
+		return x.Renews
+	}
+	return false
+}
+
+func (x *SubmitJob) GetReshapes() bool {
+	if x != nil {
+		return x.Reshapes
+	}
+	return false
+}
+
+func (x *SubmitJob) GetTerms() []byte {
+	if x != nil {
+		return x.Terms
+	}
+	return nil
+}
+
 // Reads says what a job reads on nodes, for its terms. It is empty for a job without a schema.
 type Reads struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -11764,7 +11959,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11776,7 +11971,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11789,7 +11984,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *Reads) GetTable() string {
@@ -11832,7 +12027,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11844,7 +12039,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11857,7 +12052,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -11905,7 +12100,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11917,7 +12112,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11930,7 +12125,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -12047,7 +12242,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12059,7 +12254,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12072,7 +12267,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -12128,7 +12323,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12140,7 +12335,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12153,7 +12348,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *Share) GetNode() string {
@@ -12183,7 +12378,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12195,7 +12390,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12208,7 +12403,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -12259,7 +12454,7 @@ type SetEvaluation struct {
 
 func (x *SetEvaluation) Reset() {
 	*x = SetEvaluation{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12271,7 +12466,7 @@ func (x *SetEvaluation) String() string {
 func (*SetEvaluation) ProtoMessage() {}
 
 func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12284,7 +12479,7 @@ func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
 func (*SetEvaluation) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *SetEvaluation) GetGroup() uint32 {
@@ -12329,7 +12524,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12341,7 +12536,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12354,7 +12549,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -12400,7 +12595,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12412,7 +12607,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12425,7 +12620,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -12488,7 +12683,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12500,7 +12695,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12513,7 +12708,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *Accepted) GetNode() string {
@@ -12549,7 +12744,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12561,7 +12756,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12574,7 +12769,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -12618,7 +12813,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12630,7 +12825,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12643,7 +12838,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -12708,7 +12903,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12720,7 +12915,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12733,7 +12928,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -12847,7 +13042,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12859,7 +13054,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12872,7 +13067,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -12921,7 +13116,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12933,7 +13128,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12946,7 +13141,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -13024,7 +13219,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13036,7 +13231,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13049,7 +13244,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -13128,7 +13323,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13140,7 +13335,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13153,7 +13348,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -13200,7 +13395,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13212,7 +13407,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13225,7 +13420,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -13244,7 +13439,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13256,7 +13451,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13269,7 +13464,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -13289,7 +13484,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13301,7 +13496,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13314,7 +13509,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -13340,7 +13535,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13352,7 +13547,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13365,7 +13560,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -13384,7 +13579,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13396,7 +13591,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13409,7 +13604,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -13429,7 +13624,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13441,7 +13636,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13454,7 +13649,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -13486,7 +13681,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13498,7 +13693,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13511,7 +13706,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -13575,7 +13770,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13587,7 +13782,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13600,7 +13795,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -13641,7 +13836,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13653,7 +13848,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13666,7 +13861,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -13695,7 +13890,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13707,7 +13902,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13720,7 +13915,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -13760,7 +13955,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13772,7 +13967,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13785,7 +13980,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -13857,7 +14052,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13869,7 +14064,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13882,7 +14077,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *EndJob) GetJob() string {
@@ -13939,7 +14134,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13951,7 +14146,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13964,7 +14159,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -14021,7 +14216,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14033,7 +14228,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14046,7 +14241,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -14081,7 +14276,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14093,7 +14288,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14106,7 +14301,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -14136,7 +14331,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14148,7 +14343,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14161,7 +14356,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -14203,7 +14398,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14215,7 +14410,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14228,7 +14423,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -14257,7 +14452,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14269,7 +14464,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14282,7 +14477,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -14319,7 +14514,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14331,7 +14526,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14344,7 +14539,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *RollBack) GetModel() string {
@@ -14388,7 +14583,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14400,7 +14595,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14413,7 +14608,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -14455,7 +14650,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14467,7 +14662,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14480,7 +14675,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -14507,7 +14702,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14519,7 +14714,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14532,7 +14727,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -14555,7 +14750,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14567,7 +14762,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14580,7 +14775,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -14610,7 +14805,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14622,7 +14817,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14635,7 +14830,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -14670,7 +14865,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14682,7 +14877,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14695,7 +14890,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -14722,7 +14917,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14734,7 +14929,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14747,7 +14942,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -14772,7 +14967,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14784,7 +14979,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14797,7 +14992,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 type ListOrdersRequest struct {
@@ -14810,7 +15005,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14822,7 +15017,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14835,7 +15030,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -14862,7 +15057,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14874,7 +15069,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14887,7 +15082,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -14916,7 +15111,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14928,7 +15123,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14941,7 +15136,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -14984,7 +15179,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14996,7 +15191,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15009,7 +15204,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -15053,7 +15248,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15065,7 +15260,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15078,7 +15273,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -15120,7 +15315,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15132,7 +15327,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15145,7 +15340,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -15179,7 +15374,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15191,7 +15386,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15204,7 +15399,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -15231,7 +15426,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15243,7 +15438,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15256,7 +15451,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -15282,7 +15477,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15294,7 +15489,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15307,7 +15502,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -15328,7 +15523,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15340,7 +15535,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15353,7 +15548,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -15373,7 +15568,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15385,7 +15580,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15398,7 +15593,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -15421,7 +15616,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15433,7 +15628,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15446,7 +15641,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -15489,7 +15684,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15501,7 +15696,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15514,7 +15709,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -15546,7 +15741,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15558,7 +15753,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15571,7 +15766,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -15635,7 +15830,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15647,7 +15842,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15660,7 +15855,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -15731,7 +15926,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15743,7 +15938,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15756,7 +15951,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -15799,7 +15994,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15811,7 +16006,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15824,7 +16019,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -15860,7 +16055,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15872,7 +16067,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15885,7 +16080,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -15927,7 +16122,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15939,7 +16134,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15952,7 +16147,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -15986,7 +16181,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15998,7 +16193,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16011,7 +16206,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *OddNode) GetNode() string {
@@ -16678,22 +16873,34 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"j\n" +
 	"\x11ListReleasesReply\x12-\n" +
 	"\breleases\x18\x01 \x03(\v2\x11.choir.v1.ReleaseR\breleases\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xac\x01\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xea\x01\n" +
 	"\x10SubmitJobRequest\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x1e\n" +
 	"\n" +
 	"validation\x18\x02 \x01(\fR\n" +
 	"validation\x12\x16\n" +
 	"\x06public\x18\x03 \x01(\fR\x06public\x12!\n" +
-	"\ffit_duration\x18\x04 \x01(\bR\vfitDuration\x12\x16\n" +
-	"\x06update\x18P \x01(\bR\x06update\"$\n" +
+	"\ffit_duration\x18\x04 \x01(\bR\vfitDuration\x12)\n" +
+	"\x06update\x18P \x01(\v2\x11.choir.v1.JobSpecR\x06update\x12)\n" +
+	"\x10renew_statistics\x18Q \x01(\bR\x0frenewStatistics\"Q\n" +
 	"\x0eSubmitJobReply\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"i\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
+	"\x06update\x18P \x01(\v2\x13.choir.v1.JobUpdateR\x06update\"\xb9\x01\n" +
+	"\tJobUpdate\x12-\n" +
+	"\achanges\x18\x01 \x03(\v2\x13.choir.v1.JobChangeR\achanges\x12\x12\n" +
+	"\x04anew\x18\x02 \x01(\bR\x04anew\x12\x1a\n" +
+	"\breplaces\x18\x03 \x01(\bR\breplaces\x12\x14\n" +
+	"\x05waits\x18\x04 \x01(\tR\x05waits\x12\x1b\n" +
+	"\tbegins_ms\x18\x05 \x01(\x03R\bbeginsMs\x12\x1a\n" +
+	"\brepeated\x18\x06 \x01(\bR\brepeated\"/\n" +
+	"\tJobChange\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x10\n" +
+	"\x03how\x18\x02 \x01(\tR\x03how\"i\n" +
 	"\rGetJobRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
-	"\achanges\x18\x04 \x01(\bR\achanges\"\xb4\b\n" +
+	"\achanges\x18\x04 \x01(\bR\achanges\"\x88\t\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -16734,7 +16941,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vnext_run_ms\x18S \x01(\x03R\tnextRunMs\x12\x1f\n" +
 	"\vfailed_runs\x18T \x01(\rR\n" +
 	"failedRuns\x12%\n" +
-	"\x0eupdate_pending\x18U \x01(\bR\rupdatePending\"\x81\x01\n" +
+	"\x0eupdate_pending\x18U \x01(\bR\rupdatePending\x12%\n" +
+	"\x04spec\x18Z \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12+\n" +
+	"\x06update\x18[ \x01(\v2\x13.choir.v1.JobUpdateR\x06update\"\x81\x01\n" +
 	"\bSlowNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12.\n" +
 	"\bprogress\x18\x02 \x01(\v2\x12.choir.v1.ProgressR\bprogress\x12\x1d\n" +
@@ -17007,7 +17216,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x04 \x01(\fR\tpublicKey\x12\x17\n" +
-	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"\xf4\x01\n" +
+	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\"\xbe\x02\n" +
 	"\tSubmitJob\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x0e\n" +
@@ -17015,7 +17224,10 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06prices\x18\x15 \x01(\v2\x10.choir.v1.PricesR\x06prices\x12.\n" +
 	"\bbaseline\x18\x16 \x01(\v2\x12.choir.v1.BaselineR\bbaseline\x12%\n" +
 	"\x05reads\x182 \x01(\v2\x0f.choir.v1.ReadsR\x05reads\x12\x16\n" +
-	"\x06update\x18P \x01(\bR\x06update\"p\n" +
+	"\x06update\x18P \x01(\bR\x06update\x12\x16\n" +
+	"\x06renews\x18Q \x01(\bR\x06renews\x12\x1a\n" +
+	"\breshapes\x18R \x01(\bR\breshapes\x12\x14\n" +
+	"\x05terms\x18S \x01(\fR\x05terms\"p\n" +
 	"\x05Reads\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x18\n" +
 	"\acolumns\x18\x02 \x03(\tR\acolumns\x12!\n" +
@@ -17471,7 +17683,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 216)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 218)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -17586,112 +17798,114 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*ListReleasesReply)(nil),         // 110: choir.v1.ListReleasesReply
 	(*SubmitJobRequest)(nil),          // 111: choir.v1.SubmitJobRequest
 	(*SubmitJobReply)(nil),            // 112: choir.v1.SubmitJobReply
-	(*GetJobRequest)(nil),             // 113: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 114: choir.v1.JobStatus
-	(*SlowNode)(nil),                  // 115: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 116: choir.v1.RoundStatus
-	(*MaskingStatus)(nil),             // 117: choir.v1.MaskingStatus
-	(*GroupStatus)(nil),               // 118: choir.v1.GroupStatus
-	(*StatusRequest)(nil),             // 119: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 120: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 121: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 122: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 123: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 124: choir.v1.Policy
-	(*DecideRequest)(nil),             // 125: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 126: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 127: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 128: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 129: choir.v1.PresenceRequest
-	(*MaskingReport)(nil),             // 130: choir.v1.MaskingReport
-	(*PresenceReply)(nil),             // 131: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 132: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 133: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 134: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 135: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 136: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 137: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 138: choir.v1.CommittedReply
-	(*Command)(nil),                   // 139: choir.v1.Command
-	(*Weights)(nil),                   // 140: choir.v1.Weights
-	(*FileWeights)(nil),               // 141: choir.v1.FileWeights
-	(*Act)(nil),                       // 142: choir.v1.Act
-	(*RestoreCluster)(nil),            // 143: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 144: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 145: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 146: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 147: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 148: choir.v1.Enrol
-	(*SubmitJob)(nil),                 // 149: choir.v1.SubmitJob
-	(*Reads)(nil),                     // 150: choir.v1.Reads
-	(*Prices)(nil),                    // 151: choir.v1.Prices
-	(*OpenRound)(nil),                 // 152: choir.v1.OpenRound
-	(*FixGroups)(nil),                 // 153: choir.v1.FixGroups
-	(*Share)(nil),                     // 154: choir.v1.Share
-	(*GroupTerms)(nil),                // 155: choir.v1.GroupTerms
-	(*SetEvaluation)(nil),             // 156: choir.v1.SetEvaluation
-	(*FixSharers)(nil),                // 157: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 158: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 159: choir.v1.Accepted
-	(*CutRound)(nil),                  // 160: choir.v1.CutRound
-	(*Charge)(nil),                    // 161: choir.v1.Charge
-	(*CloseRound)(nil),                // 162: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 163: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 164: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 165: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 166: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 167: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 168: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 169: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 170: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 171: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 172: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 173: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 174: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 175: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 176: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 177: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 178: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 179: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 180: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 181: choir.v1.RenewCoordinator
-	(*AdmitOfficer)(nil),              // 182: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 183: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 184: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 185: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 186: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 187: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 188: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 189: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 190: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 191: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 192: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 193: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 194: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 195: choir.v1.ListOrdersReply
-	(*OrderStatus)(nil),               // 196: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 197: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 198: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 199: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 200: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 201: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 202: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 203: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 204: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 205: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 206: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 207: choir.v1.RunPlan
-	(*Review)(nil),                    // 208: choir.v1.Review
-	(*ModelReview)(nil),               // 209: choir.v1.ModelReview
-	(*Moments)(nil),                   // 210: choir.v1.Moments
-	(*ColumnReview)(nil),              // 211: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 212: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 213: choir.v1.OddNode
-	nil,                               // 214: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 215: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 216: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 217: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 218: choir.v1.CreateToken.LabelsEntry
+	(*JobUpdate)(nil),                 // 113: choir.v1.JobUpdate
+	(*JobChange)(nil),                 // 114: choir.v1.JobChange
+	(*GetJobRequest)(nil),             // 115: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 116: choir.v1.JobStatus
+	(*SlowNode)(nil),                  // 117: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 118: choir.v1.RoundStatus
+	(*MaskingStatus)(nil),             // 119: choir.v1.MaskingStatus
+	(*GroupStatus)(nil),               // 120: choir.v1.GroupStatus
+	(*StatusRequest)(nil),             // 121: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 122: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 123: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 124: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 125: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 126: choir.v1.Policy
+	(*DecideRequest)(nil),             // 127: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 128: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 129: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 130: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 131: choir.v1.PresenceRequest
+	(*MaskingReport)(nil),             // 132: choir.v1.MaskingReport
+	(*PresenceReply)(nil),             // 133: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 134: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 135: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 136: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 137: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 138: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 139: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 140: choir.v1.CommittedReply
+	(*Command)(nil),                   // 141: choir.v1.Command
+	(*Weights)(nil),                   // 142: choir.v1.Weights
+	(*FileWeights)(nil),               // 143: choir.v1.FileWeights
+	(*Act)(nil),                       // 144: choir.v1.Act
+	(*RestoreCluster)(nil),            // 145: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 146: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 147: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 148: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 149: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 150: choir.v1.Enrol
+	(*SubmitJob)(nil),                 // 151: choir.v1.SubmitJob
+	(*Reads)(nil),                     // 152: choir.v1.Reads
+	(*Prices)(nil),                    // 153: choir.v1.Prices
+	(*OpenRound)(nil),                 // 154: choir.v1.OpenRound
+	(*FixGroups)(nil),                 // 155: choir.v1.FixGroups
+	(*Share)(nil),                     // 156: choir.v1.Share
+	(*GroupTerms)(nil),                // 157: choir.v1.GroupTerms
+	(*SetEvaluation)(nil),             // 158: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 159: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 160: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 161: choir.v1.Accepted
+	(*CutRound)(nil),                  // 162: choir.v1.CutRound
+	(*Charge)(nil),                    // 163: choir.v1.Charge
+	(*CloseRound)(nil),                // 164: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 165: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 166: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 167: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 168: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 169: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 170: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 171: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 172: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 173: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 174: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 175: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 176: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 177: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 178: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 179: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 180: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 181: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 182: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 183: choir.v1.RenewCoordinator
+	(*AdmitOfficer)(nil),              // 184: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 185: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 186: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 187: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 188: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 189: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 190: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 191: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 192: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 193: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 194: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 195: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 196: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 197: choir.v1.ListOrdersReply
+	(*OrderStatus)(nil),               // 198: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 199: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 200: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 201: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 202: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 203: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 204: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 205: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 206: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 207: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 208: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 209: choir.v1.RunPlan
+	(*Review)(nil),                    // 210: choir.v1.Review
+	(*ModelReview)(nil),               // 211: choir.v1.ModelReview
+	(*Moments)(nil),                   // 212: choir.v1.Moments
+	(*ColumnReview)(nil),              // 213: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 214: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 215: choir.v1.OddNode
+	nil,                               // 216: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 217: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 218: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 219: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 220: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	6,   // 0: choir.v1.LearntReply.releases:type_name -> choir.v1.LearntRelease
@@ -17700,9 +17914,9 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	7,   // 3: choir.v1.LearntJob.lessons:type_name -> choir.v1.Lesson
 	7,   // 4: choir.v1.LearntRelease.lessons:type_name -> choir.v1.Lesson
 	18,  // 5: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	145, // 6: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	147, // 6: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	23,  // 7: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	214, // 8: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	216, // 8: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	23,  // 9: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	30,  // 10: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	23,  // 11: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -17710,7 +17924,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	25,  // 13: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	26,  // 14: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	28,  // 15: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	212, // 16: choir.v1.PollRequest.odd_columns:type_name -> choir.v1.OddColumn
+	214, // 16: choir.v1.PollRequest.odd_columns:type_name -> choir.v1.OddColumn
 	23,  // 17: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 18: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	27,  // 19: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
@@ -17720,7 +17934,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	37,  // 23: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	35,  // 24: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	37,  // 25: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	198, // 26: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	200, // 26: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
 	34,  // 27: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
 	23,  // 28: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
 	23,  // 29: choir.v1.Task.key:type_name -> choir.v1.RoundKey
@@ -17729,8 +17943,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	22,  // 32: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
 	21,  // 33: choir.v1.Task.signatures:type_name -> choir.v1.Signature
 	23,  // 34: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	206, // 35: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	206, // 36: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	208, // 35: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	208, // 36: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
 	23,  // 37: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
 	2,   // 38: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
 	2,   // 39: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
@@ -17752,18 +17966,18 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	21,  // 55: choir.v1.Release.signatures:type_name -> choir.v1.Signature
 	58,  // 56: choir.v1.Release.canary:type_name -> choir.v1.Canary
 	75,  // 57: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	206, // 58: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	206, // 59: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	208, // 58: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	208, // 59: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
 	59,  // 60: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
 	59,  // 61: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
 	61,  // 62: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
 	62,  // 63: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
 	62,  // 64: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	215, // 65: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	217, // 65: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	67,  // 66: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	216, // 67: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	218, // 67: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	72,  // 68: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	217, // 69: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	219, // 69: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	76,  // 70: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	26,  // 71: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	74,  // 72: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
@@ -17771,249 +17985,254 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	74,  // 74: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
 	83,  // 75: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
 	90,  // 76: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	180, // 77: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	182, // 77: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
 	91,  // 78: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	180, // 79: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	180, // 80: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	114, // 81: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	182, // 79: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	182, // 80: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	116, // 81: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
 	111, // 82: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
 	54,  // 83: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
 	57,  // 84: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
 	43,  // 85: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	116, // 86: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	134, // 87: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	60,  // 88: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	115, // 89: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	207, // 90: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	208, // 91: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	213, // 92: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
-	25,  // 93: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 94: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	61,  // 95: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	117, // 96: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	2,   // 97: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	118, // 98: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	154, // 99: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	121, // 100: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	23,  // 101: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	37,  // 102: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	23,  // 103: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 104: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	134, // 105: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	134, // 106: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	133, // 107: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	132, // 108: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	130, // 109: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	28,  // 110: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	25,  // 111: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	26,  // 112: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	21,  // 113: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	144, // 114: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	146, // 115: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	147, // 116: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	148, // 117: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	149, // 118: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	152, // 119: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	158, // 120: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	160, // 121: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	161, // 122: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	162, // 123: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	164, // 124: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	165, // 125: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	166, // 126: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	178, // 127: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	167, // 128: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	168, // 129: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	172, // 130: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	173, // 131: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	174, // 132: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	175, // 133: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	177, // 134: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	179, // 135: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	181, // 136: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	182, // 137: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	189, // 138: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	183, // 139: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	184, // 140: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	143, // 141: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	185, // 142: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	186, // 143: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	187, // 144: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	188, // 145: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	10,  // 146: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	176, // 147: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	153, // 148: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	157, // 149: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	190, // 150: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	191, // 151: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	169, // 152: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	140, // 153: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	142, // 154: choir.v1.Command.act:type_name -> choir.v1.Act
-	140, // 155: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	141, // 156: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	145, // 157: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	22,  // 158: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	218, // 159: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	43,  // 160: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	151, // 161: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	205, // 162: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	150, // 163: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	23,  // 164: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 165: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	153, // 166: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	23,  // 167: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	155, // 168: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	154, // 169: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	23,  // 170: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	23,  // 171: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	159, // 172: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	23,  // 173: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	23,  // 174: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	23,  // 175: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	61,  // 176: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	163, // 177: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	156, // 178: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	208, // 179: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	23,  // 180: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	23,  // 181: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	60,  // 182: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	61,  // 183: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	23,  // 184: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	205, // 185: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	207, // 186: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	180, // 187: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	180, // 188: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	196, // 189: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	197, // 190: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	14,  // 191: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	201, // 192: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	198, // 193: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	206, // 194: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	206, // 195: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	209, // 196: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	211, // 197: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	210, // 198: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	210, // 199: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	212, // 200: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	11,  // 201: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	13,  // 202: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	19,  // 203: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	14,  // 204: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	24,  // 205: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	46,  // 206: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	49,  // 207: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	53,  // 208: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	56,  // 209: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	39,  // 210: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	63,  // 211: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	65,  // 212: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	68,  // 213: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	70,  // 214: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	77,  // 215: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	79,  // 216: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	81,  // 217: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	84,  // 218: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	88,  // 219: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	92,  // 220: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	94,  // 221: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	96,  // 222: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	86,  // 223: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	98,  // 224: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	100, // 225: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	109, // 226: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	111, // 227: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	113, // 228: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	113, // 229: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	56,  // 230: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	53,  // 231: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	119, // 232: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	122, // 233: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	102, // 234: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	104, // 235: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	202, // 236: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	108, // 237: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	107, // 238: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	106, // 239: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	123, // 240: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	125, // 241: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	192, // 242: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	194, // 243: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	199, // 244: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	3,   // 245: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	170, // 246: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	203, // 247: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	16,  // 248: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	8,   // 249: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	32,  // 250: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	127, // 251: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	54,  // 252: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	53,  // 253: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	129, // 254: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	135, // 255: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	137, // 256: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	41,  // 257: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	12,  // 258: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	12,  // 259: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	20,  // 260: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	15,  // 261: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	31,  // 262: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	48,  // 263: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	50,  // 264: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	54,  // 265: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	57,  // 266: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	40,  // 267: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	64,  // 268: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	66,  // 269: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	69,  // 270: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	71,  // 271: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	78,  // 272: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	80,  // 273: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	82,  // 274: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	85,  // 275: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	89,  // 276: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	93,  // 277: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	95,  // 278: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	97,  // 279: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	87,  // 280: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	99,  // 281: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	101, // 282: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	110, // 283: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	112, // 284: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	114, // 285: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	114, // 286: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	57,  // 287: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	54,  // 288: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	120, // 289: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	54,  // 290: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	103, // 291: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	105, // 292: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	54,  // 293: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	57,  // 294: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	57,  // 295: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	112, // 296: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	124, // 297: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	126, // 298: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	193, // 299: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	195, // 300: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	200, // 301: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	4,   // 302: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	171, // 303: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	204, // 304: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	17,  // 305: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	9,   // 306: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	33,  // 307: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	128, // 308: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	55,  // 309: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	54,  // 310: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	131, // 311: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	136, // 312: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	138, // 313: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	42,  // 314: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	258, // [258:315] is the sub-list for method output_type
-	201, // [201:258] is the sub-list for method input_type
-	201, // [201:201] is the sub-list for extension type_name
-	201, // [201:201] is the sub-list for extension extendee
-	0,   // [0:201] is the sub-list for field type_name
+	43,  // 86: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
+	113, // 87: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
+	114, // 88: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
+	118, // 89: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	136, // 90: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	60,  // 91: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	117, // 92: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	209, // 93: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	210, // 94: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	215, // 95: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	43,  // 96: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
+	113, // 97: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	25,  // 98: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 99: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	61,  // 100: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	119, // 101: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	2,   // 102: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	120, // 103: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	156, // 104: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	123, // 105: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	23,  // 106: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	37,  // 107: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	23,  // 108: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 109: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	136, // 110: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	136, // 111: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	135, // 112: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	134, // 113: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	132, // 114: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	28,  // 115: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	25,  // 116: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	26,  // 117: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	21,  // 118: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	146, // 119: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	148, // 120: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	149, // 121: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	150, // 122: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	151, // 123: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	154, // 124: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	160, // 125: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	162, // 126: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	163, // 127: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	164, // 128: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	166, // 129: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	167, // 130: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	168, // 131: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	180, // 132: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	169, // 133: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	170, // 134: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	174, // 135: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	175, // 136: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	176, // 137: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	177, // 138: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	179, // 139: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	181, // 140: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	183, // 141: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	184, // 142: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	191, // 143: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	185, // 144: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	186, // 145: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	145, // 146: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	187, // 147: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	188, // 148: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	189, // 149: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	190, // 150: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	10,  // 151: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	178, // 152: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	155, // 153: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	159, // 154: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	192, // 155: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	193, // 156: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	171, // 157: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	142, // 158: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	144, // 159: choir.v1.Command.act:type_name -> choir.v1.Act
+	142, // 160: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	143, // 161: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	147, // 162: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	22,  // 163: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	220, // 164: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	43,  // 165: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	153, // 166: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	207, // 167: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	152, // 168: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	23,  // 169: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 170: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	155, // 171: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	23,  // 172: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	157, // 173: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	156, // 174: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	23,  // 175: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	23,  // 176: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	161, // 177: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	23,  // 178: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	23,  // 179: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	23,  // 180: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	61,  // 181: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	165, // 182: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	158, // 183: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	210, // 184: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	23,  // 185: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	23,  // 186: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	60,  // 187: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	61,  // 188: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	23,  // 189: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	207, // 190: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	209, // 191: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	182, // 192: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	182, // 193: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	198, // 194: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	199, // 195: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	14,  // 196: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	203, // 197: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	200, // 198: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	208, // 199: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	208, // 200: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	211, // 201: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	213, // 202: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	212, // 203: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	212, // 204: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	214, // 205: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	11,  // 206: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	13,  // 207: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	19,  // 208: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	14,  // 209: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	24,  // 210: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	46,  // 211: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	49,  // 212: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	53,  // 213: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	56,  // 214: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	39,  // 215: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	63,  // 216: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	65,  // 217: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	68,  // 218: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	70,  // 219: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	77,  // 220: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	79,  // 221: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	81,  // 222: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	84,  // 223: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	88,  // 224: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	92,  // 225: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	94,  // 226: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	96,  // 227: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	86,  // 228: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	98,  // 229: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	100, // 230: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	109, // 231: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	111, // 232: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	115, // 233: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	115, // 234: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	56,  // 235: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	53,  // 236: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	121, // 237: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	124, // 238: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	102, // 239: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	104, // 240: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	204, // 241: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	108, // 242: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	107, // 243: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	106, // 244: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	125, // 245: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	127, // 246: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	194, // 247: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	196, // 248: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	201, // 249: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	3,   // 250: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	172, // 251: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	205, // 252: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	16,  // 253: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	8,   // 254: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	32,  // 255: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	129, // 256: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	54,  // 257: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	53,  // 258: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	131, // 259: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	137, // 260: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	139, // 261: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	41,  // 262: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	12,  // 263: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	12,  // 264: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	20,  // 265: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	15,  // 266: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	31,  // 267: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	48,  // 268: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	50,  // 269: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	54,  // 270: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	57,  // 271: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	40,  // 272: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	64,  // 273: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	66,  // 274: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	69,  // 275: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	71,  // 276: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	78,  // 277: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	80,  // 278: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	82,  // 279: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	85,  // 280: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	89,  // 281: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	93,  // 282: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	95,  // 283: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	97,  // 284: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	87,  // 285: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	99,  // 286: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	101, // 287: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	110, // 288: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	112, // 289: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	116, // 290: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	116, // 291: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	57,  // 292: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	54,  // 293: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	122, // 294: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	54,  // 295: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	103, // 296: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	105, // 297: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	54,  // 298: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	57,  // 299: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	57,  // 300: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	112, // 301: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	126, // 302: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	128, // 303: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	195, // 304: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	197, // 305: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	202, // 306: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	4,   // 307: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	173, // 308: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	206, // 309: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	17,  // 310: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	9,   // 311: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	33,  // 312: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	130, // 313: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	55,  // 314: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	54,  // 315: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	133, // 316: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	138, // 317: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	140, // 318: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	42,  // 319: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	263, // [263:320] is the sub-list for method output_type
+	206, // [206:263] is the sub-list for method input_type
+	206, // [206:206] is the sub-list for extension type_name
+	206, // [206:206] is the sub-list for extension extendee
+	0,   // [0:206] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -18040,7 +18259,7 @@ func file_choir_v1_choir_proto_init() {
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[136].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[138].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -18088,7 +18307,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   216,
+			NumMessages:   218,
 			NumExtensions: 0,
 			NumServices:   16,
 		},
