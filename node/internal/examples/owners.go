@@ -18,7 +18,7 @@ type owners struct {
 	alone  bool     // whether the window is known to be full with the rows of one owner
 	place  int      // of the owner in a row
 	hashes []uint64 // of the window's rows
-	marks  []mark
+	mine   []bool
 	share  float64 // of the hashes that a window begins with
 
 	// pick chooses owners; nil chooses all.
@@ -29,12 +29,6 @@ type owners struct {
 
 	seed, from uint64 // from is the first hash of the next window
 	done       bool
-}
-
-// mark is what a window knows about a row.
-type mark struct {
-	mine  bool
-	class class
 }
 
 // ownedBytes is what owners, gathering and holdings need beside each row.
@@ -89,7 +83,7 @@ func (o *owners) begin(seed uint64) { o.seed, o.from, o.done = seed, 0, false }
 // fill reads the next window.
 func (o *owners) fill() error {
 	o.w.reset()
-	o.hashes, o.marks, o.alone = o.hashes[:0], o.marks[:0], false
+	o.hashes, o.mine, o.tags, o.alone = o.hashes[:0], o.mine[:0], o.tags[:0], false
 	to, number, large := uint64(math.MaxUint64), uint64(0), map[uint64]int{}
 	if span := o.share * 0x1p64; span < float64(to-o.from) {
 		to = o.from + min(uint64(span), to-o.from)
@@ -109,7 +103,10 @@ func (o *owners) fill() error {
 				large[h]++
 			} else if h <= to {
 				o.w.add(row)
-				o.hashes, o.marks = append(o.hashes, h), append(o.marks, mark{mine, o.class()})
+				o.hashes, o.mine = append(o.hashes, h), append(o.mine, mine)
+				if mine && o.tag != nil {
+					o.tags = append(o.tags, o.tag(o.at))
+				}
 			}
 		}); err != nil {
 			return err
@@ -143,16 +140,23 @@ func (o *owners) narrow(h, to uint64) uint64 {
 		return to
 	}
 	to = least + (top-least)/4*3
-	all, kept := o.w.rows, 0
+	all, kept, tags := o.w.rows, 0, o.tags
 	o.w.reset()
+	o.tags = o.tags[:0]
 	for i, h := range o.hashes {
+		if o.mine[i] && o.tag != nil {
+			if h <= to {
+				o.tags = append(o.tags, tags[0])
+			}
+			tags = tags[1:]
+		}
 		if h <= to {
 			o.w.add(all[i]) // it moves to the front, or stays
-			o.hashes[kept], o.marks[kept] = h, o.marks[i]
+			o.hashes[kept], o.mine[kept] = h, o.mine[i]
 			kept++
 		}
 	}
-	o.hashes, o.marks = o.hashes[:kept], o.marks[:kept]
+	o.hashes, o.mine = o.hashes[:kept], o.mine[:kept]
 	return to
 }
 
@@ -162,10 +166,9 @@ func (o *owners) gathered() []data.Row {
 	all := o.w.rows
 	o.schema.Gather(all)
 	kept := all[:0]
-	o.classes = o.classes[:0]
 	for i, row := range all {
-		if o.marks[i].mine {
-			kept, o.classes = append(kept, row), append(o.classes, o.marks[i].class)
+		if o.mine[i] {
+			kept = append(kept, row)
 		}
 	}
 	return kept

@@ -17,14 +17,12 @@ type rows struct {
 	selection
 	days *days // nil unless a private job has a window
 
-	stamped  bool              // whether read sets at, also if the filter does not need it
-	at       stamp             // of the row that read passes on
-	classify func(stamp) class // may be nil
-	classes  []class           // with classify, of the rows that each or inOrder passes on
+	stamped bool  // whether read sets at, also if the filter does not need it
+	at      stamp // of the row that read passes on
+	// With tag, tags has its result for each of the rows that each or inOrder passes on.
+	tag  func(stamp) uint64
+	tags []uint64
 }
-
-// class is what a pass notes about a row.
-type class uint8
 
 // filter says which rows of a table are wanted.
 type filter struct {
@@ -145,7 +143,7 @@ func (s *rows) read(block int, each func(row data.Row, mine bool)) error {
 		return &ReadError{err}
 	}
 	others, either := s.gathers && s.part != "" && !s.raw, s.part == "" || s.part == both
-	stamped := s.stamped || s.cuts()
+	stamped := s.stamped || s.tag != nil || s.cuts()
 	for i := range s.batch.Len() {
 		part := s.batch.Meta[i].Part
 		mine := part == s.part || either && part != store.Held
@@ -173,14 +171,6 @@ func (s *rows) read(block int, each func(row data.Row, mine bool)) error {
 	return nil
 }
 
-// class returns that of the row that read passes on.
-func (s *rows) class() class {
-	if s.classify == nil {
-		return 0
-	}
-	return s.classify(s.at)
-}
-
 // ReadError says that the store did not give its rows.
 type ReadError struct{ error }
 
@@ -194,15 +184,15 @@ func (s *rows) inOrder(most int, do func([]data.Row) error) error {
 			failed = do(w.rows)
 		}
 		w.reset()
-		s.classes = s.classes[:0]
+		s.tags = s.tags[:0]
 	}
 	for block, n := range s.counts {
 		if n == 0 {
 			continue
 		}
 		if err := s.read(block, func(row data.Row, mine bool) {
-			if mine && s.classify != nil {
-				s.classes = append(s.classes, s.class())
+			if mine && s.tag != nil {
+				s.tags = append(s.tags, s.tag(s.at))
 			}
 			if mine && w.add(row) {
 				flush()

@@ -108,15 +108,22 @@ func bandOf(starts []stamp, at stamp) int {
 	return band
 }
 
-// Ages counts the training and validation rows in each band of age, and in the window of training.
-func (r *Reader) Ages() (bands [review.Bands]int64, window int64, err error) {
+// Ages are counts of the training and validation rows that a job's schema keeps.
+type Ages struct {
+	Bands  [review.Bands]int64
+	Window int64 // in the window of training
+	New    int64 // that arrived after the time of the judging window; all if there is none
+}
+
+// Ages counts rows by their age.
+func (r *Reader) Ages() (a Ages, _ error) {
 	starts, err := r.bandStarts()
 	if err != nil {
-		return bands, 0, err
+		return a, err
 	}
 	all, err := r.rowsOf(both, review.Window{}, allRows)
 	if err != nil {
-		return bands, 0, err
+		return a, err
 	}
 	all.stamped = true
 	for block, n := range all.counts {
@@ -125,29 +132,43 @@ func (r *Reader) Ages() (bands [review.Bands]int64, window int64, err error) {
 		}
 		span, err := r.spanOf(block)
 		if band := bandOf(starts, span.oldest); err == nil && band == bandOf(starts, span.newest) {
-			bands[band] += int64(n)
+			a.Bands[band] += int64(n)
 		} else if err == nil {
 			err = all.read(block, func(_ data.Row, mine bool) {
 				if mine {
-					bands[bandOf(starts, all.at)]++
+					a.Bands[bandOf(starts, all.at)]++
 				}
 			})
 		}
 		if err != nil {
-			return bands, 0, err
+			return a, err
 		}
 	}
 	within, err := r.rowsOf(both, r.train, allRows)
 	if err != nil {
-		return bands, 0, err
+		return a, err
 	}
-	return bands, int64(within.n), nil
+	a.Window, a.New = int64(within.n), int64(all.n)
+	if r.judge == (review.Window{}) {
+		return a, nil
+	}
+	had, err := r.count(filter{part: both, from: earliest, until: r.judge.At / 1000})
+	if err == nil {
+		a.New -= int64(had.n)
+	}
+	return a, err
 }
 
-// ByAge calls do with the validation rows of all ages, up to the round's limit, and with the items
-// that each row's owner had already. Each call has some rows of one band. The rows that are judged
-// are those of Evaluate. They are valid during the call.
-func (r *Reader) ByAge(do func(band int, judged bool, rows []data.Row, has [][]int32) error) error {
+// Chunk has some validation rows. It is valid during the call that gets it.
+type Chunk struct {
+	Rows []data.Row
+	Has  [][]int32 // the items that each row's owner had already; nil if the label is no item
+	IDs  []uint64  // of the rows; the same in readers that As makes
+}
+
+// ByAge calls do with the validation rows of all ages, up to the round's limit. Each call has some
+// rows of one band. The rows that are judged are those of Evaluate.
+func (r *Reader) ByAge(do func(band int, judged bool, c Chunk) error) error {
 	starts, err := r.bandStarts()
 	if err != nil {
 		return err
@@ -160,30 +181,32 @@ func (r *Reader) ByAge(do func(band int, judged bool, rows []data.Row, has [][]i
 	if err != nil {
 		return err
 	}
-	s.stamped, s.classify = true, func(at stamp) class {
+	const idBits = 56 // the rest of a tag has the band, and whether the row is too old to be judged
+	s.tag = func(at stamp) uint64 {
+		class := uint64(2 * bandOf(starts, at))
 		if at.before(judged.from) {
-			return class(2*bandOf(starts, at) + 1)
+			class++
 		}
-		return class(2 * bandOf(starts, at))
+		return class<<idBits | at.place
 	}
 	r.reserve(0, r.passing())
-	var some []data.Row
-	var theirs [][]int32
+	var c Chunk
 	return s.each(true, func(rows []data.Row, has [][]int32) error {
-		for c := range class(2 * review.Bands) {
-			some, theirs = some[:0], theirs[:0]
-			for i, row := range rows {
-				if s.classes[i] != c {
+		for class := range 2 * review.Bands {
+			c = Chunk{c.Rows[:0], c.Has[:0], c.IDs[:0]}
+			for i, tag := range s.tags {
+				if int(tag>>idBits) != class {
 					continue
 				}
-				if some = append(some, row); has != nil {
-					theirs = append(theirs, has[i])
+				c.Rows, c.IDs = append(c.Rows, rows[i]), append(c.IDs, tag&(1<<idBits-1))
+				if len(has) > 0 {
+					c.Has = append(c.Has, has[i])
 				}
 			}
-			if len(some) == 0 {
+			if len(c.Rows) == 0 {
 				continue
 			}
-			if err := do(int(c/2), c%2 == 0, some, theirs); err != nil {
+			if err := do(class/2, class%2 == 0, c); err != nil {
 				return err
 			}
 		}
