@@ -1524,10 +1524,9 @@ type PollRequest struct {
 	Report      *NodeReport `protobuf:"bytes,13,opt,name=report,proto3" json:"report,omitempty"`                                 // absent if it is the same as in the last poll on this connection
 	RoundTripMs uint32      `protobuf:"varint,14,opt,name=round_trip_ms,json=roundTripMs,proto3" json:"round_trip_ms,omitempty"` // of the node's line, as measured
 	// how the node's releases do, for the models in the last reply's canaries
-	Serving       []*Serving   `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"`
-	Keeps         []string     `protobuf:"bytes,21,rep,name=keeps,proto3" json:"keeps,omitempty"`                             // jobs whose models the node keeps on disk
-	LastOrder     uint64       `protobuf:"varint,55,opt,name=last_order,json=lastOrder,proto3" json:"last_order,omitempty"`   // as in the last reply's orders; the reply comes at once if it changes
-	OddColumns    []*OddColumn `protobuf:"bytes,80,rep,name=odd_columns,json=oddColumns,proto3" json:"odd_columns,omitempty"` // in jobs that are neither masked nor private
+	Serving       []*Serving `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"`
+	Keeps         []string   `protobuf:"bytes,21,rep,name=keeps,proto3" json:"keeps,omitempty"`                           // jobs whose models the node keeps on disk
+	LastOrder     uint64     `protobuf:"varint,55,opt,name=last_order,json=lastOrder,proto3" json:"last_order,omitempty"` // as in the last reply's orders; the reply comes at once if it changes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1681,13 +1680,6 @@ func (x *PollRequest) GetLastOrder() uint64 {
 	return 0
 }
 
-func (x *PollRequest) GetOddColumns() []*OddColumn {
-	if x != nil {
-		return x.OddColumns
-	}
-	return nil
-}
-
 // Progress says how far a node is with a task. It has no count of rows or training steps.
 type Progress struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1759,14 +1751,16 @@ func (x *Progress) GetTotal() uint64 {
 
 // NodeReport is what a node tells operators about itself.
 type NodeReport struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`                         // of its program
-	Predicts      bool                   `protobuf:"varint,2,opt,name=predicts,proto3" json:"predicts,omitempty"`                      // it has a prediction server; without one it fetches no releases
-	Models        []*ModelReport         `protobuf:"bytes,3,rep,name=models,proto3" json:"models,omitempty"`                           // by name, at most 64
-	Trouble       string                 `protobuf:"bytes,4,opt,name=trouble,proto3" json:"trouble,omitempty"`                         // why it cannot take releases, as in Decline; empty if it can
-	OnlyModels    []string               `protobuf:"bytes,5,rep,name=only_models,json=onlyModels,proto3" json:"only_models,omitempty"` // the models that its owner lets it fetch, at most 64; none: all
-	Damage        string                 `protobuf:"bytes,20,opt,name=damage,proto3" json:"damage,omitempty"`                          // the worst that it has not mended, as in Decline; empty without any
-	Mended        bool                   `protobuf:"varint,21,opt,name=mended,proto3" json:"mended,omitempty"`                         // it has mended a damaged file in the last 30 days
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Version    string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`                         // of its program
+	Predicts   bool                   `protobuf:"varint,2,opt,name=predicts,proto3" json:"predicts,omitempty"`                      // it has a prediction server; without one it fetches no releases
+	Models     []*ModelReport         `protobuf:"bytes,3,rep,name=models,proto3" json:"models,omitempty"`                           // by name, at most 64
+	Trouble    string                 `protobuf:"bytes,4,opt,name=trouble,proto3" json:"trouble,omitempty"`                         // why it cannot take releases, as in Decline; empty if it can
+	OnlyModels []string               `protobuf:"bytes,5,rep,name=only_models,json=onlyModels,proto3" json:"only_models,omitempty"` // the models that its owner lets it fetch, at most 64; none: all
+	Damage     string                 `protobuf:"bytes,20,opt,name=damage,proto3" json:"damage,omitempty"`                          // the worst that it has not mended, as in Decline; empty without any
+	Mended     bool                   `protobuf:"varint,21,opt,name=mended,proto3" json:"mended,omitempty"`                         // it has mended a damaged file in the last 30 days
+	// at most 16, of jobs that are neither masked nor private; none if the node's rows are protected
+	OddColumns    []*OddColumn `protobuf:"bytes,80,rep,name=odd_columns,json=oddColumns,proto3" json:"odd_columns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1848,6 +1842,13 @@ func (x *NodeReport) GetMended() bool {
 		return x.Mended
 	}
 	return false
+}
+
+func (x *NodeReport) GetOddColumns() []*OddColumn {
+	if x != nil {
+		return x.OddColumns
+	}
+	return nil
 }
 
 // ModelReport says which release of a model a node serves.
@@ -16111,6 +16112,7 @@ func (x *ColumnReview) GetBeyond() int64 {
 	return 0
 }
 
+// OddColumn says that a node's numbers are far from those in a job's statistics.
 type OddColumn struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -16320,7 +16322,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bRoundKey\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x18\n" +
-	"\aattempt\x18\x03 \x01(\rR\aattempt\"\x84\x06\n" +
+	"\aattempt\x18\x03 \x01(\rR\aattempt\"\xce\x05\n" +
 	"\vPollRequest\x12&\n" +
 	"\x04done\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x04done\x12\x17\n" +
 	"\await_ms\x18\x02 \x01(\x04R\x06waitMs\x12?\n" +
@@ -16340,9 +16342,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aserving\x18\x14 \x03(\v2\x11.choir.v1.ServingR\aserving\x12\x14\n" +
 	"\x05keeps\x18\x15 \x03(\tR\x05keeps\x12\x1d\n" +
 	"\n" +
-	"last_order\x187 \x01(\x04R\tlastOrder\x124\n" +
-	"\vodd_columns\x18P \x03(\v2\x13.choir.v1.OddColumnR\n" +
-	"oddColumns\x1a;\n" +
+	"last_order\x187 \x01(\x04R\tlastOrder\x1a;\n" +
 	"\rVersionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x81\x01\n" +
@@ -16350,7 +16350,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12%\n" +
 	"\x05stage\x18\x02 \x01(\x0e2\x0f.choir.v1.StageR\x05stage\x12\x12\n" +
 	"\x04done\x18\x03 \x01(\x04R\x04done\x12\x14\n" +
-	"\x05total\x18\x04 \x01(\x04R\x05total\"\xdc\x01\n" +
+	"\x05total\x18\x04 \x01(\x04R\x05total\"\x92\x02\n" +
 	"\n" +
 	"NodeReport\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x1a\n" +
@@ -16360,7 +16360,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vonly_models\x18\x05 \x03(\tR\n" +
 	"onlyModels\x12\x16\n" +
 	"\x06damage\x18\x14 \x01(\tR\x06damage\x12\x16\n" +
-	"\x06mended\x18\x15 \x01(\bR\x06mended\"\xb0\x01\n" +
+	"\x06mended\x18\x15 \x01(\bR\x06mended\x124\n" +
+	"\vodd_columns\x18P \x03(\v2\x13.choir.v1.OddColumnR\n" +
+	"oddColumns\"\xb0\x01\n" +
 	"\vModelReport\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12#\n" +
@@ -17924,10 +17926,10 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	25,  // 13: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	26,  // 14: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	28,  // 15: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	214, // 16: choir.v1.PollRequest.odd_columns:type_name -> choir.v1.OddColumn
-	23,  // 17: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
-	1,   // 18: choir.v1.Progress.stage:type_name -> choir.v1.Stage
-	27,  // 19: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
+	23,  // 16: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
+	1,   // 17: choir.v1.Progress.stage:type_name -> choir.v1.Stage
+	27,  // 18: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
+	214, // 19: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	23,  // 20: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
 	38,  // 21: choir.v1.PollReply.task:type_name -> choir.v1.Task
 	36,  // 22: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
