@@ -20,6 +20,11 @@ func BandEnd(band int) uint32 {
 
 // Review is the sum of the nodes' reviews. It never changes once it is made.
 type Review struct {
+	Nodes uint32 `json:",omitempty"` // that have validation rows in it
+	// The unit of all Moments is 2^Exponent nat. For a numeric label it is so many squares of the
+	// label's deviation, by the first model's statistics.
+	Exponent int32 `json:",omitempty"`
+
 	Rows    []int64  `json:",omitempty"` // training and validation rows in each band, newest first
 	Models  []Model  `json:",omitempty"` // the contenders, and then the served model if there is one
 	Columns []Column `json:",omitempty"` // only those with a count above 0, the worst first
@@ -32,7 +37,8 @@ type Review struct {
 
 // Model says how one model did.
 type Model struct {
-	Ages []Moments `json:",omitempty"` // of the loss on the validation rows of each band
+	// of the loss on the validation rows of each band. Thin bands have joined older ones.
+	Ages []Moments `json:",omitempty"`
 	// of the served model's loss less this one's, row by row in the judging window
 	Gain       Moments `json:",omitzero"`
 	WorseNodes uint32  `json:",omitempty"` // nodes for which it is clearly worse than the served one
@@ -52,7 +58,7 @@ type Column struct {
 type Moments struct{ Count, Sum, Squares int64 }
 
 // Grid is the number of units in 1.
-const Grid = 1 << 20
+const Grid = 1 << gridBits
 
 // Plus returns the sums over the rows of both.
 func (m Moments) Plus(o Moments) Moments {

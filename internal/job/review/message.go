@@ -1,0 +1,135 @@
+package review
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+const (
+	// MaxColumns is the most columns that a review names.
+	MaxColumns = 16
+	// maxName is the most bytes in a column's name. Message cuts longer ones.
+	maxName = 200
+)
+
+// Of reads a message, and returns nil for nil. Check the result.
+func Of(m *choirv1.Review) *Review {
+	if m == nil {
+		return nil
+	}
+	moments := func(m *choirv1.Moments) Moments {
+		return Moments{m.GetCount(), m.GetSum(), m.GetSquares()}
+	}
+	r := &Review{Nodes: m.Nodes, Exponent: m.Exponent, Rows: slices.Clone(m.Rows),
+		LeftOutRows: m.LeftOutRows, CheckedRows: m.CheckedRows, WindowRows: m.WindowRows}
+	for _, one := range m.Models {
+		model := Model{Gain: moments(one.GetGain()), WorseNodes: one.GetWorseNodes(),
+			Nodes: one.GetNodes()}
+		for _, age := range one.GetAges() {
+			model.Ages = append(model.Ages, moments(age))
+		}
+		r.Models = append(r.Models, model)
+	}
+	for _, c := range m.Columns {
+		r.Columns = append(r.Columns,
+			Column{c.GetName(), c.GetLeftOutRows(), c.GetLeftOutValues(), c.GetBeyond()})
+	}
+	return r
+}
+
+// Message is nil for nil.
+func (r *Review) Message() *choirv1.Review {
+	if r == nil {
+		return nil
+	}
+	moments := func(m Moments) *choirv1.Moments {
+		return &choirv1.Moments{Count: m.Count, Sum: m.Sum, Squares: m.Squares}
+	}
+	m := &choirv1.Review{Nodes: r.Nodes, Exponent: r.Exponent, Rows: slices.Clone(r.Rows),
+		LeftOutRows: r.LeftOutRows, CheckedRows: r.CheckedRows, WindowRows: r.WindowRows}
+	for _, one := range r.Models {
+		model := &choirv1.ModelReview{WorseNodes: one.WorseNodes, Nodes: one.Nodes}
+		if one.Nodes > 0 {
+			model.Gain = moments(one.Gain)
+		}
+		for _, age := range one.Ages {
+			model.Ages = append(model.Ages, moments(age))
+		}
+		m.Models = append(m.Models, model)
+	}
+	for _, c := range r.Columns {
+		name := strings.ToValidUTF8(c.Name[:min(len(c.Name), maxName)], "")
+		m.Columns = append(m.Columns, &choirv1.ColumnReview{Name: name, LeftOutRows: c.LeftOutRows,
+			LeftOutValues: c.LeftOutValues, Beyond: c.Beyond})
+	}
+	return m
+}
+
+// Check returns an error for a review that Layout.Read does not return for these arguments. It
+// does not read the layout's schema. Coordinators replay it, so its result must never change.
+func (r *Review) Check(l Layout, updates, least int64) error {
+	nodes := int64(r.Nodes)
+	switch {
+	case nodes < max(least, 1) || nodes > updates:
+		return fmt.Errorf("it is of %d nodes, want %d to %d", nodes, max(least, 1), updates)
+	case len(r.Models) != l.Models || len(r.Rows) != Bands || len(r.Columns) > MaxColumns:
+		return fmt.Errorf("%d models, %d bands and %d columns, want %d, %d and at most %d",
+			len(r.Models), len(r.Rows), len(r.Columns), l.Models, Bands, MaxColumns)
+	case r.Exponent < minExponent || r.Exponent > maxExponent:
+		return fmt.Errorf("exponent %d is outside [%d, %d]", r.Exponent, minExponent, maxExponent)
+	}
+	counts := append([]int64{r.LeftOutRows, r.CheckedRows, r.WindowRows}, r.Rows...)
+	for _, c := range r.Columns {
+		if len(c.Name) > maxName {
+			return fmt.Errorf("a column's name has more than %d bytes", maxName)
+		}
+		counts = append(counts, c.LeftOutRows, c.LeftOutValues, c.Beyond)
+	}
+	if slices.Min(counts) < 0 || slices.Max(counts) > updates*MaxCount {
+		return errors.New("a count of rows or values is out of bounds")
+	}
+	for i, m := range r.Models {
+		voters := nodes
+		if i >= l.Compared() {
+			voters = 0
+		}
+		if err := m.check(updates*maxRows, least, voters); err != nil {
+			return fmt.Errorf("model %d: %w", i+1, err)
+		}
+	}
+	return nil
+}
+
+// check checks a model with up to so many rows, which no node or from least to most have compared.
+func (m Model) check(rows, least, most int64) error {
+	if len(m.Ages) != Bands {
+		return fmt.Errorf("%d bands, want %d", len(m.Ages), Bands)
+	}
+	var all Moments
+	for band, age := range m.Ages {
+		if all = all.Plus(age); age.Sum < 0 || !age.possible(rows) || !all.possible(rows) {
+			return fmt.Errorf("no rows have the losses of band %d", band+1)
+		}
+	}
+	if !m.Gain.possible(all.Count) {
+		return errors.New("no rows have its gains")
+	}
+	nodes := int64(m.Nodes)
+	if m.WorseNodes > m.Nodes || nodes > min(most, m.Gain.Count) ||
+		m.Gain.Count > 0 && nodes < max(least, 1) {
+		return fmt.Errorf("%d of %d nodes call it worse, on %d rows", m.WorseNodes, nodes, m.Gain.Count)
+	}
+	return nil
+}
+
+// possible reports whether up to so many rows have these sums, and whether they are small enough
+// to add up.
+func (m Moments) possible(rows int64) bool {
+	return m.Count >= 0 && m.Count <= rows && m.Squares >= 0 && m.Squares>>(squareBits+1) == 0 &&
+		(m.Count > 0 || m.Squares == 0) &&
+		product(m.Sum, m.Sum).Cmp(product(m.Count, Grid, m.Squares)) <= 0
+}

@@ -1,0 +1,94 @@
+package review
+
+import (
+	"math"
+	"math/big"
+)
+
+const (
+	// voteErrors is the number of standard errors from which a node calls a model worse.
+	voteErrors = 2
+	// leastMasked is the fewest rows in a band of a masked review. The sum and the squares of fewer
+	// would give each row's loss. More would blur the ages of small nodes.
+	leastMasked = 3
+)
+
+// Own is the review of one node.
+type Own struct {
+	Rows       [Bands]int64 // see Review
+	WindowRows int64
+	Ages       [][Bands]Tally // of each model's losses
+	Gains      []Comparison   // of each model that is compared, with the served one before it
+	Columns    []int64        // ColumnsLen counts
+}
+
+// Scalars returns what the node sends. Under masks, thin bands join older ones: a coordinator sees
+// the sum of a few nodes, and only the largest of them may have rows in a narrow band.
+func (o *Own) Scalars(masked bool) []int64 {
+	t := &totals{ages: make([][Bands]exact, len(o.Ages)), gains: make([]gain, len(o.Gains)),
+		columns: make([]big.Int, len(o.Columns))}
+	t.window.SetInt64(min(o.WindowRows, MaxCount))
+	for i, n := range o.Columns {
+		t.columns[i].SetInt64(min(n, MaxCount))
+	}
+	for i, ages := range o.Ages {
+		if masked {
+			merge(ages[:], Tally.plus, func(t Tally, _ int) bool { return t.count >= leastMasked })
+		}
+		for band, tally := range ages {
+			t.ages[i][band].set(tally)
+		}
+	}
+	reached := int64(0)
+	for band, n := range o.Rows {
+		reached = min(reached+t.ages[0][band].count.Int64(), 1)
+		t.reached[band].SetInt64(reached)
+		t.rows[band].SetInt64(min(n, MaxCount))
+	}
+	for i, c := range o.Gains {
+		t.gains[i].set(c.gain)
+		t.gains[i].nodes.SetInt64(min(c.Rows(), 1))
+		if c.ClearlyWorse(voteErrors) {
+			t.gains[i].worse.SetInt64(1)
+		}
+	}
+	return t.scalars()
+}
+
+// set rounds a node's sums. It keeps the variance from falling below 0.
+func (e *exact) set(t Tally) {
+	if t.count == 0 {
+		return
+	}
+	e.count.SetInt64(t.count)
+	big.NewFloat(math.Ldexp(t.sum, fraction)).Int(&e.sum)
+	big.NewFloat(math.Ldexp(t.squares, 2*fraction)).Int(&e.squares)
+	least := new(big.Int).Mul(&e.sum, &e.sum)
+	least.Quo(least.Add(least, big.NewInt(t.count-1)), &e.count)
+	if e.squares.Cmp(least) < 0 {
+		e.squares.Set(least)
+	}
+}
+
+// merge moves each band into the next older one until it has enough. So the newest bands never hold
+// older rows than they should. If the oldest rows are too few, the band before them joins them.
+func merge[T comparable](bands []T, plus func(T, T) T, enough func(sum T, band int) bool) {
+	var none, carried T
+	kept, oldest := -1, -1
+	for band, own := range bands {
+		if own != none {
+			oldest = band
+		}
+		carried, bands[band] = plus(carried, own), none
+		if carried != none && enough(carried, band) {
+			bands[band], carried, kept = carried, none, band
+		}
+	}
+	if carried == none {
+		return
+	}
+	if kept >= 0 {
+		carried, bands[kept] = plus(carried, bands[kept]), none
+	}
+	bands[oldest] = carried
+}

@@ -1,0 +1,93 @@
+package review
+
+import "math/big"
+
+const (
+	// leastPublished is the fewest rows in a band of a published review, unless it is the only one.
+	leastPublished = 10
+
+	gridBits = 20 // of Grid
+	// squareBits bounds the Squares of a model over all bands, so that no sum of Moments overflows.
+	squareBits = 56
+	// The range of Review.Exponent. At the least, Sum is as fine as a node's.
+	minExponent, maxExponent = gridBits - fraction, 32
+)
+
+// Read returns the review that the scalars of so many updates add up to. What fewer than least
+// nodes have contributed to would not hide them. So it returns nil if fewer have validation rows,
+// drops a comparison that fewer have made, and merges the newest bands until so many are in them.
+func (l Layout) Read(scalars []int64, updates, least int64) (*Review, error) {
+	t, err := l.parse(scalars, updates)
+	least = max(least, 1)
+	if err != nil || t.reached[Bands-1].Int64() < least {
+		return nil, err
+	}
+	r := &Review{Nodes: uint32(t.reached[Bands-1].Int64()), Exponent: t.exponent(),
+		Rows: small(t.rows[:]), WindowRows: t.window.Int64(), Models: make([]Model, l.Models)}
+	r.readColumns(l.Schema, small(t.columns))
+	for i := range r.Models {
+		m := &r.Models[i]
+		for band := range Bands {
+			m.Ages = append(m.Ages, t.ages[i][band].in(r.Exponent))
+		}
+		merge(m.Ages, Moments.Plus, func(sum Moments, band int) bool {
+			return sum.Count >= leastPublished && t.reached[band].Int64() >= least
+		})
+		if i < len(t.gains) && t.gains[i].nodes.Int64() >= least {
+			g := &t.gains[i]
+			m.Gain, m.Nodes = g.in(r.Exponent), uint32(g.nodes.Int64())
+			m.WorseNodes = uint32(g.worse.Int64())
+		}
+	}
+	if l.Served && r.Models[0].Nodes == 0 && t.servedElsewhere() {
+		r.Models[l.Models-1].Ages = make([]Moments, Bands)
+	}
+	return r, nil
+}
+
+// servedElsewhere reports whether the served model was measured on other rows than the first, as
+// its older schema may leave out some. Then only the comparison tells on how many nodes.
+func (t *totals) servedElsewhere() bool {
+	served := &t.ages[len(t.ages)-1]
+	for band := range Bands {
+		if served[band].count.Cmp(&t.ages[0][band].count) != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func small(numbers []big.Int) (all []int64) {
+	for i := range numbers {
+		all = append(all, numbers[i].Int64())
+	}
+	return all
+}
+
+// exponent returns the finest unit in which all Moments fit.
+func (t *totals) exponent() int32 {
+	bits := 0
+	for i := range t.ages {
+		var all big.Int
+		for band := range Bands {
+			all.Add(&all, &t.ages[i][band].squares)
+		}
+		bits = max(bits, all.BitLen())
+	}
+	for i := range t.gains {
+		bits = max(bits, t.gains[i].squares.BitLen())
+	}
+	excess := bits - (2*fraction - gridBits) - squareBits // at exponent 0
+	return int32(max((excess+1)>>1, minExponent))
+}
+
+// in rounds to a unit: the sum toward 0 and the squares up, so that no variance falls below 0.
+func (e *exact) in(exponent int32) Moments {
+	one := big.NewInt(1)
+	unit := new(big.Int).Lsh(one, uint(fraction-gridBits+exponent))
+	sum := new(big.Int).Quo(&e.sum, unit)
+	unit.Lsh(one, uint(2*fraction-gridBits+2*exponent))
+	squares := new(big.Int).Add(&e.squares, unit)
+	squares.Quo(squares.Sub(squares, one), unit)
+	return Moments{e.count.Int64(), sum.Int64(), squares.Int64()}
+}
