@@ -217,6 +217,7 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 	"choir.v1.Review.left_out_rows":         protocol.V4,
 	"choir.v1.Review.checked_rows":          protocol.V4,
 	"choir.v1.Review.window_rows":           protocol.V4,
+	"choir.v1.Review.new_rows":              protocol.V4,
 	"choir.v1.Review.nodes":                 protocol.V4,
 	"choir.v1.Review.exponent":              protocol.V4,
 	"choir.v1.ModelReview.ages":             protocol.V4,

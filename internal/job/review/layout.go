@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
+	"slices"
 
 	"choir.example/model/data"
 )
@@ -57,6 +58,7 @@ type totals struct {
 	reached [Bands]big.Int // nodes with validation rows in a band or a newer one
 	rows    [Bands]big.Int
 	window  big.Int
+	recent  big.Int // see Review.NewRows
 	ages    [][Bands]exact
 	gains   []gain
 	columns []big.Int
@@ -87,6 +89,7 @@ func (t *totals) each(visit func(number *big.Int, digits int)) {
 		visit(&t.rows[band], countDigits)
 	}
 	visit(&t.window, countDigits)
+	visit(&t.recent, countDigits)
 	for i := range t.ages {
 		for band := range Bands {
 			moments(&t.ages[i][band])
@@ -153,7 +156,7 @@ func (l Layout) parse(scalars []int64, nodes int64) (*totals, error) {
 
 // check has only rules that hold for a sum if they hold for its parts.
 func (t *totals) check(nodes int64) error {
-	counts := append(append([]big.Int{t.window}, t.rows[:]...), t.columns...)
+	counts := slices.Concat([]big.Int{t.window, t.recent}, t.rows[:], t.columns)
 	for i := range counts {
 		if !between(&counts[i], 0, nodes*MaxCount) {
 			return errors.New("a count of rows or values is out of bounds")

@@ -25,7 +25,8 @@ func Of(m *choirv1.Review) *Review {
 		return Moments{m.GetCount(), m.GetSum(), m.GetSquares()}
 	}
 	r := &Review{Nodes: m.Nodes, Exponent: m.Exponent, Rows: slices.Clone(m.Rows),
-		LeftOutRows: m.LeftOutRows, CheckedRows: m.CheckedRows, WindowRows: m.WindowRows}
+		LeftOutRows: m.LeftOutRows, CheckedRows: m.CheckedRows, WindowRows: m.WindowRows,
+		NewRows: m.NewRows}
 	for _, one := range m.Models {
 		model := Model{Gain: moments(one.GetGain()), WorseNodes: one.GetWorseNodes(),
 			Nodes: one.GetNodes()}
@@ -50,7 +51,8 @@ func (r *Review) Message() *choirv1.Review {
 		return &choirv1.Moments{Count: m.Count, Sum: m.Sum, Squares: m.Squares}
 	}
 	m := &choirv1.Review{Nodes: r.Nodes, Exponent: r.Exponent, Rows: slices.Clone(r.Rows),
-		LeftOutRows: r.LeftOutRows, CheckedRows: r.CheckedRows, WindowRows: r.WindowRows}
+		LeftOutRows: r.LeftOutRows, CheckedRows: r.CheckedRows, WindowRows: r.WindowRows,
+		NewRows: r.NewRows}
 	for _, one := range r.Models {
 		model := &choirv1.ModelReview{WorseNodes: one.WorseNodes, Nodes: one.Nodes}
 		if one.Nodes > 0 {
@@ -82,7 +84,7 @@ func (r *Review) Check(l Layout, updates, least int64) error {
 	case r.Exponent < minExponent || r.Exponent > maxExponent:
 		return fmt.Errorf("exponent %d is outside [%d, %d]", r.Exponent, minExponent, maxExponent)
 	}
-	counts := append([]int64{r.LeftOutRows, r.CheckedRows, r.WindowRows}, r.Rows...)
+	counts := append([]int64{r.LeftOutRows, r.CheckedRows, r.WindowRows, r.NewRows}, r.Rows...)
 	for _, c := range r.Columns {
 		if len(c.Name) > maxName {
 			return fmt.Errorf("a column's name has more than %d bytes", maxName)

@@ -17,6 +17,7 @@ const (
 type Own struct {
 	Rows       [Bands]int64 // see Review
 	WindowRows int64
+	NewRows    int64
 	Ages       [][Bands]Tally // of each model's losses
 	Gains      []Comparison   // of each model that is compared, with the served one before it
 	Columns    []int64        // ColumnsLen counts
@@ -28,6 +29,7 @@ func (o *Own) Scalars(masked bool) []int64 {
 	t := &totals{ages: make([][Bands]exact, len(o.Ages)), gains: make([]gain, len(o.Gains)),
 		columns: make([]big.Int, len(o.Columns))}
 	t.window.SetInt64(min(o.WindowRows, MaxCount))
+	t.recent.SetInt64(min(o.NewRows, MaxCount))
 	for i, n := range o.Columns {
 		t.columns[i].SetInt64(min(n, MaxCount))
 	}

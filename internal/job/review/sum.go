@@ -23,7 +23,8 @@ func (l Layout) Read(scalars []int64, updates, least int64) (*Review, error) {
 		return nil, err
 	}
 	r := &Review{Nodes: uint32(t.reached[Bands-1].Int64()), Exponent: t.exponent(),
-		Rows: small(t.rows[:]), WindowRows: t.window.Int64(), Models: make([]Model, l.Models)}
+		Rows: small(t.rows[:]), WindowRows: t.window.Int64(), NewRows: t.recent.Int64(),
+		Models: make([]Model, l.Models)}
 	r.readColumns(l.Schema, small(t.columns))
 	for i := range r.Models {
 		m := &r.Models[i]
@@ -39,22 +40,7 @@ func (l Layout) Read(scalars []int64, updates, least int64) (*Review, error) {
 			m.WorseNodes = uint32(g.worse.Int64())
 		}
 	}
-	if l.Served && r.Models[0].Nodes == 0 && t.servedElsewhere() {
-		r.Models[l.Models-1].Ages = make([]Moments, Bands)
-	}
 	return r, nil
-}
-
-// servedElsewhere reports whether the served model was measured on other rows than the first, as
-// its older schema may leave out some. Then only the comparison tells on how many nodes.
-func (t *totals) servedElsewhere() bool {
-	served := &t.ages[len(t.ages)-1]
-	for band := range Bands {
-		if served[band].count.Cmp(&t.ages[0][band].count) != 0 {
-			return true
-		}
-	}
-	return false
 }
 
 func small(numbers []big.Int) (all []int64) {

@@ -15824,7 +15824,8 @@ type Review struct {
 	CheckedRows   int64           `protobuf:"varint,5,opt,name=checked_rows,json=checkedRows,proto3" json:"checked_rows,omitempty"`   // the newest rows, which were compared with the statistics
 	WindowRows    int64           `protobuf:"varint,6,opt,name=window_rows,json=windowRows,proto3" json:"window_rows,omitempty"`      // rows in the window of training
 	Nodes         uint32          `protobuf:"varint,7,opt,name=nodes,proto3" json:"nodes,omitempty"`                                  // nodes with validation rows whose reviews are in it
-	Exponent      int32           `protobuf:"zigzag32,8,opt,name=exponent,proto3" json:"exponent,omitempty"`                          // losses count in units of 2^(exponent - 20), squares in 2^(2 exponent - 20)
+	Exponent      int32           `protobuf:"zigzag32,8,opt,name=exponent,proto3" json:"exponent,omitempty"`                          // sums count in units of 2^(exponent-20), squares in 2^(2·exponent-20)
+	NewRows       int64           `protobuf:"varint,9,opt,name=new_rows,json=newRows,proto3" json:"new_rows,omitempty"`               // rows that came after the time of the judging window
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15911,6 +15912,13 @@ func (x *Review) GetNodes() uint32 {
 func (x *Review) GetExponent() int32 {
 	if x != nil {
 		return x.Exponent
+	}
+	return 0
+}
+
+func (x *Review) GetNewRows() int64 {
+	if x != nil {
+		return x.NewRows
 	}
 	return 0
 }
@@ -17536,7 +17544,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04anew\x18\x03 \x01(\bR\x04anew\x12\x14\n" +
 	"\x05trial\x18\x04 \x01(\bR\x05trial\x12\x16\n" +
 	"\x06margin\x18\x05 \x01(\x11R\x06margin\x12\x10\n" +
-	"\x03why\x18\x06 \x01(\tR\x03why\"\x97\x02\n" +
+	"\x03why\x18\x06 \x01(\tR\x03why\"\xb2\x02\n" +
 	"\x06Review\x12\x12\n" +
 	"\x04rows\x18\x01 \x03(\x03R\x04rows\x12-\n" +
 	"\x06models\x18\x02 \x03(\v2\x15.choir.v1.ModelReviewR\x06models\x120\n" +
@@ -17546,7 +17554,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vwindow_rows\x18\x06 \x01(\x03R\n" +
 	"windowRows\x12\x14\n" +
 	"\x05nodes\x18\a \x01(\rR\x05nodes\x12\x1a\n" +
-	"\bexponent\x18\b \x01(\x11R\bexponent\"\x92\x01\n" +
+	"\bexponent\x18\b \x01(\x11R\bexponent\x12\x19\n" +
+	"\bnew_rows\x18\t \x01(\x03R\anewRows\"\x92\x01\n" +
 	"\vModelReview\x12%\n" +
 	"\x04ages\x18\x01 \x03(\v2\x11.choir.v1.MomentsR\x04ages\x12%\n" +
 	"\x04gain\x18\x02 \x01(\v2\x11.choir.v1.MomentsR\x04gain\x12\x1f\n" +
