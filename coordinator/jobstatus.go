@@ -202,16 +202,18 @@ func (c *Coordinator) statuses(
 ) (out []*choirv1.JobStatus) {
 	for _, j := range jobs {
 		status := jobStatus(s, j)
+		c.rounds.DescribeRun(s, j, status)
 		spec := j.MustSpec()
 		if len(jobs) == 1 {
 			status.Algorithm, status.LastRound, status.Notes = spec.Algorithm, spec.Rounds, j.Notes()
 			status.Patience, status.MinGainPpm = spec.Patience, spec.MinGainPpm
 		}
 		if rounds.HasWork(j) || len(jobs) == 1 {
-			all := c.presence.Survey(ctx, s, j.Name, rounds.SeenWindow(spec))
+			all := c.rounds.Survey(ctx, s, j, rounds.SeenWindow(spec))
 			status.LeftOut = rounds.LeftOut(c.rounds.Today(s), spec, all)
 			c.rounds.Describe(ctx, s, j, status)
 			status.Notes = append(status.Notes, rounds.WithoutSet(s, j, all, status.LeftOut)...)
+			status.Notes = append(status.Notes, rounds.WhyUnplanned(s, j, all)...)
 			if rounds.WaitsForNodes(j) {
 				status.Reason = rounds.WaitReason(c.rounds.Today(s), j, all)
 			}

@@ -176,7 +176,7 @@ func (c nodesService) task(
 			continue
 		}
 		t := rounds.TaskOf(s, j, r)
-		if err := rounds.CheckProtocol(t.Job, speaks); err != nil {
+		if err := cmp.Or(rounds.CheckProtocol(t.Job, speaks), rounds.CheckPlan(j, speaks)); err != nil {
 			c.presence.Declines.Note(s, node, []*choirv1.Decline{{Key: t.Key, Reason: err.Error()}})
 			continue
 		}

@@ -3,6 +3,7 @@ package state
 import (
 	"crypto/sha256"
 	"slices"
+	"sort"
 
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/stopping"
@@ -50,9 +51,9 @@ func (e *Evaluation) point(judge task.Task, round uint64) stopping.Point {
 // curve returns the evaluations of the models that the job has made since it last began to train.
 func (j *Job) curve(judge task.Task) (points []stopping.Point) {
 	made := uint64(0)
-	for _, r := range j.Rounds {
-		if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Phase != PhaseClosed ||
-			r.Number <= j.Best.Since {
+	from := sort.Search(len(j.Rounds), func(i int) bool { return j.Rounds[i].Number > j.Best.Since })
+	for _, r := range j.Rounds[from:] {
+		if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Phase != PhaseClosed {
 			continue
 		}
 		if made > 0 && (r.Masks == nil || !r.Masks.Blind) { // silence is no lack of gain
@@ -78,9 +79,8 @@ func comparesRounds(spec *choirv1.JobSpec) bool {
 // compareRound compares the model that a closing training round evaluated with the best earlier
 // one. It compares committed integers, so all replicas agree.
 func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round, sets []*choirv1.SetEvaluation) {
-	// The first round and one that starts from the served model evaluate a model of no training
-	// round.
-	if !comparesRounds(spec) || j.Trained == 0 || r.Model == j.Served || r.Model == j.From {
+	// The first round of a run evaluates a model that none of its training rounds made.
+	if !comparesRounds(spec) || j.Trained <= j.Began || r.Model == j.Served || r.Model == j.From {
 		return
 	}
 	if r.Evaluation[0].Examples == 0 { // too few nodes evaluated it

@@ -95,6 +95,10 @@ type Job struct {
 
 	Plan   review.Plan    `json:",omitzero"`  // of the present run, or of the last while it rests
 	Review *review.Review `json:",omitempty"` // of the last evaluation round that had one
+	Runs   Runs           `json:",omitzero"`
+	// the number from which the training rounds of that run count: of its statistics round, or of
+	// the round before it. It is 0 under the zero plan.
+	Began uint64 `json:",omitempty"`
 
 	parsed *parsedSpec // of Spec; see read
 }

@@ -9,6 +9,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/canon"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/review"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
@@ -46,8 +47,11 @@ func (j *Job) Next(spec *choirv1.JobSpec) (key *choirv1.RoundKey, kind choirv1.R
 			number, attempt = last.Number, max(last.Attempt, j.Past)+1
 		}
 	}
+	if first := j.firstRound(); number < first {
+		number, attempt = first, j.Past+1
+	}
 	switch {
-	case number == 0:
+	case number == j.Began:
 		kind = choirv1.RoundKind_ROUND_KIND_STATISTICS
 	case number <= spec.Rounds:
 		kind = choirv1.RoundKind_ROUND_KIND_TRAIN
@@ -291,6 +295,13 @@ func planDigest(cluster string, j *Job, r *Round) Digest {
 	}
 	if r.Day != 0 {
 		w.Int(r.Day)
+	}
+	if j.Began > 0 {
+		w.Uint(j.Began)
+		for _, window := range []review.Window{j.Plan.Train, j.Plan.Judge} {
+			w.Int(window.At)
+			w.Uint(uint64(window.Newest))
+		}
 	}
 	return sha256.Sum256(w.Buf)
 }

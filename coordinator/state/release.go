@@ -82,7 +82,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		}
 		why := cmp.Or(t.whyOvertaken(j, spec), j.whyNotReleased(j.task(), served, measured[0]))
 		if why != "" {
-			t.beginRest(j, spec, c.TimeMs, why)
+			t.endRun(j, spec, c.TimeMs, why)
 			return nil
 		}
 	}
@@ -117,7 +117,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		return err
 	}
 	if spec.EveryMs > 0 {
-		t.beginRest(j, spec, c.TimeMs, "")
+		t.endRun(j, spec, c.TimeMs, "")
 		return nil
 	}
 	t.end(j, JobFinished, spent)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"choir.example/internal/job/review"
 	"choir.example/internal/protocol"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
@@ -36,23 +37,42 @@ func Again(job string, time int64, term uint64) *choirv1.Command {
 
 // beginRest makes a job rest until every_ms after from, a time in Unix milliseconds.
 func (t *transition) beginRest(j *Job, spec *choirv1.JobSpec, from int64, reason string) {
-	j.Wakes, j.Reason = from+int64(spec.EveryMs), reason
+	j.Wakes, j.Reason, j.Runs.MayTry = from+int64(spec.EveryMs), reason, false
+	if j.Runs.Due > 0 { // a trial keeps the job's rhythm, unless that leaves the nodes no rest
+		j.Wakes = min(j.Wakes, max(j.Runs.Due, from+int64(spec.EveryMs/4)))
+	}
 	t.record(&audit.JobControlled{Job: j.Name, Action: actionRest, Spec: sha256.Sum256(j.Spec)})
 }
 
 // trainAgain starts the next rounds of a resting job.
 func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
-	if j.State != JobRunning || j.Wakes == 0 || c.TimeMs < j.Wakes || c.Term != t.term {
+	plan := review.PlanOf(c.Plan)
+	if j.State != JobRunning || j.Wakes == 0 || c.Term != t.term ||
+		plan.Trial && !j.Runs.MayTry || !plan.Trial && c.TimeMs < j.Wakes {
 		return fmt.Errorf("train job %s again: %w", j.Name, ErrStale)
 	}
+	if err := t.checkPlan(j, plan); err != nil {
+		return err
+	}
 	spec := j.MustSpec()
+	j.Runs.MayTry = false
 	if why, err := t.whyHeld(j, spec, c.Baseline); err != nil {
 		return err
 	} else if why != "" {
-		j.Wakes, j.Reason = c.TimeMs+int64(spec.EveryMs), why
+		if j.Reason = why; !plan.Trial {
+			j.Wakes = c.TimeMs + int64(spec.EveryMs)
+		}
 		return nil
 	}
-	spec.Rounds = t.lastRound(j, spec) + spec.EveryRounds
+	if plan.Trial {
+		j.Runs.Due = j.Wakes
+	}
+	// A run that failed in its statistics round has left none.
+	if j.Statistics.IsZero() && len(c.Baseline.GetStatistics()) == 0 && len(spec.Schema) > 0 &&
+		(j.Began > 0 || plan != review.Plan{}) {
+		plan.Anew = true
+	}
+	began := t.numberRun(j, spec, plan)
 	if err := checkRunnable(spec, j.Declared(), t.readsContents()); err != nil {
 		return err
 	}
@@ -64,7 +84,11 @@ func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 	j.restartCurve(spec)
 	t.record(&audit.JobControlled{Job: j.Name, Action: action, Rounds: spec.EveryRounds,
 		Spec: sha256.Sum256(j.Spec)})
-	return t.follow(j, spec, c.Baseline)
+	if err := t.follow(j, spec, c.Baseline); err != nil {
+		return err
+	}
+	t.beginRun(j, spec, plan, began)
+	return nil
 }
 
 // chooseStart gives a run its first model, and returns the action that the audit log records. That

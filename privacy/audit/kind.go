@@ -108,6 +108,8 @@ var kinds = [...]recordKind{
 
 	KindWeights: kindOf("weights", (*history).noteWeights),
 
+	KindRunPlanned: kindOf("run planned", (*history).planRun),
+
 	KindOrder:           kindOf("order given", (*history).order),
 	KindOrdersConfirmed: kindOf("orders confirmed", (*history).confirmOrders),
 

@@ -108,6 +108,8 @@ var examples = []example{
 	{&GroupsCounted{"j", 1, 2, []uint32{2}, []string{"n"}, nil}, "01 27 016a 01 02 0102 01016e"},
 	{&RoundVoid{"j", 1, 2, true}, "01 28 016a 01 02 01"},
 	{&RoundSteps{"j", 1, 2, []int64{-3, 1}}, "01 29 016a 01 02 02 05 02"},
+	{&RunPlanned{"j", 7, Window{1, 2}, Window{3, 4}, true, dig(0xaa), true, -1, "w"},
+		"01 46 016a 07 02 02 06 04 01 <aa> 01 01 0177"},
 	{&Succeeded{Succession{"n", "o", "b"}, 64, dig(0xaa), []byte{9}},
 		"01 38 016e 016f 0162 8001 <aa> 0109"},
 	{&Withdrawn{"c", "n", 1, []byte{9}}, "01 30 0163 016e 02 0109"},

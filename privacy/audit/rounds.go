@@ -8,7 +8,7 @@ import (
 
 // Values of RoundOpened.RoundKind.
 const (
-	roundStatistics = 1 // round 0; missing for jobs without a schema
+	roundStatistics = 1 // round 0, unless the job has no schema, and the first of a run anew
 	roundTraining   = 2 // the following rounds
 	roundEvaluation = 3 // the last round
 )
@@ -39,6 +39,11 @@ type jobHistory struct {
 	trained  uint64              // number of the last closed training round
 	made     map[uint64][32]byte // model of each closed training round
 	tested   [][32]byte          // candidates of the closed evaluation round; nil before it
+
+	run       RunPlanned // of the present run; zero without one
+	unplanned bool       // whether a run has begun, and has neither a plan nor a round yet
+	gathered  bool       // whether a statistics round has closed
+	trials    int        // since the last ordinary run
 
 	steps   []int32 // of the adaptive codec, in the last round that had some
 	stepped uint64  // number of that round
@@ -168,7 +173,7 @@ func (h *history) open(r *RoundOpened) error {
 	if j.regroups {
 		j.fixed, j.regroups = map[string][]string{}, false
 	}
-	j.tries = r.Attempt
+	j.tries, j.unplanned = r.Attempt, false
 	j.last = &attemptHistory{RoundOpened: r, batches: map[[32]byte]bool{}, accepted: map[string]bool{},
 		refused: map[string]string{}, goal: int(r.Goal)}
 	if _, masked := j.terms.Masking(); masked {
@@ -184,10 +189,10 @@ func (j *jobHistory) purpose(r *RoundOpened) error {
 	switch {
 	case j.tries > 0:
 		want = []uint8{j.last.RoundKind}
-	case r.Round == 0:
+	case r.Round == j.run.Began:
 		want = []uint8{roundStatistics}
 	case j.tested != nil: // nothing follows the evaluation
-	case j.trained == 0 && !j.given:
+	case j.trained == 0 && !j.given, j.run.Began > 0 && j.trained <= j.run.Began:
 		want = []uint8{roundTraining}
 	default:
 		want = []uint8{roundTraining, roundEvaluation}
@@ -367,7 +372,7 @@ func (h *history) close(r *RoundClosed) error {
 		j.trained, j.strategy, j.made[r.Round] = r.Round, r.Strategy, r.Model
 		j.trainings++
 	}
-	a.phase = phaseOver
+	a.phase, j.gathered = phaseOver, j.gathered || a.RoundKind == roundStatistics
 	j.next, j.tries, j.used = j.next+1, 0, false
 	h.closed++
 	return nil
@@ -523,7 +528,7 @@ func (h *history) control(r *JobControlled) error {
 		if r.Action == "again" {
 			j.startFromServed()
 		}
-		j.woke = len(h.before)
+		j.woke, j.unplanned = len(h.before), true
 	case "keep": // only the number of models that coordinators keep changes
 	case ActionRegroup:
 		lawful = lawful && j.last != nil && j.last.masks != nil

@@ -220,7 +220,7 @@ func (rs *Rounds) survey(
 	if lastClosed(j) == nil {
 		within = presence.Remembered // separates absent nodes from new ones
 	}
-	return rs.presence.Survey(ctx, s, job.Name, within)
+	return rs.Survey(ctx, s, j, within)
 }
 
 // CheckProtocol returns an error if a node's program is too old for a job. speaks is 0 for an

@@ -30,7 +30,7 @@ func (rs *Rounds) store(
 	}
 	switch r.Kind {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
-		return rs.storeStatistics(ctx, p, all.sum)
+		return rs.storeStatistics(ctx, p, j.Model, all.sum)
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		if m, err = rs.storeNext(ctx, j, p, r, all); err == nil {
 			m.shadow, err = rs.storeShadow(ctx, p, r, m.model)
@@ -39,9 +39,10 @@ func (rs *Rounds) store(
 	return m, err
 }
 
-// storeStatistics makes and stores the federated statistics and the initial model.
+// storeStatistics makes and stores the federated statistics and the initial model. That has the
+// weights of start, unless start is zero.
 func (rs *Rounds) storeStatistics(
-	ctx context.Context, p *ParsedJob, sum *fedavg.Sum,
+	ctx context.Context, p *ParsedJob, start state.Digest, sum *fedavg.Sum,
 ) (m roundResult, err error) {
 	t, err := p.Protection.Statistics(p.Schema, sum)
 	if err != nil {
@@ -51,8 +52,8 @@ func (rs *Rounds) storeStatistics(
 		return m, err
 	}
 	var given *model.Model
-	if len(p.spec.StartModel) > 0 {
-		if given, err = rs.LoadModel(ctx, state.Digest(p.spec.StartModel)); err != nil {
+	if !start.IsZero() {
+		if given, err = rs.LoadModel(ctx, start); err != nil {
 			return m, err
 		}
 	}

@@ -8,7 +8,8 @@ import (
 // TaskOf returns the part of a round's task that is the same for all nodes and at all times.
 func TaskOf(s *state.State, j *state.Job, r *state.Round) *choirv1.Task {
 	t := &choirv1.Task{Key: r.Key(j.Name), Kind: r.Kind, Plan: r.Plan[:], Job: j.MustSpec(),
-		Seed: r.Seed, Cluster: s.Cluster, Steps: r.Steps, Day: r.Day}
+		Seed: r.Seed, Cluster: s.Cluster, Steps: r.Steps, Day: r.Day, Began: j.Began,
+		TrainWindow: j.Plan.Train.Message(), JudgeWindow: j.Plan.Judge.Message()}
 	if start := r.Start(); !start.IsZero() {
 		t.Model, t.Shadowed = start[:], !r.Shadow.IsZero()
 	}

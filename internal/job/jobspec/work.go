@@ -38,6 +38,13 @@ func WorkDigest(t *choirv1.Task) [32]byte {
 	if t.GetDay() != 0 {
 		w.Int(t.GetDay())
 	}
+	if t.GetBegan() != 0 || t.GetTrainWindow() != nil || t.GetJudgeWindow() != nil {
+		w.Uint(t.GetBegan())
+		for _, window := range []*choirv1.RowWindow{t.GetTrainWindow(), t.GetJudgeWindow()} {
+			w.Int(window.GetAtMs())
+			w.Uint(uint64(window.GetNewestPpm()))
+		}
+	}
 	return sha256.Sum256(w.Buf)
 }
 

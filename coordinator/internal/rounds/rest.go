@@ -1,0 +1,122 @@
+package rounds
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"choir.example/coordinator/internal/presence"
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/review"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// restingAgain is how often the leader checks whether a job's rest is over, as the clock may be
+// changed meanwhile.
+const restingAgain = time.Second
+
+// rest waits, and starts a resting job's next run when this coordinator's clock says so, or at once
+// if its last run calls for a trial.
+func (rs *Rounds) rest(ctx context.Context, term uint64, j *state.Job) error {
+	s, now := rs.Replica.State(), rs.Config.Now().UnixMilli()
+	plan, ok := trialOf(s, j, now)
+	if now >= j.Wakes {
+		plan = rs.ordinaryPlan(ctx, s, j, now)
+	} else if !ok {
+		return rs.Replica.Pause(ctx, restingAgain)
+	}
+	p, err := rs.ParsedJob(j)
+	if err != nil {
+		return err
+	}
+	cmd := state.Again(j.Name, now, term)
+	again := cmd.GetControlJob()
+	again.Plan = plan.Message()
+	if again.Baseline, err = rs.baseline(ctx, p); err != nil {
+		return err
+	}
+	return rs.ProposeAsLeader(ctx, cmd)
+}
+
+// trialOf returns the plan of a trial that cuts a job's rest short, if it needs one.
+func trialOf(s *state.State, j *state.Job, now int64) (review.Plan, bool) {
+	if !j.Runs.MayTry || j.Shown() != state.JobResting || now >= j.Wakes {
+		return review.Plan{}, false
+	}
+	return review.Next(s.PastOf(j), now, false)
+}
+
+// ordinaryPlan returns the plan of a run that is due. It is zero while some of the job's nodes are
+// too old for plans, so that they go on taking part.
+func (rs *Rounds) ordinaryPlan(
+	ctx context.Context, s *state.State, j *state.Job, now int64,
+) review.Plan {
+	spec := j.MustSpec()
+	if !s.RunsByPlan(j) || len(olderNodes(s, spec, rs.presence.Survey(ctx, s, j.Name,
+		SeenWindow(spec)))) > 0 {
+		return review.Plan{}
+	}
+	plan, _ := review.Next(s.PastOf(j), now, true)
+	plan.Trial, plan.Why = false, cmp.Or(plan.Why, "it is due") // so it is never the zero plan
+	return plan
+}
+
+// olderNodes returns the nodes that could take part in a job, but know no plans.
+func olderNodes(s *state.State, spec *choirv1.JobSpec, all presence.Statuses) []string {
+	return slices.DeleteFunc(s.Eligible(spec), func(name string) bool {
+		one := all[name]
+		return one.Protocol == 0 || one.Protocol >= protocol.V4 || exclusionReason(spec, one) != ""
+	})
+}
+
+// CheckPlan returns an error if a node's program is too old for a job's present run. It would read
+// all its rows, and count the rounds from the job's first. speaks is 0 for an absent node.
+func CheckPlan(j *state.Job, speaks uint32) error {
+	if j.Began == 0 {
+		return nil
+	}
+	return CheckProtocol(&choirv1.JobSpec{Protocol: protocol.V4}, speaks)
+}
+
+// Survey asks the coordinators about the nodes of a job that were heard within a time.
+func (rs *Rounds) Survey(
+	ctx context.Context, s *state.State, j *state.Job, within time.Duration,
+) presence.Statuses {
+	all := rs.presence.Survey(ctx, s, j.Name, within)
+	for name, one := range all {
+		if err := CheckPlan(j, one.Protocol); err != nil && j.Wakes == 0 {
+			one.Unfit = err.Error()
+			all[name] = one
+		}
+	}
+	return all
+}
+
+// DescribeRun adds a recurring job's plan to its status, and when it trains next.
+func (rs *Rounds) DescribeRun(s *state.State, j *state.Job, out *choirv1.JobStatus) {
+	out.Plan = j.Plan.Message()
+	if plan, ok := trialOf(s, j, rs.Config.Now().UnixMilli()); ok {
+		out.State, out.Reason = state.JobRunning, "a trial begins: "+plan.Why
+	} else if j.Shown() == state.JobResting {
+		out.NextRunMs = j.Wakes
+	}
+}
+
+// WhyUnplanned says why a recurring job does not follow the newest rows, and the cure. It returns
+// nothing if the job does, or never can.
+func WhyUnplanned(s *state.State, j *state.Job, all presence.Statuses) []string {
+	if !s.RunsByPlan(j) || j.Ended() {
+		return nil
+	}
+	if older := olderNodes(s, j.MustSpec(), all); len(older) > 0 {
+		return []string{"it trains on all rows and keeps its statistics, because some nodes are too " +
+			"old to do otherwise; upgrade " + some(older)}
+	}
+	if !s.PastOf(j).Renews {
+		return []string{"its terms allow no new statistics, so it keeps its first ones; " +
+			"allow them with choir job update " + j.Name + " FILE"}
+	}
+	return nil
+}

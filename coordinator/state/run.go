@@ -1,0 +1,174 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+
+	"choir.example/internal/capability"
+	"choir.example/internal/job/review"
+	"choir.example/internal/protocol"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Each run of a recurring job has a plan, which the leader chooses. Apply only keeps it within
+// bounds, so that later programs may choose otherwise. A run with the zero plan reads all rows,
+// and is one that nodes of every protocol can do.
+
+// Runs is what a recurring job remembers of its runs, for the plans of the next.
+type Runs struct {
+	Trials int   `json:",omitempty"` // since the last ordinary run
+	Due    int64 `json:",omitempty"` // in a trial: when the next ordinary run is due
+	MayTry bool  `json:",omitempty"` // it rests, and a trial may cut that short
+
+	// The others are those of review.Past.
+	Winner     int   `json:",omitempty"`
+	Served     bool  `json:",omitempty"`
+	Released   bool  `json:",omitempty"`
+	Ended      int64 `json:",omitempty"`
+	SinceTrial int   `json:",omitempty"`
+	LostTrials int   `json:",omitempty"`
+	AnewRows   int64 `json:",omitempty"`
+}
+
+// Bounds on plans.
+const (
+	mostMargin = 1000 // in tenths of a standard error
+	mostWhy    = 512  // in bytes
+)
+
+// RunsByPlan reports whether a job's runs may have plans. A private job's follow the calendar, and
+// only nodes can tell which of their rows are the newest.
+func (s *State) RunsByPlan(j *Job) bool {
+	spec := j.MustSpec()
+	return s.Speaks() >= protocol.V4 && spec.EveryMs > 0 && len(spec.Schema) > 0 &&
+		j.Declared().NodesEvaluate
+}
+
+// PastOf returns what the plan of a job's next run follows from. Its type is internal to choir, and
+// may change.
+func (s *State) PastOf(j *Job) review.Past {
+	r := j.Runs
+	served, _ := s.Baseline(j.MustSpec())
+	p := review.Past{Plan: j.Plan, Winner: r.Winner, Served: r.Served, Released: r.Released,
+		Train: served.Train, Ended: r.Ended, Renews: j.MayRenew(),
+		SinceTrial: r.SinceTrial, LostTrials: r.LostTrials, AnewRows: r.AnewRows}
+	if r.Ended > 0 && j.Review != nil && r.Winner < len(j.Review.Models) {
+		p.Review = j.Review
+	}
+	return p
+}
+
+// checkPlan refuses a plan that a job may not have.
+func (s *State) checkPlan(j *Job, p review.Plan) (err error) {
+	valid := func(w review.Window) bool {
+		return w == review.Window{} || w.At > 0 && w.Newest >= 1 && w.Newest <= 1e6
+	}
+	switch {
+	case p == review.Plan{}:
+		return nil
+	case !s.RunsByPlan(j):
+		err = fmt.Errorf("%w: it is private, has public validation rows or has no schema", ErrFormat)
+	case !valid(p.Train) || !valid(p.Judge):
+		err = fmt.Errorf("%w: a window wants a time, and 1 to 1000000 millionths of the rows", ErrFormat)
+	case p.Margin < -mostMargin || p.Margin > mostMargin || len(p.Why) > mostWhy:
+		err = fmt.Errorf("%w: a margin of %d tenths and a reason of %d bytes, want at most %d and %d",
+			ErrFormat, p.Margin, len(p.Why), mostMargin, mostWhy)
+	case p.Anew && !j.MayRenew():
+		err = fmt.Errorf("%w: its terms allow no new statistics", ErrState)
+	default:
+		return nil
+	}
+	return fmt.Errorf("plan a run of job %s: %w", j.Name, err)
+}
+
+// numberRun gives a run its rounds. They follow all that the job has opened.
+func (t *transition) numberRun(j *Job, spec *choirv1.JobSpec, p review.Plan) (began uint64) {
+	if p == (review.Plan{}) {
+		spec.Rounds = t.lastRound(j, spec) + spec.EveryRounds
+		return 0
+	}
+	if last := j.Current(); last != nil {
+		began = last.Number
+	}
+	if p.Anew || began == 0 {
+		began++
+	}
+	if began+spec.EveryRounds == spec.Rounds { // nodes and the log know a run by its specification
+		began++
+	}
+	spec.Rounds = began + spec.EveryRounds
+	return began
+}
+
+// beginRun makes a job follow a plan. The job has the model and statistics to train on from.
+func (t *transition) beginRun(j *Job, spec *choirv1.JobSpec, p review.Plan, began uint64) {
+	r := &j.Runs
+	if p.Trial {
+		r.Trials, r.SinceTrial = r.Trials+1, 0
+	} else if t.RunsByPlan(j) {
+		r.Trials, r.Due, r.SinceTrial = 0, 0, r.SinceTrial+1
+	}
+	if began == 0 && j.Began == 0 {
+		return
+	}
+	j.Plan, j.Began, j.Forgiven = p, began, 0
+	j.Strategy = Digest{} // nodes drop their part of it when Began changes
+	record := &audit.RunPlanned{Job: j.Name, Began: began, Anew: p.Anew, Trial: p.Trial,
+		Train: audit.Window(p.Train), Judge: audit.Window(p.Judge), Margin: int64(p.Margin), Why: p.Why}
+	if p.Anew {
+		j.renew(spec)
+		record.Start = j.Model
+	}
+	t.record(record)
+}
+
+// renew drops a job's statistics and its model. A network that was given its first weights keeps
+// its present ones, because the nodes' rows may never teach it as much.
+func (j *Job) renew(spec *choirv1.JobSpec) {
+	family, weights := j.Declared().Family, Digest{}
+	if family.Has(capability.Gradients) &&
+		(len(spec.StartModel) > 0 || family.Has(capability.Trainer)) {
+		weights = j.Model
+	}
+	j.startOver(weights)
+	j.Statistics, j.From, j.Steps = Digest{}, Digest{}, nil
+}
+
+// firstRound returns the number of the present run's first round, 0 if it has the zero plan.
+func (j *Job) firstRound() uint64 {
+	if j.Began == 0 || j.Plan.Anew {
+		return j.Began
+	}
+	return j.Began + 1
+}
+
+// endRun makes a job rest whose model was judged. why is empty if the model was released.
+func (t *transition) endRun(j *Job, spec *choirv1.JobSpec, now int64, why string) {
+	t.beginRest(j, spec, now, why)
+	if !t.RunsByPlan(j) {
+		return
+	}
+	r, evaluation := &j.Runs, j.Closed(spec.Rounds+1)
+	winner, _, _ := j.Winner(spec)
+	r.Winner = 0
+	if winner.Round != j.Trained {
+		r.Winner = 1
+	}
+	served, _ := t.Baseline(spec)
+	r.Served = evaluation.Candidates[len(evaluation.Candidates)-1] == j.Served
+	r.Released, r.Ended = served.Index == t.index, now
+	r.MayTry = r.Trials < audit.MostTrials && (r.Released || t.whyOvertaken(j, spec) == "")
+	switch {
+	case j.Plan.Trial && r.Released:
+		r.LostTrials = 0
+	case j.Plan.Trial:
+		r.LostTrials++
+	}
+	if j.Review != nil {
+		r.AnewRows = cmp.Or(r.AnewRows, j.Review.WindowRows)
+		if j.Plan.Anew {
+			r.AnewRows = j.Review.WindowRows
+		}
+	}
+}
