@@ -26,6 +26,13 @@ type Chart struct {
 	Lines  []Line
 	Levels []Level
 	Marks  []Mark
+	Ticks  Ticks
+}
+
+// Ticks are short strokes on the x axis, for events that are too many for a Mark each.
+type Ticks struct {
+	Name string // for the legend
+	X    []float64
 }
 
 // Line is a series of points in the order of X. Points that are not finite are left out.
@@ -96,7 +103,7 @@ const Style = `.chart{width:100%;max-width:36rem;height:auto;font:12px system-ui
 .chart .axis{stroke:var(--rule);fill:none}.chart .grid{stroke:var(--rule);opacity:.5}
 .chart text{fill:var(--ink)}.chart .line{fill:none;stroke-width:2}
 ` + colours + `.chart .band{stroke:none;fill-opacity:.16}
-.chart .level{stroke-width:1.5;stroke-dasharray:6 4}
+.chart .level{stroke-width:1.5;stroke-dasharray:6 4}.chart .tick{stroke:var(--ink)}
 .chart .mark{stroke:var(--bad);stroke-dasharray:4 3}.chart .marktext{fill:var(--bad);paint-order:stroke;stroke:var(--card);stroke-width:3px}`
 
 // Size of a chart in its own units, without the legend, and the space for its axes. A page scales a
@@ -106,6 +113,7 @@ const (
 	left, right, top, bottom = 52.0, 12.0, 34.0, 40.0
 	legendLine               = 17.0 // height of one line in the legend
 	legendGap                = 7.0  // between the axis and the legend
+	tickHeight               = 9.0
 )
 
 // scale maps the values from low to high to positions in the chart.
@@ -150,8 +158,12 @@ func (c Chart) SVG() string {
 	c.draw(&b, x, y)
 	for i, e := range legend {
 		at := height + legendGap + legendLine*float64(i) + 2
-		fmt.Fprintf(&b, `<line class="%s" x1="%g" x2="%g" y1="%g" y2="%g"/>`, e.class, left, left+24, at,
-			at)
+		across, up := 12., 0.
+		if e.class == "tick" {
+			across, up = 0, tickHeight/2
+		}
+		fmt.Fprintf(&b, `<line class="%s" x1="%g" x2="%g" y1="%g" y2="%g"/>`, e.class, left+12-across,
+			left+12+across, at-up, at+up)
 		fmt.Fprintf(&b, `<text x="%g" y="%g">%s</text>`, left+32, at+4, html.EscapeString(e.name))
 	}
 	b.WriteString(`</svg>`)
@@ -171,6 +183,9 @@ func (c Chart) legend() (es []entry) {
 		if l.Name != "" && drawable(l.Y) {
 			es = append(es, entry{c.levelClass(i), l.Name})
 		}
+	}
+	if len(c.Ticks.X) > 0 {
+		es = append(es, entry{"tick", c.Ticks.Name})
 	}
 	return es
 }
@@ -194,6 +209,12 @@ func (c Chart) draw(b *strings.Builder, x, y scale) {
 		if drawable(l.Y) {
 			fmt.Fprintf(b, `<line class="%s" x1="%g" x2="%g" y1="%.1f" y2="%.1f"/>`, c.levelClass(i), left,
 				width-right, y.at(l.Y), y.at(l.Y))
+		}
+	}
+	for _, at := range c.Ticks.X {
+		if at >= x.low && at <= x.high {
+			fmt.Fprintf(b, `<line class="tick" x1="%.1f" x2="%.1f" y1="%g" y2="%g"/>`, x.at(at), x.at(at),
+				height-bottom-tickHeight, height-bottom)
 		}
 	}
 	for _, m := range c.Marks {

@@ -29,8 +29,13 @@ type coordinatorSetup struct {
 	done   chan error // receives what Run returned
 }
 
-// certificateLife is how long certificates of coordinators and people are valid.
-const certificateLife = 30 * 24 * time.Hour
+// certificateLife returns how long certificates of coordinators and people are valid.
+func (f *Federation) certificateLife() time.Duration {
+	if f.cfg.Deployed {
+		return coordinator.CertificateLife
+	}
+	return 30 * 24 * time.Hour
+}
 
 // CoordinatorName returns the name of coordinator i, counted from 0.
 func CoordinatorName(i int) string { return fmt.Sprintf("c%d", i+1) }
@@ -55,7 +60,7 @@ func (f *Federation) newIdentity(name string) (*coordinatorIdentity, error) {
 		return nil, err
 	}
 	issuer, err := f.authority.CertifyIssuer(name, key.Public().(ed25519.PublicKey), f.cfg.Now(),
-		certificateLife)
+		f.certificateLife())
 	if err != nil {
 		return nil, err
 	}

@@ -58,6 +58,10 @@ type FederationConfig struct {
 	Coordinator coordinator.Observer
 	Node        func(name string) node.Observer // may be nil
 
+	// Deployed makes a federation that lasts for years of Now. Its nodes have these Names and no
+	// rows. They answer through Node.Handler, and refuse releases that do worse on their rows.
+	Deployed bool
+
 	// For experiments: nodes with these Names train in Lab instead of on Parts. If Algorithm is not
 	// nil, nodes and coordinators use it instead of the job's algorithm. Available says which nodes
 	// can take part in a round; nil: all of them.
@@ -168,7 +172,7 @@ func (f *Federation) certify(role seal.Role, name string) (*seal.Credential, err
 		return nil, fmt.Errorf("certify %s %s: the root's key was not kept", role, name)
 	}
 	chain, err := f.authority.Certify(role, name, key.Public().(ed25519.PublicKey), f.cfg.Now(),
-		certificateLife)
+		f.certificateLife())
 	if err != nil {
 		return nil, err
 	}
@@ -191,6 +195,15 @@ func (f *Federation) Coordinators() []string {
 		out = append(out, v.Name)
 	}
 	return out
+}
+
+// ClockChanged tells the coordinators that Now has jumped, so that they act on it at once.
+func (f *Federation) ClockChanged() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, m := range f.running {
+		m.c.ClockChanged()
+	}
 }
 
 // Healthy returns a context that is cancelled, with the reason as its cause, when a coordinator or

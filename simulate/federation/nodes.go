@@ -34,7 +34,7 @@ func NodeName(i int) string { return fmt.Sprintf("node-%02d", i+1) }
 
 // nodeNames returns the names of all nodes.
 func (f *Federation) nodeNames() (names []string) {
-	if f.cfg.Lab != nil {
+	if f.cfg.Lab != nil || f.cfg.Deployed {
 		return f.cfg.Names
 	}
 	for i := range f.cfg.Parts {
@@ -137,6 +137,9 @@ func (f *Federation) newNode(name string) *runningNode {
 	config.Control = f.cfg.Lab == nil // nobody asks a node of an experiment for its status
 	// what nodes serve shall not depend on chance, and latencies not on training in the background
 	config.ServeWorse, config.Alone = true, false
+	if f.cfg.Deployed {
+		config.Control, config.InProcess, config.ServeWorse = false, true, false
+	}
 	deps := node.Deps{
 		Log: f.cfg.Log.With("node", name), Dial: f.cfg.Network.Dialer(name), Now: f.cfg.Now,
 		Rand: rand.Reader, Lab: f.cfg.Lab, Algorithm: f.cfg.Algorithm,
@@ -163,7 +166,7 @@ func (f *Federation) enrol(i int, e *runningNode, text string) error {
 	if err := node.Enrol(f.ctx, e.config, e.deps, token); err != nil {
 		return err
 	}
-	if err := e.open(); err != nil || f.cfg.Lab != nil {
+	if err := e.open(); err != nil || f.cfg.Lab != nil || f.cfg.Deployed {
 		return err
 	}
 	if err := f.fill(e.n.Store(), f.cfg.Parts[i], name); err != nil {

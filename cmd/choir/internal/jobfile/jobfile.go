@@ -24,6 +24,8 @@ import (
 type Overrides struct {
 	Schema string `help:"The schema of the nodes' data, in place of schema in the file." placeholder:"FILE" type:"path"`
 	Public string `help:"Rows that coordinators may see, for feddf and fltrust, in place of public in the file." placeholder:"FILE" type:"path"`
+
+	Adapt func(*job.Description) `kong:"-"` // changes the file's keys before all checks; may be nil
 }
 
 // movedKeys maps keys of earlier versions to the sections that replace them.
@@ -87,6 +89,9 @@ func Read(path string, given Overrides, talk io.Writer) (*Submission, error) {
 		return nil, cli.FileError("job file", withSectionHint(err))
 	}
 	j.Schema, j.Public = cmp.Or(given.Schema, j.Schema), cmp.Or(given.Public, j.Public)
+	if given.Adapt != nil {
+		given.Adapt(&j)
+	}
 	if j.Name == "" {
 		return nil, cli.WithHint(fmt.Errorf("%s: name is missing", path),
 			"give the job a name: letters, digits, ., _ and -")

@@ -8,9 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
@@ -48,94 +45,44 @@ Example: choir try orders.csv --label returned --nodes-by shop`
 
 // The files that choir try writes.
 const (
-	trySchema = "schema.yaml"
+	trySchema = rowsfile.SchemaFile
 	tryJob    = "job.yaml"
 	tryPage   = "report.html"
 )
 
 // Run tries the file.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
-	name, _, _ := strings.Cut(filepath.Base(c.File), ".")
-	c.Out = cmp.Or(c.Out, cmp.Or(name, "choir")+"-try")
+	out := rowsfile.NewOutput(c.File, c.Out, "-try", c.Force)
 	for _, file := range []string{tryJob, tryPage} {
-		if err := cli.CheckNew(filepath.Join(c.Out, file), c.Force); err != nil {
+		if err := cli.CheckNew(out.Path(file), c.Force); err != nil {
 			return err
 		}
 	}
-	read, err := c.writeSchema(t)
+	read, err := out.WriteSchema(t, rowsfile.SchemaSource{File: c.File, Format: c.Format,
+		Flags: &c.Flags, Schema: c.Schema,
+		Draft: data.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}})
 	if err != nil {
 		return err
 	}
-	r, err := c.compare(ctx, t, read)
+	r, err := c.compare(ctx, t, out, read)
 	if err != nil {
 		return err
 	}
 	var page bytes.Buffer
-	if err := cmp.Or(r.WritePage(&page), c.write(tryJob, r.JobFile(trySchema))); err != nil {
+	if err := cmp.Or(r.WritePage(&page), out.Write(tryJob, r.JobFile(trySchema))); err != nil {
 		return err
 	}
-	if err := c.write(tryPage, page.Bytes()); err != nil {
+	if err := out.Write(tryPage, page.Bytes()); err != nil {
 		return err
 	}
-	return c.print(t, r, read)
-}
-
-// write writes one of the files.
-func (c *Command) write(name string, body []byte) error {
-	if err := os.MkdirAll(c.Out, 0o755); err != nil {
-		return cli.WithHint(err, "name another directory with --out")
-	}
-	return cli.WriteNew(filepath.Join(c.Out, name), body, c.Force)
-}
-
-// writeSchema writes the draft, or a copy of the user's schema. It returns how to read the file.
-func (c *Command) writeSchema(t *cli.Terminal) (data.Options, error) {
-	if c.Schema != "" {
-		return c.copySchema()
-	}
-	d, err := rowsfile.Draft(t, c.File, c.Format, &c.Flags,
-		data.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true})
-	if err != nil {
-		return data.Options{}, err
-	}
-	if c.Label == "" {
-		fmt.Fprintf(t.Err, "the label is %s; name another with --label\n", d.Schema.Label)
-	}
-	return d.Read, c.keepSchema(d.Text)
-}
-
-func (c *Command) copySchema() (read data.Options, err error) {
-	s, err := rowsfile.ReadSchema(c.Schema)
-	if err != nil {
-		return read, err
-	}
-	if c.Label != "" && c.Label != s.Label {
-		return read, cli.Usage(fmt.Sprintf("--label is %s, but the schema's label is %s", c.Label,
-			s.Label), "leave out --label or --schema")
-	}
-	if read, err = c.Flags.Options(c.Format); err != nil {
-		return read, err
-	}
-	text, err := os.ReadFile(c.Schema)
-	if err != nil {
-		return read, err
-	}
-	return read, c.keepSchema(text)
-}
-
-// keepSchema writes the schema, unless it is there already.
-func (c *Command) keepSchema(text []byte) error {
-	if old, err := os.ReadFile(filepath.Join(c.Out, trySchema)); err == nil && bytes.Equal(old, text) {
-		return nil
-	}
-	return c.write(trySchema, text)
+	return c.print(t, out, r, read)
 }
 
 // compare trains the models, and shows the progress.
 func (c *Command) compare(
-	ctx context.Context, t *cli.Terminal, read data.Options,
+	ctx context.Context, t *cli.Terminal, out rowsfile.Output, read data.Options,
 ) (*tryout.Result, error) {
-	schema, err := rowsfile.ReadSchema(filepath.Join(c.Out, trySchema))
+	schema, err := rowsfile.ReadSchema(out.Path(trySchema))
 	if err != nil {
 		return nil, err
 	}
@@ -164,9 +111,11 @@ func (c *Command) compare(
 }
 
 // print shows the result, and the commands that come next.
-func (c *Command) print(t *cli.Terminal, r *tryout.Result, read data.Options) error {
-	schema, job := filepath.Join(c.Out, trySchema), filepath.Join(c.Out, tryJob)
-	page := filepath.Join(c.Out, tryPage)
+func (c *Command) print(
+	t *cli.Terminal, out rowsfile.Output, r *tryout.Result, read data.Options,
+) error {
+	schema, job := out.Path(trySchema), out.Path(tryJob)
+	page := out.Path(tryPage)
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, struct {
 			*tryout.Result

@@ -1,0 +1,205 @@
+package simulatecmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/cmd/choir/internal/replay"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/job"
+	"choir.example/model/data"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// replayCommand is `choir simulate replay`.
+type replayCommand struct {
+	cli.OutputFlag
+	File     string `arg:"" help:"File of rows: CSV, JSON lines, Parquet or .xlsx, with or without gzip; or a folder of Parquet parts." type:"path"`
+	Label    string `help:"The column to predict. Default: the draft's guess." placeholder:"COLUMN"`
+	Time     string `help:"The column that orders the rows: dates, or plain numbers such as years. Default: the schema's time column." placeholder:"COLUMN"`
+	Every    string `help:"Length of a period, such as 1d, 7d, month or year; a number for a column of numbers. Default: 1d or 1, or longer for over 400 periods." placeholder:"LENGTH"`
+	From     string `help:"The first period that is scored, such as 2026-03-01 or 1996. Default: the one after a fifth of the rows." placeholder:"WHEN"`
+	Feedback bool   `help:"Scored rows arrive as feedback on their predictions, instead of as imports."`
+	Nodes    int    `help:"Number of nodes. Default: 4, or one for each value of --nodes-by." placeholder:"N"`
+	NodesBy  string `help:"The column that says which node holds a row, such as the shop. Default: rows are dealt at random." placeholder:"COLUMN"`
+	Model    string `help:"The model, with default settings: network or trees. Default: network." enum:"network,trees," default:""`
+	Job      string `help:"Use this job's settings instead. It runs after each period, whatever its every says." placeholder:"FILE" type:"path"`
+	Schema   string `help:"Use this schema. Default: the one that --job names, or a draft from the whole file." placeholder:"FILE" type:"path"`
+	Seed     uint64 `help:"Random seed, for the nodes' rows and for the job." placeholder:"N"`
+	Out      string `help:"Write the files into DIR. Default: the file's name with -replay." placeholder:"DIR"`
+	Force    bool   `help:"Write over the files of an earlier replay."`
+	Verbose  bool   `help:"Print the logs of the nodes and the coordinator."`
+	Format   string `help:"Format of the file: csv or jsonl. Default: detected, as Parquet and .xlsx always are." enum:"csv,jsonl," default:""`
+	rowsfile.Flags
+}
+
+// Help is the text of --help.
+func (replayCommand) Help() string {
+	return `Plays a dated file through real nodes, a coordinator and a recurring job, in virtual time. Each
+period is scored from the answers that the nodes serve. Then its rows arrive, and the job runs.
+Nothing leaves this machine.
+
+It writes schema.yaml, job.yaml unless you give one, and report.html, a page with the curves.
+docs/how-to/replay.md explains the figures and the keys of -o json.
+
+Example: choir simulate replay orders.csv --label returned --every 7d --model trees`
+}
+
+// The files that a replay writes beside the schema.
+const (
+	replayJob  = "job.yaml"
+	replayPage = "report.html"
+)
+
+// Run replays the file.
+func (c *replayCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	switch {
+	case c.Job != "" && c.Model != "":
+		return cli.Usage("both --job and --model say what to train", "leave out one of them")
+	case c.Nodes != 0 && (c.Nodes < 2 || c.Nodes > replay.MostNodes):
+		return cli.Usage(fmt.Sprintf("--nodes is %d, want 2 to %d", c.Nodes, replay.MostNodes), "")
+	}
+	out := rowsfile.NewOutput(c.File, c.Out, "-replay", c.Force)
+	if err := cli.CheckNew(out.Path(replayPage), c.Force); err != nil {
+		return err
+	}
+	file, err := c.read(t, out)
+	if err != nil {
+		return err
+	}
+	request, err := c.job(t, out)
+	if err != nil {
+		return err
+	}
+	r, err := c.play(ctx, t, file, request)
+	if err != nil {
+		return err
+	}
+	var page bytes.Buffer
+	if err := r.WritePage(&page); err != nil {
+		return err
+	}
+	if err := out.Write(replayPage, page.Bytes()); err != nil {
+		return err
+	}
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, struct {
+			*replay.Result
+			Schema string `json:"schema"`
+			Report string `json:"report"`
+		}{r, out.Path(rowsfile.SchemaFile), out.Path(replayPage)})
+	}
+	if err := r.Print(t.Out); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(t.Out, "page: %s\n", out.Path(replayPage))
+	return err
+}
+
+// read writes the schema, and reads the file with it.
+func (c *replayCommand) read(t *cli.Terminal, out rowsfile.Output) (_ *replay.File, err error) {
+	if c.Schema == "" && c.Job != "" {
+		if c.Schema, err = jobfile.SchemaOf(c.Job); err != nil {
+			return nil, err
+		}
+	}
+	source := replay.Source{Name: filepath.Base(c.File), Time: c.Time, Every: c.Every, From: c.From,
+		NodesBy: c.NodesBy, Nodes: c.Nodes, Seed: c.Seed}
+	source.Read, err = out.WriteSchema(t, rowsfile.SchemaSource{File: c.File, Format: c.Format,
+		Flags: &c.Flags, Schema: c.Schema, Period: c.Time,
+		Draft: data.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}})
+	if err != nil {
+		return nil, err
+	}
+	if source.Schema, err = rowsfile.ReadTableSchema(out.Path(rowsfile.SchemaFile)); err != nil {
+		return nil, err
+	}
+	rows, err := rowsfile.OpenTable(c.File)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	source.File = rows
+	file, err := replay.Read(source)
+	if cure := rowsfile.Hint(err); cure != "" {
+		return nil, cli.WithHint(err, cure)
+	} else if err != nil {
+		return nil, err
+	}
+	if c.Schema != "" { // otherwise the draft has said the same
+		rowsfile.PrintSkipped(t, file.Skipped)
+	}
+	if file.Undated > 0 {
+		fmt.Fprintf(t.Err, "warning: rows without a time are left out: %d\n", file.Undated)
+	}
+	return file, nil
+}
+
+// job reads the user's job, or writes one.
+func (c *replayCommand) job(
+	t *cli.Terminal, out rowsfile.Output,
+) (*choirv1.SubmitJobRequest, error) {
+	if c.Job == "" {
+		text := "name: replay\nschema: " + rowsfile.SchemaFile + "\nevery: 24h\n"
+		if c.Model == "trees" {
+			text += "architecture: {name: trees}\n"
+		}
+		if err := out.Keep(replayJob, []byte(text)); err != nil {
+			return nil, err
+		}
+	}
+	s, err := jobfile.Read(cmp.Or(c.Job, out.Path(replayJob)), jobfile.Overrides{
+		Schema: absolute(out.Path(rowsfile.SchemaFile)),
+		Adapt: func(d *job.Description) {
+			replay.Adapt(d)
+			d.Seed = cmp.Or(c.Seed, d.Seed)
+		}}, t.Err)
+	if err != nil {
+		return nil, err
+	}
+	if s.Model != nil {
+		return nil, cli.WithHint(errors.New("a replay cannot start from a model's file"),
+			"use a job with one of choir's own architectures")
+	}
+	return s.SubmitJobRequest, nil
+}
+
+// absolute keeps a path from being read beside the job's file.
+func absolute(path string) string {
+	whole, err := filepath.Abs(path)
+	if err != nil {
+		return path
+	}
+	return whole
+}
+
+// play runs the replay, and shows its progress.
+func (c *replayCommand) play(
+	ctx context.Context, t *cli.Terminal, file *replay.File, request *choirv1.SubmitJobRequest,
+) (*replay.Result, error) {
+	meter, done := cli.NewMeter(t.Err, "replay"), 0
+	cfg := replay.Config{Job: request, Feedback: c.Feedback, Progress: func(p *replay.Period) {
+		done++
+		meter.Count(int64(done), int64(file.Scored()), "periods, up to "+p.Name)
+	}}
+	if c.Verbose {
+		cfg.Log = slog.New(slog.NewTextHandler(t.Err, nil))
+	}
+	r, err := replay.Run(ctx, file, cfg)
+	meter.Finish()
+	switch {
+	case ctx.Err() != nil:
+		return nil, errors.New("interrupted")
+	case errors.Is(err, replay.ErrNoRelease):
+		return nil, cli.WithHint(err,
+			"give it more rows with a later --from, or as many --nodes as the job needs")
+	}
+	return r, err
+}

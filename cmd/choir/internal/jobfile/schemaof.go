@@ -1,0 +1,26 @@
+package jobfile
+
+import (
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/job"
+)
+
+// SchemaOf returns the path of the schema that a job's file names; empty if it names none, or is an
+// experiment's.
+func SchemaOf(path string) (string, error) {
+	j := job.Defaults()
+	if _, err := yamlfile.ReadLines(path, &j); experimentKey(err) != "" {
+		return "", nil
+	} else if err != nil || j.Schema == "" {
+		return "", fileError(err)
+	}
+	return yamlfile.Beside(path, j.Schema), nil
+}
+
+func fileError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return cli.FileError("job file", withSectionHint(err))
+}

@@ -1,0 +1,200 @@
+package replay
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/timezone"
+	"choir.example/model/data"
+)
+
+// calendar divides times into periods. The first period, number 0, has the oldest row.
+type calendar struct {
+	every string // as --every would say it
+
+	// A time is a date in a zone, or a plain number if zone is nil. Periods of dates follow the
+	// wall clock, so a day begins at midnight all year.
+	zone   *time.Location
+	months int     // length of a period in months, or else
+	length float64 // in seconds, or in the numbers' unit
+	start  float64 // of the first period, in the same unit
+}
+
+// usualPeriods is the number of periods beyond which the default length grows.
+const usualPeriods = 400
+
+var namedMonths = map[string]int{"month": 1, "year": 12}
+
+// newCalendar returns the periods of a length for times from oldest to newest.
+func newCalendar(every string, dates bool, zone string, oldest, newest float64) (*calendar, error) {
+	if every == "" {
+		every = usualLength(dates, oldest, newest)
+	}
+	c := &calendar{every: every, months: namedMonths[every]}
+	if length, err := strconv.ParseFloat(every, 64); err == nil || !dates {
+		if err != nil || !(length > 0) || math.IsInf(length, 0) || dates && isDate(newest) {
+			return nil, wrongLength(every, dates)
+		}
+		c.length, c.start = length, oldest
+		if whole := math.Floor(oldest); length >= 1 {
+			c.start = whole
+		}
+		return c, nil
+	}
+	c.zone = time.UTC
+	if named, err := timezone.Load(zone); zone != "" && err == nil { // the schema was validated
+		c.zone = named
+	}
+	if c.months > 0 {
+		c.start = math.Floor(c.position(oldest)/float64(c.months)) * float64(c.months)
+		c.length = float64(c.months)
+		return c, nil
+	}
+	length, err := cli.ParseDuration(every)
+	if err != nil || length < time.Minute {
+		return nil, wrongLength(every, dates)
+	}
+	c.length = length.Seconds()
+	unit := min(c.length, Day.Seconds())
+	c.start = math.Floor(c.position(oldest)/unit) * unit
+	return c, nil
+}
+
+// isDate tells a date from a counter in a time column.
+func isDate(x float64) bool { return data.TimeOf(x).Year() >= 1980 }
+
+func wrongLength(every string, dates bool) error {
+	want := "the column has plain numbers; want a number above 0, such as 1"
+	if dates {
+		want = "the column has dates; want a length such as 6h, 1d or 7d, or month or year"
+	}
+	return cli.Usage(fmt.Sprintf("--every is %q, but %s", every, want), "")
+}
+
+// usualLength returns the shortest round length that gives no more than usualPeriods.
+func usualLength(dates bool, oldest, newest float64) string {
+	if !dates {
+		length := math.Pow(10, math.Ceil(math.Log10(max((newest-oldest)/usualPeriods, 1))))
+		return strconv.FormatFloat(length, 'f', -1, 64)
+	}
+	switch span := data.TimeOf(newest).Sub(data.TimeOf(oldest)); {
+	case span <= usualPeriods*Day:
+		return "1d"
+	case span <= usualPeriods*7*Day:
+		return "7d"
+	}
+	return "month"
+}
+
+// position returns a time in the unit of length.
+func (c *calendar) position(x float64) float64 {
+	if c.zone == nil {
+		return x
+	}
+	t := data.TimeOf(x).In(c.zone)
+	if c.months > 0 {
+		return float64(12*t.Year() + int(t.Month()) - 1)
+	}
+	_, offset := t.Zone()
+	return float64(t.Unix() + int64(offset))
+}
+
+// index returns the number of a time's period.
+func (c *calendar) index(x float64) int {
+	const rounding, far = 1e-9, 1 << 30 // 0.3 / 0.1 is just below 3
+	return int(max(min(math.Floor((c.position(x)-c.start)/c.length+rounding), far), -far))
+}
+
+// name returns the beginning of a period, as --from would say it.
+func (c *calendar) name(index int) string {
+	at := c.start + float64(index)*c.length
+	switch {
+	case c.zone == nil:
+		rounded, _ := strconv.ParseFloat(strconv.FormatFloat(at, 'g', 14, 64), 64)
+		return strconv.FormatFloat(rounded, 'f', -1, 64)
+	case c.months == 12:
+		return strconv.Itoa(int(at) / 12)
+	case c.months > 0:
+		return fmt.Sprintf("%04d-%02d", int(at)/12, int(at)%12+1)
+	case math.Mod(c.length, Day.Seconds()) == 0:
+		return time.Unix(int64(at), 0).UTC().Format(time.DateOnly)
+	}
+	return time.Unix(int64(at), 0).UTC().Format(minuteLayout)
+}
+
+const minuteLayout = "2006-01-02T15:04"
+
+// place returns where a period stands on a chart's axis.
+func (c *calendar) place(index int) float64 {
+	switch {
+	case c.zone == nil:
+		return c.start + float64(index)*c.length
+	case c.months > 0:
+		return float64(index)
+	}
+	return float64(index) * c.length / Day.Seconds()
+}
+
+// axis names the unit of place for a column.
+func (c *calendar) axis(column string) string {
+	switch {
+	case c.zone == nil:
+		return column
+	case c.months > 0:
+		return c.every + "s since " + c.name(0)
+	}
+	return "days since " + c.name(0)
+}
+
+// parse reads a time that is written like the name of a period.
+func (c *calendar) parse(text string) (float64, error) {
+	if c.zone == nil {
+		x, err := strconv.ParseFloat(text, 64)
+		if err != nil || math.IsNaN(x) {
+			return 0, fmt.Errorf("%q is not a number such as %s", text, c.name(1))
+		}
+		return x, nil
+	}
+	for _, layout := range []string{minuteLayout, time.DateOnly, "2006-01", "2006"} {
+		if t, err := time.ParseInLocation(layout, text, c.zone); err == nil {
+			return float64(t.Unix()), nil
+		}
+	}
+	return 0, fmt.Errorf("%q is not a date such as %s", text, c.name(1))
+}
+
+// timeReader reads the values of the column that orders the rows.
+type timeReader struct {
+	dates          bool // the column is the schema's time column, or has dates
+	numbers, texts bool // it has had such values
+}
+
+func (r *timeReader) read(text string) (float64, error) {
+	x, err := strconv.ParseFloat(text, 64)
+	if err == nil && !math.IsNaN(x) && !math.IsInf(x, 0) {
+		r.numbers = true
+	} else {
+		if x, err = readDate(text); err != nil {
+			return 0, err
+		}
+		r.dates, r.texts = true, true
+	}
+	if r.numbers && r.texts {
+		return 0, errors.New("it has both dates and numbers")
+	}
+	return x, nil
+}
+
+func readDate(text string) (float64, error) {
+	for _, layout := range []string{time.DateOnly, time.DateTime, time.RFC3339, "2006-01-02T15:04:05",
+		"2006-01-02 15:04", "2006-01"} {
+		if t, err := time.Parse(layout, text); err == nil {
+			return float64(t.Unix()), nil
+		}
+	}
+	return 0, fmt.Errorf("%.40q is neither a number nor a date", text)
+}

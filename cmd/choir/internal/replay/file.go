@@ -1,0 +1,284 @@
+package replay
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/model/data"
+	"choir.example/simulate/federation"
+)
+
+const (
+	DefaultNodes = 4   // if no column names them
+	MostNodes    = 100 // with more values in that column, several share a node
+)
+
+// Source describes a file, and how to divide it.
+type Source struct {
+	Name   string
+	File   io.Reader
+	Read   data.Options
+	Schema *data.Schema // of the nodes' tables
+
+	Time  string // the column that orders the rows; empty: the schema's time column
+	Every string // length of a period; empty: one that suits the file
+	From  string // where scoring starts; empty: after a fifth of the rows
+
+	NodesBy string // the column that says which node holds a row; may be empty
+	Nodes   int    // 0: DefaultNodes, or one for each value of NodesBy
+	Seed    uint64
+}
+
+// File has the rows of a file, by period and node.
+type File struct {
+	Skipped data.Skipped
+	Undated int // rows that are left out because they have no time
+
+	source   Source
+	table    *table
+	calendar *calendar
+	nodes    []string
+	periods  []period // those with rows, the oldest first
+	first    int      // index of the first that is scored
+}
+
+// Scored returns the number of periods that a replay scores.
+func (f *File) Scored() int { return len(f.periods) - f.first }
+
+// dated is a row with its time, and what says which node holds it.
+type dated struct {
+	row
+	time  float64
+	group string
+}
+
+// Read reads a whole file into memory.
+func Read(s Source) (*File, error) {
+	if _, err := newScorer(s.Schema); err != nil {
+		return nil, err
+	}
+	s.Time = cmp.Or(s.Time, TimeColumn(s.Schema))
+	if s.Time == "" {
+		return nil, cli.Usage(s.Name+" has no column of dates that orders its rows",
+			"name a column with --time; it may hold plain numbers, such as years")
+	}
+	f := &File{source: s, table: newTable(s.Schema)}
+	rows, dates, err := f.read()
+	if err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(rows, func(a, b dated) int { return cmp.Compare(a.time, b.time) })
+	f.calendar, err = newCalendar(s.Every, dates, s.Schema.Zone(), rows[0].time, rows[len(rows)-1].time)
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := f.deal(rows)
+	if err != nil {
+		return nil, err
+	}
+	return f, f.divide(rows, nodes)
+}
+
+// TimeColumn returns the name of a schema's time column; empty if it has none.
+func TimeColumn(s *data.Schema) string {
+	if i := slices.IndexFunc(s.Columns, func(c data.Column) bool { return c.Kind == data.Time }); i >= 0 {
+		return s.Columns[i].Name
+	}
+	return ""
+}
+
+// read reads the rows as an import would. dates says whether their times are dates.
+func (f *File) read() (rows []dated, dates bool, err error) {
+	s, wide := f.source, *f.source.Schema
+	when, err := include(&wide, s.Time, "--time")
+	if err != nil {
+		return nil, false, err
+	}
+	by := -1
+	if name := cmp.Or(s.NodesBy, ownerColumn(s.Schema)); name != "" {
+		if by, err = include(&wide, name, "--nodes-by"); err != nil {
+			return nil, false, err
+		}
+	}
+	texts, err := f.readTexts(&wide)
+	if err != nil {
+		return nil, false, err
+	}
+	if len(texts) == 0 {
+		return nil, false, fmt.Errorf("%s has no rows with a value of %s", s.Name, s.Schema.Label)
+	}
+	times := &timeReader{dates: strings.EqualFold(s.Time, TimeColumn(s.Schema))}
+	for _, r := range texts {
+		if r[when] == "" {
+			f.Undated++
+			continue
+		}
+		d := dated{row: r[:len(f.table.columns)]}
+		if d.time, err = times.read(r[when]); err != nil {
+			return nil, false, cli.WithHint(fmt.Errorf("%s: column %s: %w", s.Name, s.Time, err),
+				"--time wants the schema's time column, or one of plain numbers or dates like 2026-03-14")
+		}
+		if by >= 0 {
+			d.group = r[by]
+		}
+		rows = append(rows, d)
+	}
+	if len(rows) == 0 {
+		return nil, false, cli.WithHint(fmt.Errorf("%s: column %s has no values", s.Name, s.Time),
+			"name another with --time")
+	}
+	return rows, times.dates, nil
+}
+
+// include makes a schema read the texts of a column that it ignores. It returns the column's index
+// among those of a file.
+func include(s *data.Schema, name, flag string) (int, error) {
+	same := func(other string) bool { return strings.EqualFold(other, name) }
+	columns := newTable(s).columns
+	switch at, ignored := slices.IndexFunc(columns, same), slices.IndexFunc(s.Ignore, same); {
+	case same(s.Label):
+		return 0, cli.Usage(flag+" names the label, "+s.Label, "name another column")
+	case at >= 0:
+		return at, nil
+	case ignored < 0:
+		return 0, cli.Usage(fmt.Sprintf("%s: there is no column %q among %.500s", flag, name,
+			strings.Join(slices.Concat(columns, s.Ignore), ", ")), "")
+	default:
+		s.Columns = append(slices.Clip(s.Columns),
+			data.Column{Name: s.Ignore[ignored], Kind: data.ID, Hashed: true, Min: 1, Max: 2})
+		s.Ignore = slices.Delete(slices.Clone(s.Ignore), ignored, ignored+1)
+		return len(columns), nil
+	}
+}
+
+// ownerColumn returns the column that says whose a row is, if every row has it.
+func ownerColumn(s *data.Schema) string {
+	for _, c := range s.Columns {
+		if c.Owner && c.Required {
+			return c.Name
+		}
+	}
+	return ""
+}
+
+// readTexts returns the values of a schema's columns, in any format of the file.
+func (f *File) readTexts(s *data.Schema) (rows []row, err error) {
+	format, how, err := f.source.Read.How()
+	if err != nil {
+		return nil, err
+	}
+	how.Own, how.Growth = true, data.NewGrowth(s)
+	var plain bytes.Buffer
+	if _, f.Skipped, err = format.Plain(f.source.File, f.source.Name, s, how, &plain); err != nil {
+		return nil, err
+	}
+	if !s.Grow {
+		lines, err := csv.NewReader(&plain).ReadAll()
+		for i := 1; i < len(lines); i++ {
+			rows = append(rows, lines[i])
+		}
+		return rows, err
+	}
+	columns := newTable(s).columns
+	for objects := json.NewDecoder(&plain); objects.More(); {
+		var object map[string]string
+		if err := objects.Decode(&object); err != nil {
+			return nil, err
+		}
+		r := make(row, len(columns))
+		for i, name := range columns {
+			r[i] = object[name]
+		}
+		rows = append(rows, r)
+	}
+	return rows, nil
+}
+
+// deal names the nodes, and returns the node of each row: by the column that the user names, or
+// else at random. The rows of one owner, such as a customer, stay together.
+func (f *File) deal(rows []dated) ([]int, error) {
+	s, nodes := f.source, make([]int, len(rows))
+	n, groups := cmp.Or(s.Nodes, DefaultNodes), map[string]int{}
+	for i, r := range rows {
+		if _, known := groups[r.group]; !known {
+			groups[r.group] = len(groups)
+		}
+		nodes[i] = groups[r.group]
+	}
+	switch {
+	case s.NodesBy != "" && len(groups) < 2:
+		return nil, cli.WithHint(
+			fmt.Errorf("column %s has one value, and a federation needs two nodes", s.NodesBy),
+			"leave out --nodes-by")
+	case s.NodesBy != "":
+		n = min(len(groups), cmp.Or(s.Nodes, MostNodes))
+	case len(groups) < 2:
+		rng := rand.New(rand.NewPCG(s.Seed, 0))
+		for i := range nodes {
+			nodes[i] = rng.IntN(n)
+		}
+	}
+	for i := range nodes {
+		nodes[i] %= n
+	}
+	for i := range n {
+		f.nodes = append(f.nodes, federation.NodeName(i))
+	}
+	return nodes, nil
+}
+
+// mostPeriods keeps a replay within the life of the coordinator's certificate.
+const mostPeriods = 1500
+
+// divide sorts rows into periods, and finds the first that is scored.
+func (f *File) divide(rows []dated, nodes []int) error {
+	from := f.calendar.index(rows[len(rows)/5].time) + 1
+	if f.source.From != "" {
+		at, err := f.calendar.parse(f.source.From)
+		if err != nil {
+			return cli.Usage("--from: "+err.Error(), "")
+		}
+		from = f.calendar.index(at)
+	}
+	last := 0
+	for i, r := range rows {
+		if index := f.calendar.index(r.time); i == 0 || index != last {
+			if len(f.periods) == 100*mostPeriods {
+				return errTooManyPeriods
+			}
+			f.periods = append(f.periods, period{name: f.calendar.name(index),
+				at: f.calendar.place(index), rows: make([][]row, len(f.nodes))})
+			if last = index; index < from {
+				f.first++
+			}
+		}
+		own := &f.periods[len(f.periods)-1].rows[nodes[i]]
+		*own = append(*own, r.row)
+	}
+	if f.source.From == "" {
+		f.first = min(f.first, len(f.periods)-1)
+	}
+	switch {
+	case len(f.periods) < 2:
+		return cli.WithHint(fmt.Errorf("all rows lie in one period, %s", f.periods[0].name),
+			"choose shorter periods with --every, or another column with --time")
+	case f.first == 0 || f.Scored() == 0:
+		return cli.Usage("--from must leave rows before it, and after it",
+			fmt.Sprintf("choose one from %s to %s", f.periods[1].name, f.periods[len(f.periods)-1].name))
+	case f.Scored() > mostPeriods:
+		return errTooManyPeriods
+	}
+	return nil
+}
+
+var errTooManyPeriods error = cli.WithHint(errors.New("a replay scores at most 1500 periods"),
+	"choose longer ones with --every, or a later start with --from")

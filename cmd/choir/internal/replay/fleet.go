@@ -1,0 +1,234 @@
+package replay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"choir.example/internal/platform/diskspace"
+	"choir.example/node"
+	choirv1 "choir.example/proto/choir/v1"
+	"choir.example/simulate/federation"
+)
+
+// fleet is a federation with one recurring job, whose clock can jump.
+type fleet struct {
+	*federation.Federation
+	network *federation.Network
+	dir     string
+	table   *table
+	job     *choirv1.SubmitJobRequest
+	nodes   []*member
+	skipped atomic.Int64  // how far the clock is ahead, in nanoseconds
+	took    chan struct{} // signals that some node has taken a release
+
+	release  uint64 // the job's newest
+	attempts int    // at rounds, so far
+}
+
+// member is a node of a fleet.
+type member struct {
+	name   string
+	off    bool
+	serves atomic.Uint64 // version of the release
+}
+
+func startFleet(ctx context.Context, t *table, names []string, c Config) (_ *fleet, err error) {
+	f := &fleet{network: federation.NewMemoryNetwork(), table: t, job: c.Job,
+		took: make(chan struct{}, 1)}
+	byName := map[string]*member{}
+	for _, name := range names {
+		byName[name] = &member{name: name}
+		f.nodes = append(f.nodes, byName[name])
+	}
+	if f.dir, err = scratchDir(); err != nil {
+		return nil, err
+	}
+	if c.Log == nil {
+		c.Log = slog.New(slog.DiscardHandler)
+	}
+	f.Federation, err = federation.Start(ctx, federation.FederationConfig{
+		Dir: f.dir, Cluster: "replay", Coordinators: 1, Names: names, Deployed: true, Log: c.Log,
+		Network: f.network, Now: f.now, NoiseSeed: &c.Job.Spec.Seed, BatchUpdates: 64,
+		Heartbeat: 100 * time.Millisecond,
+		Node: func(name string) node.Observer {
+			return node.Observer{Released: func(_ string, version uint64, _ string) {
+				byName[name].serves.Store(version)
+				select {
+				case f.took <- struct{}{}:
+				default:
+				}
+			}}
+		}})
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(f.dir))
+	}
+	for _, name := range names {
+		if err := f.Node(name).Store().SetSchema(t.schema); err != nil {
+			return nil, errors.Join(err, f.close())
+		}
+	}
+	return f, nil
+}
+
+// scratchDir makes a directory, in memory if there is room: a round syncs a dozen files.
+func scratchDir() (string, error) {
+	const memory, room = "/dev/shm", 2 << 30
+	if _, free, err := diskspace.Of(memory); err == nil && free >= room {
+		if dir, err := os.MkdirTemp(memory, "choir-replay-"); err == nil {
+			return dir, nil
+		}
+	}
+	return os.MkdirTemp("", "choir-replay-")
+}
+
+func (f *fleet) close() error { return errors.Join(f.Close(), os.RemoveAll(f.dir)) }
+
+// now is the clock of all nodes and the coordinator. They jump together, so none distrusts its own.
+func (f *fleet) now() time.Time { return time.Now().Add(time.Duration(f.skipped.Load())) }
+
+// Night says what the job did after a period.
+type Night struct {
+	Runs   int `json:"runs"`   // trials included
+	Trials int `json:"trials"` // runs that followed another one at once
+	Rounds int `json:"rounds"` // attempts at rounds of all kinds
+	// version of the last release that it made; 0 if it made none
+	Release uint64   `json:"release,omitempty"`
+	Plans   []string `json:"plans,omitempty"`   // why its runs trained as they did
+	Reason  string   `json:"reason,omitempty"`  // what the job said at the end
+	Refused []string `json:"refused,omitempty"` // nodes that do not serve that release
+
+	status *choirv1.JobStatus // at the end
+}
+
+// submit submits the job, and waits until it rests.
+func (f *fleet) submit(ctx context.Context) (Night, error) {
+	err := f.Retry(ctx, func(ctx context.Context) error {
+		_, err := f.Operator().SubmitJob(ctx, f.job)
+		return err
+	})
+	if err != nil {
+		return Night{}, fmt.Errorf("submit the job: %w", err)
+	}
+	return f.follow(ctx)
+}
+
+// night moves the clock on by a day, and waits until the job rests again.
+func (f *fleet) night(ctx context.Context) (Night, error) {
+	f.skipped.Add(int64(Day))
+	f.ClockChanged()
+	return f.follow(ctx)
+}
+
+// follow waits until the job has nothing more to do today, and the nodes have its release.
+func (f *fleet) follow(ctx context.Context) (Night, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(f.Healthy(), func() { cancel(context.Cause(f.Healthy())) })()
+	n, err := f.watch(ctx)
+	if err == nil {
+		if n.status.Release > f.release {
+			f.release, n.Release = n.status.Release, n.status.Release
+		}
+		n.Refused, err = f.awaitNodes(ctx)
+	}
+	if ctx.Err() != nil {
+		return n, context.Cause(ctx)
+	}
+	return n, err
+}
+
+// patience is how long a job may wait for nodes before the day ends without its run, and how long a
+// node may take to decide on a release.
+const patience = time.Minute
+
+var errWaits = errors.New("the job waits")
+
+// watch follows the job until it rests with no run due, or waits in vain.
+func (f *fleet) watch(ctx context.Context) (n Night, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	waiting := time.AfterFunc(patience, func() { cancel(errWaits) })
+	defer waiting.Stop()
+	stream, err := f.Operator().WatchJob(ctx,
+		&choirv1.GetJobRequest{Name: f.job.Spec.Name, Last: 1})
+	if err != nil {
+		return n, err
+	}
+	var plan string
+	for {
+		s, err := stream.Recv()
+		if errors.Is(context.Cause(ctx), errWaits) && n.status != nil {
+			break
+		} else if err != nil {
+			return n, fmt.Errorf("follow the job: %w", err)
+		}
+		attempts := int(s.Earlier) + len(s.Rounds)
+		n.status, n.Reason, n.Rounds = s, s.Reason, attempts-f.attempts
+		if n.Rounds > 0 && (n.Runs == 0 || s.Plan.String() != plan) {
+			n.count(s.Plan)
+			plan = s.Plan.String()
+		}
+		if s.State == "resting" && s.NextRunMs > f.now().UnixMilli() {
+			break
+		}
+		if s.State == "failed" || s.State == "finished" {
+			return n, fmt.Errorf("the job has %s: %s", s.State, s.Reason)
+		}
+		if waiting.Stop(); s.Reason != "" && len(s.Slow) == 0 {
+			waiting.Reset(patience)
+		}
+	}
+	f.attempts += n.Rounds
+	return n, nil
+}
+
+// count counts a run.
+func (n *Night) count(plan *choirv1.RunPlan) {
+	n.Runs++
+	if plan.GetTrial() {
+		n.Trials++
+	}
+	if why := plan.GetWhy(); why != "" {
+		n.Plans = append(n.Plans, why)
+	}
+}
+
+// awaitNodes waits until each node that is on serves the newest release or has refused it. It
+// returns those that have refused.
+func (f *fleet) awaitNodes(ctx context.Context) (refused []string, err error) {
+	late := time.NewTimer(patience)
+	defer late.Stop()
+	again := time.NewTicker(20 * time.Millisecond) // no observer hears of a refusal
+	defer again.Stop()
+	for _, m := range f.nodes {
+		for settled := m.off; !settled && m.serves.Load() < f.release; {
+			select {
+			case <-f.took:
+			case <-again.C:
+				if settled = f.hasRefused(m.name); settled {
+					refused = append(refused, m.name)
+				}
+			case <-late.C:
+				return nil, fmt.Errorf("%s does not take release %d", m.name, f.release)
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
+		}
+	}
+	return refused, nil
+}
+
+func (f *fleet) hasRefused(name string) bool {
+	s, _ := f.Node(name).Status() // its error is about the spool
+	for _, w := range s.Worth {
+		if w.Refused != nil && w.Refused.Release >= f.release {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,183 @@
+package replay
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/model/data"
+)
+
+// answer is what a model says about one row: a probability, a value, or a probability for each of
+// some classes.
+type answer struct {
+	numbers []float64
+	classes []string
+}
+
+// isScored reports whether an output of a prediction has the numbers of its answer.
+func isScored(output string) bool {
+	return output == "probability" || output == "probabilities" || output == "value"
+}
+
+// mark is an answer beside the truth.
+type mark struct {
+	loss  float64 // log loss, or the squared error of a number
+	said  float64 // the probability of yes, or the number
+	right bool    // the label is yes, or the likeliest class
+}
+
+// Figures has the figures of some answers by their keys. One that the rows do not give is absent.
+type Figures map[string]float64
+
+// figure is a kind of figure.
+type figure struct {
+	key, title string
+	of         func([]mark) float64
+}
+
+var (
+	logLoss = figure{"log_loss", "log loss", meanLoss}
+	rmse    = figure{"rmse", "RMSE", func(m []mark) float64 { return math.Sqrt(meanLoss(m)) }}
+
+	// figures has the figures for each kind of label. The first is a loss, which the page draws.
+	figures = map[data.Kind][]figure{
+		data.Boolean:  {logLoss, {"auc", "AUC", auc}},
+		data.Category: {logLoss, {"accuracy", "accuracy", accuracy}},
+		data.Numeric:  {rmse, {"mae", "MAE", meanError}},
+	}
+)
+
+// scorer marks answers. It also gives the trivial one: the mean of the labels that have arrived, or
+// the shares of their classes.
+type scorer struct {
+	kind      data.Kind
+	rows, sum float64
+	classes   []string
+	counts    []float64
+}
+
+func newScorer(s *data.Schema) (*scorer, error) {
+	kind := s.LabelColumn().Kind
+	if figures[kind] == nil {
+		return nil, cli.WithHint(
+			fmt.Errorf("a replay scores yes or no, classes and numbers, but %s holds ids", s.Label),
+			"choir try compares recommenders")
+	}
+	return &scorer{kind: kind}, nil
+}
+
+// number returns the value of a boolean or numeric label.
+func number(label string) float64 {
+	if label == "TRUE" {
+		return 1
+	}
+	x, _ := strconv.ParseFloat(label, 64) // 0 for FALSE
+	return x
+}
+
+// learn takes labels that have arrived.
+func (s *scorer) learn(labels []string) {
+	for _, label := range labels {
+		s.rows++
+		if s.kind != data.Category {
+			s.sum += number(label)
+			continue
+		}
+		at := slices.Index(s.classes, label)
+		if at < 0 {
+			at, s.classes, s.counts = len(s.classes), append(s.classes, label), append(s.counts, 0)
+		}
+		s.counts[at]++
+	}
+}
+
+func (s *scorer) trivial() answer {
+	if s.kind != data.Category {
+		return answer{numbers: []float64{s.sum / s.rows}}
+	}
+	a := answer{classes: s.classes}
+	for _, n := range s.counts {
+		a.numbers = append(a.numbers, n/s.rows)
+	}
+	return a
+}
+
+// leastProbability bounds the log loss of one row, such as one of a new class.
+const leastProbability = 1e-6
+
+func (s *scorer) mark(label string, a answer) mark {
+	m, p := mark{said: a.numbers[0]}, 0.
+	switch s.kind {
+	case data.Numeric:
+		miss := m.said - number(label)
+		m.loss = miss * miss
+		return m
+	case data.Boolean:
+		m.right, p = number(label) == 1, m.said
+		if !m.right {
+			p = 1 - p
+		}
+	default:
+		if at := slices.Index(a.classes, label); at >= 0 {
+			m.right, p = at == slices.Index(a.numbers, slices.Max(a.numbers)), a.numbers[at]
+		}
+	}
+	m.loss = -math.Log(max(p, leastProbability))
+	return m
+}
+
+func (s *scorer) figures(marks []mark) Figures {
+	all := Figures{}
+	for _, f := range figures[s.kind] {
+		if x := f.of(marks); !math.IsNaN(x) && !math.IsInf(x, 0) {
+			all[f.key] = x
+		}
+	}
+	return all
+}
+
+func mean(marks []mark, of func(mark) float64) (sum float64) {
+	for _, m := range marks {
+		sum += of(m)
+	}
+	return sum / float64(len(marks))
+}
+
+func meanLoss(marks []mark) float64 { return mean(marks, func(m mark) float64 { return m.loss }) }
+
+func meanError(marks []mark) float64 {
+	return mean(marks, func(m mark) float64 { return math.Sqrt(m.loss) })
+}
+
+func accuracy(marks []mark) float64 { return float64(countRight(marks)) / float64(len(marks)) }
+
+func countRight(marks []mark) (n int) {
+	for _, m := range marks {
+		if m.right {
+			n++
+		}
+	}
+	return n
+}
+
+// auc is the chance that a yes has a higher probability than a no. Ties count half.
+func auc(marks []mark) float64 {
+	marks = slices.SortedFunc(slices.Values(marks),
+		func(a, b mark) int { return cmp.Compare(a.said, b.said) })
+	var pairs, yeses, noes float64
+	for len(marks) > 0 {
+		tied := 1
+		for tied < len(marks) && marks[tied].said == marks[0].said {
+			tied++
+		}
+		yes := float64(countRight(marks[:tied]))
+		no := float64(tied) - yes
+		pairs += yes * (noes + no/2)
+		yeses, noes, marks = yeses+yes, noes+no, marks[tied:]
+	}
+	return pairs / (yeses * noes)
+}

@@ -1,0 +1,132 @@
+package replay
+
+import (
+	_ "embed"
+	"fmt"
+	"html/template"
+	"io"
+	"math"
+	"strconv"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/format"
+	"choir.example/internal/plot"
+)
+
+// Setting says in a sentence how the rows were played.
+func (r *Result) Setting() string {
+	way := "imports"
+	if r.Feedback {
+		way = "feedback"
+	}
+	return fmt.Sprintf("%s: %s for the first model, then %s in %s (%s from %s, every %s), as %s on %s",
+		r.Label, format.Count(r.FirstRows, "row"), format.Count(r.Rows, "row"),
+		format.Count(len(r.Periods), "period"), r.Time, r.Periods[0].Name, r.Every, way,
+		format.Count(r.Nodes, "node"))
+}
+
+// Work says what the job did.
+func (r *Result) Work() string {
+	return fmt.Sprintf("%s from %s, %s among them, in %s", format.Count(r.Releases, "release"),
+		format.Count(r.Runs, "run"), format.Count(r.Trials, "trial"), format.Count(r.Rounds, "round"))
+}
+
+// Titles names the figures.
+func (r *Result) Titles() (titles []string) {
+	for _, f := range r.figures {
+		titles = append(titles, f.title)
+	}
+	return titles
+}
+
+// Summary returns a line for each way to answer: its name, and its figures.
+func (r *Result) Summary() (lines [][]string) {
+	for i, of := range r.ways() {
+		line := []string{wayNames[i]}
+		for _, f := range r.figures {
+			line = append(line, of.text(f.key))
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+var wayNames = [3]string{"served", "first model", "trivial answer"}
+
+func (s *Scores) ways() [3]Figures { return [3]Figures{s.Served, s.First, s.Trivial} }
+
+// Losses returns the loss of each way to answer, for people.
+func (s *Scores) Losses(metric string) (texts []string) {
+	for _, of := range s.ways() {
+		texts = append(texts, of.text(metric))
+	}
+	return texts
+}
+
+// text writes a figure with about four digits.
+func (f Figures) text(key string) string {
+	x, known := f[key]
+	if !known {
+		return "-"
+	}
+	decimals := 4
+	if x >= 1 || key != logLoss.key && x > 0 && x < .1 {
+		decimals = max(0, 3-int(math.Floor(math.Log10(x))))
+	}
+	return strconv.FormatFloat(x, 'f', decimals, 64)
+}
+
+// Print writes the summary as a table.
+func (r *Result) Print(w io.Writer) error {
+	fmt.Fprintf(w, "%s\n\n", r.Setting())
+	titles := r.Titles()
+	table := cli.NewTable("ANSWERS", strings.ToUpper(titles[0]), strings.ToUpper(titles[1]))
+	for _, line := range r.Summary() {
+		table.Add(line[0], line[1], line[2])
+	}
+	if err := table.Print(w, ""); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(w, "\n%s\n", r.Work())
+	return err
+}
+
+//go:embed page.html
+var pageText string
+
+var page = template.Must(template.New("page").Parse(pageText))
+
+// WritePage writes the result as one HTML file that loads nothing.
+func (r *Result) WritePage(w io.Writer) error {
+	var charts []template.HTML
+	for _, f := range r.figures {
+		charts = append(charts, template.HTML(r.chart(f).SVG())) // our own markup, with its texts escaped
+	}
+	err := page.Execute(w, map[string]any{"R": r, "Charts": charts,
+		"Style": template.CSS(plot.PageStyle + plot.Style)})
+	if err != nil {
+		return fmt.Errorf("write page: %w", err)
+	}
+	return nil
+}
+
+// chart draws a figure by period. A release is marked at the first period that it could answer.
+func (r *Result) chart(f figure) plot.Chart {
+	c := plot.Chart{Title: f.title + " by period", XLabel: r.axis, Lines: make([]plot.Line, 3),
+		Ticks: plot.Ticks{Name: "new release"}}
+	night := r.FirstRun
+	for _, p := range r.Periods {
+		for i, of := range p.ways() {
+			l := &c.Lines[i]
+			if y, known := of[f.key]; known {
+				l.Name, l.X, l.Y = wayNames[i], append(l.X, p.at), append(l.Y, y)
+			}
+		}
+		if night.Release > 0 {
+			c.Ticks.X = append(c.Ticks.X, p.at)
+		}
+		night = p.Night
+	}
+	return c
+}

@@ -1,0 +1,112 @@
+package rowsfile
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/model/data"
+)
+
+// SchemaFile is the name of the schema in an Output.
+const SchemaFile = "schema.yaml"
+
+// Output is the directory of a command that tries out a file of rows.
+type Output struct {
+	dir   string
+	force bool // write over files
+}
+
+// NewOutput returns a directory, or if that is empty the file's name with a suffix.
+func NewOutput(file, dir, suffix string, force bool) Output {
+	name, _, _ := strings.Cut(filepath.Base(file), ".")
+	return Output{cmp.Or(dir, cmp.Or(name, "choir")+suffix), force}
+}
+
+// Path returns the path of one of its files.
+func (o Output) Path(name string) string { return filepath.Join(o.dir, name) }
+
+// Write writes one of its files.
+func (o Output) Write(name string, body []byte) error {
+	if err := os.MkdirAll(o.dir, 0o755); err != nil {
+		return cli.WithHint(err, "name another directory with --out")
+	}
+	return cli.WriteNew(o.Path(name), body, o.force)
+}
+
+// Keep writes one of its files, unless that is there already.
+func (o Output) Keep(name string, body []byte) error {
+	if old, err := os.ReadFile(o.Path(name)); err == nil && bytes.Equal(old, body) {
+		return nil
+	}
+	return o.Write(name, body)
+}
+
+// SchemaSource says where the schema for a file of rows comes from.
+type SchemaSource struct {
+	File, Format string
+	Flags        *Flags
+	Schema       string // path of the user's schema; empty for a draft
+	Draft        data.DraftOptions
+	Period       string // a column that a draft ignores unless it has times; may be empty
+}
+
+// WriteSchema writes a draft, or a copy of the user's schema. It returns how to read the file.
+func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (data.Options, error) {
+	if from.Schema != "" {
+		return o.copySchema(from)
+	}
+	d, err := Draft(t, from.File, from.Format, from.Flags, from.Draft)
+	if err != nil {
+		return data.Options{}, err
+	}
+	if from.Draft.Label == "" {
+		fmt.Fprintf(t.Err, "the label is %s; name another with --label\n", d.Schema.Label)
+	}
+	if ignorePeriod(d.Draft, from.Period) {
+		if d.Text, err = draftText(d.Draft, filepath.Base(from.File)); err != nil {
+			return d.Read, err
+		}
+	}
+	return d.Read, o.Keep(SchemaFile, d.Text)
+}
+
+// ignorePeriod takes a column such as the year out of a draft: each new value would be one that no
+// model has seen. It reports whether the draft has changed.
+func ignorePeriod(d *data.Draft, name string) bool {
+	s := d.Schema
+	at := slices.IndexFunc(s.Columns, func(c data.Column) bool {
+		return strings.EqualFold(c.Name, name) && c.Kind != data.Time && c.Of == "" && c.Name != s.Label
+	})
+	if at < 0 {
+		return false
+	}
+	name = s.Columns[at].Name
+	d.Ignored = append(d.Ignored, data.Ignored{Name: name, Why: "it says which period the row is of"})
+	s.Columns, s.Ignore = slices.Delete(s.Columns, at, at+1), append(s.Ignore, name)
+	return true
+}
+
+func (o Output) copySchema(from SchemaSource) (read data.Options, err error) {
+	s, err := ReadSchema(from.Schema)
+	if err != nil {
+		return read, err
+	}
+	if label := from.Draft.Label; label != "" && label != s.Label {
+		return read, cli.Usage(fmt.Sprintf("--label is %s, but the schema's label is %s", label,
+			s.Label), "leave out --label or --schema")
+	}
+	if read, err = from.Flags.Options(from.Format); err != nil {
+		return read, err
+	}
+	text, err := os.ReadFile(from.Schema)
+	if err != nil {
+		return read, err
+	}
+	return read, o.Keep(SchemaFile, text)
+}
