@@ -78,7 +78,7 @@ func (c operatorsService) WatchJob(
 		case <-changed:
 		case <-turned:
 		case <-tick.C:
-			due = rounds.WaitsForNodes(j) || j.Active() != nil
+			due = rounds.WaitsForNodes(j) || j.Active() != nil || j.Ending.Outcome == state.RunHeld
 		case <-stream.Context().Done():
 			return stream.Context().Err()
 		case <-c.stopping:
@@ -126,6 +126,7 @@ func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 	out := &choirv1.JobStatus{Name: j.Name, State: j.Shown(), Round: j.Trained, EarlyRound: j.Early,
 		BestRound: j.Best.Round}
 	out.Release, out.Reason = s.Result(j)
+	out.FailedRuns = j.Ending.Failed
 	out.Reason = withCanaryNote(s, j, out.Reason)
 	if made, ok := s.Made(j); ok && (j.State == state.JobFinished || j.Wakes > 0) {
 		out.Variants, out.ReleasedRound = variantStatuses(made), made.Round
@@ -217,6 +218,7 @@ func (c *Coordinator) statuses(
 			if rounds.WaitsForNodes(j) {
 				status.Reason = rounds.WaitReason(c.rounds.Today(s), j, all)
 			}
+			status.Reason = cmp.Or(c.rounds.WhyTooFew(ctx, s, j), status.Reason)
 		}
 		status.Reason = cmp.Or(rounds.ApprovalReason(s, j, c.deps.Now()), status.Reason)
 		out = append(out, status)

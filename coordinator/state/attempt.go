@@ -15,8 +15,8 @@ const (
 	PhaseAbandoned = "abandoned"
 )
 
-// Round is one attempt at one round. After KeepRounds it loses Accepted, Cohort, Batches,
-// Incidents, the histograms and the names in its groups.
+// Round is one attempt at one round. After KeepRounds it loses Accepted, Cohort, Spare,
+// Batches, Incidents, the histograms and the names in its groups.
 type Round struct {
 	Number     uint64
 	Attempt    uint32
@@ -65,6 +65,9 @@ type Round struct {
 	Shadow Digest `json:",omitzero"` // the job's, when a training round opened
 	// size of the difference that it closed with; 0 if there was none
 	DifferenceBytes uint64 `json:",omitempty"`
+
+	// of an evaluation round with a goal: the available nodes that it did not invite
+	Spare []string `json:",omitempty"`
 
 	// nil in a plain round. In a masked one, Goal becomes the number of members and then of sharers,
 	// and the close reduces Count and Weight to the counted groups.

@@ -50,12 +50,18 @@ func (t *transition) controlJob(c *choirv1.ControlJob) error {
 	case ActionStop:
 		changed, err = j.stop()
 	case ActionContinue:
+		if j.State == JobRunning && c.Rounds == 0 && t.hurry(j) {
+			return nil
+		}
 		changed, err = true, t.continueJob(j, c.Rounds)
 	default:
 		err = fmt.Errorf("%w: job action %q, want pause, resume, stop or continue", ErrFormat, c.Action)
 	}
 	if err != nil {
 		return err
+	}
+	if changed && (c.Action == ActionResume || c.Action == ActionContinue) {
+		t.forgetAbsences(j)
 	}
 	if changed {
 		t.record(&audit.JobControlled{Job: j.Name, Action: c.Action, Rounds: c.Rounds,
@@ -121,6 +127,7 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 		// avoids overflow; 1<<32 is out of range, too
 		spec.Rounds = t.lastRound(j, spec) + min(rounds, 1<<32)
 		j.Early, j.Best.Worse, j.Wakes = 0, 0, 0
+		j.Ending.Interrupted, j.Ending.Resumes = false, false
 		j.restartCurve(spec)
 		if spec.EveryMs > 0 {
 			j.Served = t.stillToBeat(j, spec)
@@ -133,6 +140,7 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 		return err
 	}
 	j.State, j.Reason = JobRunning, ""
+	t.hurry(j)
 	j.outgrow(rounds)
 	if t.Speaks() >= protocol.V2 {
 		j.resetAttempts(spec)

@@ -83,7 +83,7 @@ type Job struct {
 	// its sets before the last regrouping, which form again if they can
 	Former [][]string `json:",omitempty"`
 
-	Voided uint64 `json:",omitempty"` // number of the last void round
+	Voided uint64 `json:",omitempty"` // last round that is void, or that a failed run gave up
 	Voids  uint32 `json:",omitempty"` // void rounds in a row that count toward max_attempts
 	// a training round has closed since the last evaluation or release
 	Unjudged bool   `json:",omitempty"`
@@ -91,7 +91,8 @@ type Job struct {
 	// sorted nodes that spoilt a sum; they are not invited until the job is continued
 	Broken []string `json:",omitempty"`
 
-	Onward int `json:",omitempty"` // runs in a row that started from a model that was not released
+	Onward int    `json:",omitempty"` // runs in a row that started from a model that was not released
+	Ending Ending `json:",omitzero"`
 
 	Plan   review.Plan    `json:",omitzero"`  // of the present run, or of the last while it rests
 	Review *review.Review `json:",omitempty"` // of the last evaluation round that had one
@@ -180,10 +181,10 @@ func (j *Job) Ended() bool {
 // job waits to train again, and State otherwise.
 func (j *Job) Shown() string {
 	switch {
-	case j.State == JobRunning && len(j.Rounds) == 0:
-		return JobQueued
 	case j.State == JobRunning && j.Wakes > 0:
 		return JobResting
+	case j.State == JobRunning && len(j.Rounds) == 0:
+		return JobQueued
 	}
 	return j.State
 }
@@ -205,6 +206,10 @@ func (t *transition) endJob(c *choirv1.EndJob) error {
 	}
 	if c.State != JobFinished && c.State != JobFailed {
 		return fmt.Errorf("%w: job state %q", ErrFormat, c.State)
+	}
+	if c.State == JobFailed {
+		t.fail(j, j.MustSpec(), c.TimeMs, c.Reason)
+		return nil
 	}
 	t.end(j, c.State, c.Reason)
 	return nil

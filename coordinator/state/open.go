@@ -43,7 +43,7 @@ func (j *Job) Next(spec *choirv1.JobSpec) (key *choirv1.RoundKey, kind choirv1.R
 		number, attempt = last.Number+1, j.Past+1
 		// An abandoned evaluation is not repeated if the job got more training rounds since.
 		again := last.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE || last.Number > spec.Rounds
-		if last.Phase == PhaseAbandoned && again && !last.void() {
+		if last.Phase == PhaseAbandoned && again && !j.usedUp(last) {
 			number, attempt = last.Number, max(last.Attempt, j.Past)+1
 		}
 	}
@@ -131,6 +131,7 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	if spec.Goal > 0 {
 		r.Goal = min(r.Goal, spec.Goal)
 	}
+	t.noteSpare(r, spec, c.Available)
 	r.Epochs = t.newestEpochs()
 	r.Plan = planDigest(t.Cluster, j, r)
 	if kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
@@ -319,7 +320,7 @@ func compact(rounds []*Round, number uint64) []*Round {
 		}
 		small := *r
 		small.Accepted, small.Batches, small.Cohort, small.Incidents = nil, nil, nil, nil
-		small.Masks = r.Masks.compact()
+		small.Masks, small.Spare = r.Masks.compact(), nil
 		small.forgetCounts()
 		rounds[i] = &small
 	}

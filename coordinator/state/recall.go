@@ -131,10 +131,11 @@ func (t *transition) releaseAgain(r Release) error {
 
 // trainsFrom reports whether a job's next round would use a recalled model, or one trained from it
 // since the job's last release. A resting job does not: it goes on from the served release.
+// After a failed run it may go on from its own model.
 func (s *State) trainsFrom(j *Job, o *audit.Order) bool {
 	spec := j.MustSpec()
 	switch {
-	case j.Wakes > 0:
+	case j.Wakes > 0 && !j.Ending.Resumes && (!j.Ending.Interrupted || j.Release > 0):
 		return false
 	case o.Recalls("", 0, j.Model, j.Served, j.Best.Model), s.sharesWeights(o, j.Model):
 		return true

@@ -2,7 +2,6 @@ package state
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -80,15 +79,20 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		if err := checkTime(c.TimeMs); err != nil {
 			return err
 		}
-		why := cmp.Or(t.whyOvertaken(j, spec), j.whyNotReleased(j.task(), served, measured[0]))
-		if why != "" {
-			t.endRun(j, spec, c.TimeMs, why)
+		outcome, why := t.verdict(j, spec, c.TimeMs, served, measured[0])
+		if outcome != RunReleased {
+			t.conclude(j, spec, c.TimeMs, outcome, why)
 			return nil
 		}
+	} else {
+		t.callBackers(j, spec, 0, measured[0].Nodes) // for a recurring job that may follow
 	}
 	rel := Release{Model: spec.Model, Version: t.nextRelease(spec.Model), Job: j.Name, Round: c.Round,
 		Index: t.index, Protocol: spec.Protocol, MadeUp: j.Declared().Synthetic,
 		Train: j.Plan.Train, Judge: j.Plan.Judge}
+	if t.guardsReleases() {
+		rel.Time = c.TimeMs
+	}
 	if label := task.LabelKind(spec.Schema); label != data.Boolean {
 		rel.Label = label
 	}
@@ -117,7 +121,11 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		return err
 	}
 	if spec.EveryMs > 0 {
-		t.endRun(j, spec, c.TimeMs, "")
+		outcome := RunReleased
+		if rel.Withheld() != "" {
+			outcome = RunLost
+		}
+		t.conclude(j, spec, c.TimeMs, outcome, "")
 		return nil
 	}
 	t.end(j, JobFinished, spent)

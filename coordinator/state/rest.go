@@ -7,7 +7,6 @@ import (
 
 	"choir.example/internal/job/review"
 	"choir.example/internal/protocol"
-	"choir.example/model/task"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -64,6 +63,11 @@ func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 		}
 		return nil
 	}
+	if j.Ending.Resumes {
+		t.resumeRun(j)
+		return nil
+	}
+	j.dropFailedRun(spec)
 	if plan.Trial {
 		j.Runs.Due = j.Wakes
 	}
@@ -113,7 +117,8 @@ func (t *transition) chooseStart(j *Job, spec *choirv1.JobSpec) string {
 // spoilt model does not last. A rollback is a newer release, so it makes the job start over, too.
 func (s *State) goesOnward(j *Job, spec *choirv1.JobSpec) bool {
 	r, ok := s.Baseline(spec)
-	if !ok || r.Version != j.Release || j.Declared().Privacy.Window == 0 {
+	if !ok || r.Version != j.Release || j.Declared().Privacy.Window == 0 ||
+		j.Ending.Outcome == RunFailed {
 		return false
 	}
 	runs, _ := j.Declared().Runs(spec)
@@ -149,23 +154,6 @@ func (s *State) checkUnneeded(r Release) error {
 			r.Version, r.Model, ErrState, j.Name)
 	}
 	return nil
-}
-
-// whyNotReleased says why a newly trained model is not released, empty if it is. Measured on the
-// same rows, the model is no better than the served one, or it lacks the figure to compare.
-func (j *Job) whyNotReleased(judge task.Task, served, own Evaluation) string {
-	name := judge.Figures()[0].Title
-	switch {
-	case j.Served.IsZero():
-		return ""
-	case own.first(judge) == task.Unknown:
-		return fmt.Sprintf("the release before stays: the validation rows gave no %s of the new model",
-			name)
-	case !own.Better(judge, served):
-		return fmt.Sprintf("the release before stays: %s %s, the new model has %s", name,
-			decimal(served.first(judge)), decimal(own.first(judge)))
-	}
-	return ""
 }
 
 // restingUntil says until when a job rests, empty if it does not rest.

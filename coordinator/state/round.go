@@ -225,7 +225,7 @@ func (t *transition) evaluations(
 	return out, nil
 }
 
-// abandonRound ends an attempt without a result. The job fails after its last attempt.
+// abandonRound ends an attempt without a result. The job or its run fails after the last one.
 func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 	j, r, err := t.editRound(c.Key, PhaseOpen, PhaseCut, PhaseCharged)
 	if err != nil {
@@ -266,7 +266,7 @@ func (t *transition) countAttempt(
 		j.Forgiven = max(j.Forgiven, r.Attempt)
 	}
 	if tries := r.Attempt - max(j.Forgiven, j.Past); tries >= spec.MaxAttempts {
-		t.end(j, JobFailed,
+		t.fail(j, spec, c.TimeMs,
 			fmt.Sprintf("round %d abandoned after %d attempts: %s", r.Number, tries, c.Reason))
 	}
 }

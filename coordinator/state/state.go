@@ -92,6 +92,8 @@ type State struct {
 
 	// of the variants of releases and the first models of jobs, by blob in hex
 	Weights map[string]Digest `json:",omitempty"`
+
+	Backers map[string]Backers `json:",omitempty"` // by model name
 }
 
 // Coordinator is a voter.
@@ -158,6 +160,8 @@ type Release struct {
 
 	Train review.Window `json:",omitzero"` // the rows that its model learnt from
 	Judge review.Window `json:",omitzero"` // the validation rows of its figures
+	// when its model was first released, in Unix milliseconds; 0: unknown
+	Time int64 `json:",omitempty"`
 }
 
 // Task returns what the release's models are asked.

@@ -52,11 +52,13 @@ func (t *transition) useUp(j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.A
 		r.Number, r.Reason)
 	switch {
 	case j.Voids >= spec.MaxAttempts:
-		t.end(j, JobFailed, fmt.Sprintf("%d rounds in a row are void, the last is round %d: %s",
+		t.fail(j, spec, c.TimeMs, fmt.Sprintf("%d rounds in a row are void, the last is round %d: %s",
 			j.Voids, r.Number, r.Reason))
 	case j.Unjudged:
 		return t.endEarly(j, spec, r)
 	case r.Number < spec.Rounds:
+	case spec.EveryMs > 0 && c.TimeMs > 0:
+		t.fail(j, spec, c.TimeMs, barren)
 	case spec.EveryMs > 0:
 		t.beginRest(j, spec, r.Masks.Time, barren)
 	default:

@@ -25,6 +25,7 @@ type jobHistory struct {
 	ended    string              // its final state, empty while it runs
 	paused   bool                // whether no round may open
 	resting  bool                // whether it waits until it is told to train again
+	failed   bool                // whether it rests in the middle of a failed run
 	served   [32]byte            // float32 model of the newest release with a published variant
 	baseline [32]byte            // float32 model of another job that it last had to beat
 	woke     int                 // number of the record that last made it train again
@@ -497,8 +498,12 @@ func (h *history) control(r *JobControlled) error {
 	if j == nil {
 		return fmt.Errorf("%v: there is no job %q", r.Kind(), r.Job)
 	}
-	lawful := r.Rounds == 0
+	lawful, failed := r.Rounds == 0, false
 	switch r.Action {
+	case ActionFail:
+		lawful = lawful && j.fail()
+	case ActionRetry:
+		lawful = lawful && j.retry()
 	case "pause":
 		lawful = lawful && j.ended == "" && !j.paused && !j.stopping
 		j.paused = true
@@ -524,6 +529,7 @@ func (h *history) control(r *JobControlled) error {
 	case "again", "onward": // from the served release, or from the job's last model
 		lawful = j.ended == "" && !j.paused && !j.stopping && j.resting && r.Rounds > 0 &&
 			j.recur(r.Rounds)
+		failed = j.dropFailedRun()
 		j.continueJob(r.Rounds)
 		if r.Action == "again" {
 			j.startFromServed()
@@ -542,7 +548,9 @@ func (h *history) control(r *JobControlled) error {
 		return fmt.Errorf("job %s was told to %q with %d more rounds, which was not possible at that time",
 			r.Job, r.Action, r.Rounds)
 	}
-	if changed := r.Spec != j.spec; changed != (r.Rounds > 0 || r.Action == "early") {
+	// after a run that failed before its first round, the next has the same rounds
+	changed := r.Spec != j.spec || failed
+	if changed != (r.Rounds > 0 || r.Action == "early") {
 		return fmt.Errorf("job %s was told to %q with %d more rounds; its specification must change exactly if its rounds do", r.Job, r.Action, r.Rounds)
 	}
 	j.spec = r.Spec
@@ -562,7 +570,7 @@ func (j *jobHistory) startFromServed() {
 func (j *jobHistory) continueJob(rounds uint64) {
 	j.ended = ""
 	if rounds > 0 {
-		j.resting = false
+		j.resting, j.failed = false, false
 	}
 	if rounds == 0 || j.last == nil || j.last.RoundKind != roundEvaluation {
 		return

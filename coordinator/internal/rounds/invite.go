@@ -18,7 +18,7 @@ import (
 const (
 	// default percentage of recently seen nodes that a round without a goal needs
 	defaultPresentPercent = 50
-	DefaultSeenWindow     = 24 * time.Hour // default age limit of recently seen nodes
+	DefaultSeenWindow     = state.DefaultSeen // default age limit of recently seen nodes
 )
 
 // SeenWindow returns how long ago a recently seen node may have been heard.

@@ -72,14 +72,18 @@ func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, ca
 		// another job took the rest of the budget; endSpent comes next
 	case r != nil && errors.As(cause, &reason):
 		c := &choirv1.AbandonRound{Key: r.Key(job), Reason: abandonReason(cause), Term: r.Term,
-			Spent: rs.invitedSpent(ctx, s, job, r)}
+			Spent: rs.invitedSpent(ctx, s, job, r), TimeMs: rs.failureTime(s, job)}
 		if excused := (*excusedError)(nil); errors.As(cause, &excused) {
 			c.Waits, c.Skip, c.Wrapped = excused.waits, excused.skip, excused.wrapped
 		}
 		err = rs.ProposeAsLeader(ctx,
 			&choirv1.Command{Body: &choirv1.Command_AbandonRound{AbandonRound: c}})
-	case r == nil && (errors.Is(cause, state.ErrBudget) || errors.As(cause, &reason)):
+	case r == nil && errors.Is(cause, state.ErrBudget): // this ends a recurring job, too
 		err = rs.ProposeAsLeader(ctx, endJob(job, state.JobFailed, abandonReason(cause), term))
+	case r == nil && errors.As(cause, &reason):
+		end := endJob(job, state.JobFailed, abandonReason(cause), term)
+		end.GetEndJob().TimeMs = rs.failureTime(s, job)
+		err = rs.ProposeAsLeader(ctx, end)
 	default:
 		err = rs.Replica.Pause(ctx, 200*time.Millisecond)
 	}

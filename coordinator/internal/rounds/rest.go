@@ -27,6 +27,9 @@ func (rs *Rounds) rest(ctx context.Context, term uint64, j *state.Job) error {
 	} else if !ok {
 		return rs.Replica.Pause(ctx, restingAgain)
 	}
+	if rs.WhyTooFew(ctx, s, j) != "" {
+		return rs.Replica.Pause(ctx, restingAgain)
+	}
 	p, err := rs.ParsedJob(j)
 	if err != nil {
 		return err

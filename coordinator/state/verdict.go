@@ -1,0 +1,99 @@
+package state
+
+import (
+	"fmt"
+	"math/big"
+
+	"choir.example/internal/job/review"
+	"choir.example/internal/protocol"
+	"choir.example/model/task"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// guardsReleases reports whether the state remembers who stands behind releases, and how runs end.
+func (s *State) guardsReleases() bool { return s.Speaks() >= protocol.V4 }
+
+// verdict decides whether a recurring job's run replaces the served release. It returns the run's
+// outcome and, unless that is RunReleased, the rule that has held it back.
+func (t *transition) verdict(
+	j *Job, spec *choirv1.JobSpec, now int64, served, own Evaluation,
+) (outcome, why string) {
+	if why := t.whyOvertaken(j, spec); why != "" {
+		return RunOvertaken, why
+	}
+	if why := t.callBackers(j, spec, now, own.Nodes); why != "" {
+		return RunHeld, why
+	}
+	why = j.whyNotReleased(j.task(), served, own)
+	if j.Review != nil && !j.Served.IsZero() && own.first(j.task()) != task.Unknown {
+		why = j.whyNotByReview(j.Review.Models[0], served, own, why)
+	}
+	if why != "" {
+		return RunLost, why
+	}
+	return RunReleased, ""
+}
+
+// stays begins the reason of a run that releases nothing.
+const stays = "the release before stays: "
+
+// whyNotReleased says why a newly trained model is not released, empty if it is. Measured on the
+// same rows, the model is no better than the served one, or it lacks the figure to compare.
+func (j *Job) whyNotReleased(judge task.Task, served, own Evaluation) string {
+	name := judge.Figures()[0].Title
+	switch {
+	case j.Served.IsZero():
+		return ""
+	case own.first(judge) == task.Unknown:
+		return fmt.Sprintf("%sthe validation rows gave no %s of the new model", stays, name)
+	case !own.Better(judge, served):
+		return fmt.Sprintf("%s%s %s, the new model has %s", stays, name,
+			decimal(served.first(judge)), decimal(own.first(judge)))
+	}
+	return ""
+}
+
+// whyNotByReview says why a review keeps a model from being released, empty if it does not.
+// byFigures is what the figures alone say. They decide if the review lacks over a quarter of the
+// judging nodes or rows, as when nodes have an older program.
+func (j *Job) whyNotByReview(m review.Model, served, own Evaluation, byFigures string) string {
+	judge := j.task()
+	figures := fmt.Sprintf("%s %s, the new model has %s", judge.Figures()[0].Title,
+		decimal(served.first(judge)), decimal(own.first(judge)))
+	before, after := served.counts(), own.counts()
+	switch nodes := int64(m.Nodes); {
+	case 2*int64(m.WorseNodes) > nodes && 2*nodes >= own.Nodes:
+		return fmt.Sprintf("%sthe new model is clearly worse for %d of %d nodes; %s", stays,
+			m.WorseNodes, m.Nodes, figures)
+	case 4*nodes < 3*own.Nodes || 4*m.Gain.Count < 3*own.Examples:
+		return byFigures
+	case !m.Gain.Exceeds(j.Plan.Margin):
+		return fmt.Sprintf("%s%s; on the newest %d validation rows its loss is %s", stays, figures,
+			m.Gain.Count, shortOf(j.Plan.Margin))
+	case !judge.Within(&before, &after, noiseOf(own.Examples)):
+		return stays + figures + ", which is clearly worse, although its loss is not"
+	}
+	return ""
+}
+
+// shortOf describes a loss that misses a margin, which is in tenths of a standard error.
+func shortOf(margin int32) string {
+	switch {
+	case margin > 0:
+		return fmt.Sprintf("not lower by %d.%d standard errors", margin/10, margin%10)
+	case margin < 0:
+		return fmt.Sprintf("higher by %d.%d standard errors or more", -margin/10, -margin%10)
+	}
+	return "not lower"
+}
+
+// leastNoise is how far the first figure may fall on any number of rows, in millionths. The
+// histograms of an AUC are no finer.
+const leastNoise = 2000
+
+// noiseOf returns how far the first figure may fall by chance on so many rows, in millionths. It is
+// 1/(2√n), the largest standard error of a share. Two models that read the same rows differ by
+// less.
+func noiseOf(rows int64) int64 {
+	return max(new(big.Int).Sqrt(big.NewInt(25e10/max(rows, 1))).Int64(), leastNoise)
+}
