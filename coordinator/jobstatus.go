@@ -137,7 +137,7 @@ func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 	if note := j.Declared().Protection.Start; note != "" && len(spec.StartModel) > 0 {
 		out.Terms += "; " + note
 	}
-	out.ApprovedBy = j.Approved
+	out.ApprovedBy, out.Review = j.Approved, j.Review.Message()
 	out.Epsilon, out.EpsilonHonestPeers = s.Epsilons(j)
 	return out
 }

@@ -344,7 +344,7 @@ func (s *maskedSession) work() (*encoding.Held, jobspec.Job, error) {
 	if err != nil {
 		return nil, job, err
 	}
-	e := job.Round(s.task.Kind, s.task.Key.Round, len(s.task.Candidates))
+	e := job.In(s.task).Round(s.task.Kind, s.task.Key.Round, len(s.task.Candidates))
 	u := &fedavg.Update{Weight: min(2, e.Shape.WeightCap), Scalars: make([]int64, e.Shape.Scalars),
 		Evaluations: make([]model.Evaluation, e.Shape.Evaluations)}
 	for _, length := range e.Shape.Vectors {

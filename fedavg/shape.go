@@ -32,6 +32,11 @@ type Shape struct {
 	Coded  bool // whether updates may be entropy-coded
 
 	Reported bool // whether evaluations may have a trainer's own metrics
+	// Review is not nil if the scalars review the evaluated models. It checks those of a sum of so
+	// many updates. An update may leave them out, and then counts as zeros.
+	Review interface {
+		Check(scalars []int64, updates int64) error
+	}
 }
 
 // coordinates is the length of all vectors together.
@@ -72,15 +77,7 @@ func (u *Update) checkHead(s Shape) error {
 
 // checkTail checks what a payload has after its vectors.
 func (u *Update) checkTail(s Shape) error {
-	if len(u.Scalars) != s.Scalars {
-		return fmt.Errorf("%d scalars, want %d", len(u.Scalars), s.Scalars)
-	}
-	for i, v := range u.Scalars {
-		if bound := u.Weight * MaxQ; v > bound || v < -bound {
-			return fmt.Errorf("scalar %d: %d is outside ±weight·2^23", i, v)
-		}
-	}
-	if err := checkBallots(u.Scalars, s.Ballots); err != nil {
+	if err := u.checkScalars(s); err != nil {
 		return err
 	}
 	if len(u.Evaluations) != s.Evaluations {
@@ -101,6 +98,24 @@ func (u *Update) checkTail(s Shape) error {
 		}
 	}
 	return u.Cut.check(1, s.coordinates())
+}
+
+func (u *Update) checkScalars(s Shape) error {
+	if s.Review != nil && len(u.Scalars) == 0 {
+		return nil
+	}
+	if len(u.Scalars) != s.Scalars {
+		return fmt.Errorf("%d scalars, want %d", len(u.Scalars), s.Scalars)
+	}
+	for i, v := range u.Scalars {
+		if bound := u.Weight * MaxQ; v > bound || v < -bound {
+			return fmt.Errorf("scalar %d: %d is outside ±weight·2^23", i, v)
+		}
+	}
+	if s.Review != nil {
+		return s.Review.Check(u.Scalars, 1)
+	}
+	return checkBallots(u.Scalars, s.Ballots)
 }
 
 // checkFormat refuses an encoding that the shape does not allow.

@@ -37,7 +37,8 @@ type Sum struct {
 	Evaluated []int64
 	Cut       Cut // sum of the updates' Cut
 
-	summed bool // see Shape.Summed
+	summed   bool // see Shape.Summed
+	reviewed bool // see Shape.Review
 }
 
 // NewSum returns an empty sum for updates of the shape. It takes eight bytes a coordinate.
@@ -45,7 +46,7 @@ func NewSum(s Shape) *Sum {
 	sum := &Sum{
 		Scalars:     make([]int64, s.Scalars),
 		Evaluations: make([]model.Evaluation, s.Evaluations), Evaluated: make([]int64, s.Evaluations),
-		summed: s.Summed,
+		summed: s.Summed, reviewed: s.Review != nil,
 	}
 	for _, n := range s.Vectors {
 		sum.Vectors = append(sum.Vectors, make([]int64, n))
@@ -71,8 +72,8 @@ func (s *Sum) Sub(u *Update) error { return s.fold(u, -1, nil) }
 
 // fold adds or subtracts an update; parts is nil for whole vectors.
 func (s *Sum) fold(u *Update, sign int64, parts []model.Range) error {
-	if len(u.Vectors) != len(s.Vectors) || len(u.Scalars) != len(s.Scalars) ||
-		len(u.Evaluations) != len(s.Evaluations) {
+	scalars := len(u.Scalars) == len(s.Scalars) || s.reviewed && len(u.Scalars) == 0
+	if len(u.Vectors) != len(s.Vectors) || !scalars || len(u.Evaluations) != len(s.Evaluations) {
 		return fmt.Errorf("fold update: its shape is not the sum's")
 	}
 	if u.Weight < 1 || u.Weight > MaxWeight {

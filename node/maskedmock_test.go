@@ -389,7 +389,8 @@ func (a *attempt) shares(m *member) []byte {
 // unmask returns the sum of the survivors, after checking it against their unmasked updates.
 func (a *attempt) unmask() *fedavg.Sum {
 	a.t.Helper()
-	round := fedtest.Must(jobspec.Parse(a.Job, nil)).Round(a.Kind, a.Key.Round, len(a.Candidates))
+	round := fedtest.Must(jobspec.Parse(a.Job, nil)).In(a.Task).Round(a.Kind, a.Key.Round,
+		len(a.Candidates))
 	sharers := a.all(stepShares).Senders()
 	masked := fedtest.Must(round.Masked(a.roster, []secagg.Set{sharers}))
 	sum, answers := masked.NewSum(), make(secagg.Messages, len(a.in))

@@ -69,6 +69,10 @@ type Round struct {
 	// of an evaluation round with a goal: the available nodes that it did not invite
 	Spare []string `json:",omitempty"`
 
+	// indexes of the candidates that nodes review, and whether the last is the served model
+	Reviewed      []uint32 `json:",omitempty"`
+	AgainstServed bool     `json:",omitempty"`
+
 	// nil in a plain round. In a masked one, Goal becomes the number of members and then of sharers,
 	// and the close reduces Count and Weight to the counted groups.
 	Masks *Masks `json:",omitempty"`

@@ -95,7 +95,7 @@ type Job struct {
 	Ending Ending `json:",omitzero"`
 
 	Plan   review.Plan    `json:",omitzero"`  // of the present run, or of the last while it rests
-	Review *review.Review `json:",omitempty"` // of the last evaluation round that had one
+	Review *review.Review `json:",omitempty"` // of the last evaluation round; may be nil
 	Runs   Runs           `json:",omitzero"`
 	// the number from which the training rounds of that run count: of its statistics round, or of
 	// the round before it. It is 0 under the zero plan.

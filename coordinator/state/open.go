@@ -101,6 +101,9 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	if r.Model, r.Candidates, err = t.roundModels(c); err != nil {
 		return err
 	}
+	if err := j.openReview(spec, r, c); err != nil {
+		return err
+	}
 	if j.startsWith(spec, kind) {
 		j.Model = r.Model
 	}
@@ -303,6 +306,12 @@ func planDigest(cluster string, j *Job, r *Round) Digest {
 			w.Int(window.At)
 			w.Uint(uint64(window.Newest))
 		}
+	}
+	for _, i := range r.Reviewed {
+		w.Uint(uint64(i))
+	}
+	if r.AgainstServed {
+		w.String("served")
 	}
 	return sha256.Sum256(w.Buf)
 }

@@ -114,6 +114,9 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 	if r.Evaluation, err = t.evaluations(j, spec, r, c.Evaluations); err != nil {
 		return err
 	}
+	if err := j.closeReview(spec, r, c); err != nil {
+		return err
+	}
 	r.CutPPM, r.ErasedPPM = c.CutPpm, c.ErasedPpm
 	if lost := max(r.CutPPM, r.ErasedPPM); lost > 1e6 || lost > 0 &&
 		r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN {

@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/review"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
@@ -152,7 +153,7 @@ func (k *Collector) updates(
 	if err != nil {
 		return round, nil, err
 	}
-	job = job.At(r.steps)
+	job = reviewing(job.At(r.steps), r.opened, k.plain[a])
 	round = job.Round(choirv1.RoundKind(r.opened.RoundKind), a.round, len(r.opened.Candidates))
 	round.Apart = r.fixed.InSets && !r.fixed.Whole
 	seed, heaviest := seeds.Derive("choir/round/v1", spec.Seed, a.job, a.round), uint64(1)
@@ -181,6 +182,28 @@ func (k *Collector) updates(
 		return round, nil, fmt.Errorf("its unit is %d, and the weights need %d", r.fixed.Unit, unit)
 	}
 	return round, updates, nil
+}
+
+// reviewing returns the job with the review that a round's updates have. The log does not say which
+// models were reviewed, but each choice has a length of its own.
+func reviewing(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]byte) jobspec.Job {
+	if len(r.Candidates) == 0 || job.Schema == nil {
+		return job
+	}
+	scalars := 0
+	for _, payload := range payloads {
+		if p, err := fedavg.DecodePayload(payload); err == nil {
+			scalars = max(scalars, len(p.Scalars))
+		}
+	}
+	for models := 1; models <= review.MaxModels; models++ {
+		for _, served := range []bool{false, models > 1} {
+			if with := job.Reviewing(models, served); with.Review.Len() == scalars {
+				return with
+			}
+		}
+	}
+	return job
 }
 
 // evaluates reports whether a group sends evaluations: enough of any threshold of its sharers must

@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/review"
 	"choir.example/internal/job/stopping"
 	"choir.example/internal/metrics/reported"
 	"choir.example/model"
@@ -120,8 +121,20 @@ func (rs *Rounds) measurer(
 	if err != nil {
 		return nil, err
 	}
-	return func(m *model.Model) (model.Evaluation, error) {
-		return task.EvaluateRows(m, rows, data.NewHoldings(schema, rows))
+	return func(m *model.Model) (e model.Evaluation, _ error) {
+		owned := data.NewHoldings(schema, rows)
+		if m.Schema.Digest() == p.Schema.Digest() {
+			return task.EvaluateRows(m, rows, owned)
+		}
+		own, err := rs.LoadModel(ctx, j.Model) // m is the served model, from before an update
+		if err != nil {
+			return e, err
+		}
+		loss, err := review.NewLossAs(m, m.Predictor(), own.Statistics)
+		if err == nil {
+			loss.Evaluate(nil, rows, owned.Before(rows), &e)
+		}
+		return e, err
 	}, nil
 }
 

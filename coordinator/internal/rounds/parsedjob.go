@@ -76,7 +76,12 @@ func (rs *Rounds) Shape(j *state.Job, r *state.Round) (fedavg.Shape, error) {
 
 // RoundShape returns the shape that an update in the round must have.
 func (p *ParsedJob) RoundShape(r *state.Round) fedavg.Shape {
-	return p.At(r.Steps).ShapeOf(r.Kind, r.Number, len(r.Candidates))
+	return p.in(r).ShapeOf(r.Kind, r.Number, len(r.Candidates))
+}
+
+// in returns the job for a round.
+func (p *ParsedJob) in(r *state.Round) jobspec.Job {
+	return p.At(r.Steps).Reviewing(len(r.Reviewed), r.AgainstServed)
 }
 
 // firstModel returns the model that a job starts from, with the federated statistics if its

@@ -60,6 +60,7 @@ func (rs *Rounds) open(ctx context.Context, term uint64, job string) (*state.Rou
 		for _, v := range candidates {
 			plan.Candidates = append(plan.Candidates, v.Blob)
 		}
+		plan.Reviewed = rs.reviewed(ctx, plan)
 	}
 	rs.adopt(ctx, plan)
 	if err := rs.ProposeAsLeader(ctx,
@@ -98,7 +99,11 @@ func (rs *Rounds) close(
 	j, sum := rs.Replica.State().Jobs[job], all.sum
 	spec, least := j.MustSpec(), j.Declared().LeastEvaluated
 	digest := sum.Digest()
-	cmd := &choirv1.CloseRound{Key: r.Key(job), Sum: digest[:], Term: r.Term,
+	review, err := rs.reviewOf(j, r, sum)
+	if err != nil {
+		return err
+	}
+	cmd := &choirv1.CloseRound{Key: r.Key(job), Sum: digest[:], Term: r.Term, Review: review,
 		Counted: state.Bitmap(all.counted), Steps: all.steps, ErasedPpm: all.erased}
 	if !m.model.IsZero() {
 		cmd.Model, cmd.Shadow = m.model[:], m.shadow

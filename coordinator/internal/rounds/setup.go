@@ -68,7 +68,7 @@ func (u *setup) encodingOf(r *state.Round) (encoding.Round, error) {
 	if err != nil {
 		return encoding.Round{}, err
 	}
-	e := p.At(r.Steps).Round(r.Kind, r.Number, len(r.Candidates))
+	e := p.in(r).Round(r.Kind, r.Number, len(r.Candidates))
 	e.Apart = r.Masks.Apart()
 	return e, nil
 }

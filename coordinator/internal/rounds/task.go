@@ -22,6 +22,7 @@ func TaskOf(s *state.State, j *state.Job, r *state.Round) *choirv1.Task {
 	if !r.Strategy.IsZero() {
 		t.StrategyState = r.Strategy[:]
 	}
+	t.Reviewed, t.AgainstServed = r.Reviewed, r.AgainstServed
 	for _, d := range r.Candidates {
 		t.Candidates = append(t.Candidates, d[:])
 	}

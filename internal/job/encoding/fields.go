@@ -7,6 +7,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/family"
+	"choir.example/internal/job/review"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -27,13 +28,17 @@ type field struct {
 	step float64 // of a vector that is rounded, in the units of the sum
 }
 
-// fields lists all numbers of an update. Without evaluates it leaves out the evaluations, whose sum
-// is then zero.
+// fields lists all numbers of an update. Without evaluates it leaves out the evaluations and their
+// review, whose sums are then zero.
 func (r Round) fields(unit uint64, evaluates bool) (all []field) {
 	for i := range r.Shape.Vectors {
 		all = append(all, r.vector(i, unit)...)
 	}
-	all = append(all, r.scalars(unit)...)
+	if r.Shape.Review == nil {
+		all = append(all, r.scalars(unit)...)
+	} else if evaluates {
+		all = append(all, r.review())
+	}
 	if coordinates := coordinates(r.Shape); coordinates > 0 {
 		all = append(all,
 			single("cut", 1, func(u *fedavg.Update) int64 { return u.Cut.Updates },
@@ -139,6 +144,20 @@ func (r Round) scalars(unit uint64) []field {
 			write:  func(s *fedavg.Sum, offset int, src []int64) { copy(s.Scalars[at+offset:], src) }}
 	}
 	return []field{run(0, sums, -fedavg.MaxQ, fedavg.MaxQ), run(sums, r.Counts, 0, 1)}
+}
+
+// review is the scalars of an evaluation round. Their bounds do not depend on a node's weight.
+func (r Round) review() field {
+	return field{name: "review", length: r.Shape.Scalars,
+		bounds: between(-review.MaxDigit, review.MaxDigit),
+		read: func(u *reading, offset int, dst []int64) {
+			if len(u.Scalars) == 0 {
+				clear(dst)
+			} else {
+				copy(dst, u.Scalars[offset:])
+			}
+		},
+		write: func(s *fedavg.Sum, offset int, src []int64) { copy(s.Scalars[offset:], src) }}
 }
 
 // means are the scalars of a training round. Each is a high and a low digit of 23 bits, both times

@@ -117,6 +117,9 @@ func (f *frame) checkEvaluations(s *fedavg.Sum) error {
 			return fmt.Errorf("evaluation %d: %w", i, err)
 		}
 	}
+	if review := f.round.Shape.Review; review != nil {
+		return review.Check(s.Scalars, s.Count)
+	}
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"choir.example/internal/family"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/job/review"
 	"choir.example/internal/mechanism"
 	"choir.example/internal/setting"
 	"choir.example/model/data"
@@ -24,6 +25,7 @@ type Job struct {
 	Task       task.Task    // what the model is asked
 	Protection protect.Protection
 	Declared   Declared
+	Review     review.Layout // see Reviewing
 
 	steps []int32 // see At
 }
@@ -81,6 +83,18 @@ func (j Job) At(steps []int32) Job {
 	return j
 }
 
+// Reviewing returns the job for an evaluation round that reviews so many models, of which the last
+// may be the served one.
+func (j Job) Reviewing(models int, served bool) Job {
+	j.Review = review.Layout{Schema: j.Schema, Models: models, Served: served}
+	return j
+}
+
+// In returns the job for the round of a task.
+func (j Job) In(t *choirv1.Task) Job {
+	return j.At(t.Steps).Reviewing(len(t.Reviewed), t.AgainstServed)
+}
+
 // Masks returns the job's settings of secure aggregation.
 func (j Job) Masks() mechanism.Masks { return mechanism.MasksOf(j.Privacy) }
 
@@ -118,8 +132,12 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 		shape.Evaluations, shape.Task, shape.Reported = 1, j.Task, j.Reports()
 		return shape
 	}
-	return fedavg.Shape{WeightCap: j.WeightCap, Evaluations: candidates, Task: j.Task,
+	shape := fedavg.Shape{WeightCap: j.WeightCap, Evaluations: candidates, Task: j.Task,
 		Coded: j.Adaptive, Reported: j.Reports()}
+	if j.Review.Models > 0 {
+		shape.Scalars, shape.Review = j.Review.Len(), j.Review
+	}
+	return shape
 }
 
 // Round is ShapeOf with all that masks need to know beside it.

@@ -45,6 +45,12 @@ func WorkDigest(t *choirv1.Task) [32]byte {
 			w.Uint(uint64(window.GetNewestPpm()))
 		}
 	}
+	for _, i := range t.GetReviewed() {
+		w.Uint(uint64(i))
+	}
+	if t.GetAgainstServed() {
+		w.String("served")
+	}
 	return sha256.Sum256(w.Buf)
 }
 

@@ -26,6 +26,7 @@ type Loss struct {
 	stats     *data.Statistics
 	outputs   int
 	unit      float64 // of a numeric label's errors; 0 for other labels
+	older     *older  // the predictor, if the model's schema is not that of the rows
 
 	x, y, out, shares []float32
 }
@@ -72,6 +73,9 @@ func (l *Loss) Evaluate(
 		l.x, l.y, l.out = resize(l.x, n*width), resize(l.y, n), resize(l.out, n*l.outputs)
 		l.stats.RowFeatures(batch, l.x)
 		l.stats.RowLabels(batch, l.y)
+		if l.older != nil {
+			l.older.read(batch)
+		}
 		l.predictor.Predict(l.x, l.out)
 		task.LeaveOut(l.out, has[:owned])
 		has = has[owned:]

@@ -31,6 +31,9 @@ func (w *Trainer) Check(t Task) (*ParsedJob, error) {
 	if err := s.CheckSteps(t.Steps); err != nil {
 		return nil, fmt.Errorf("job %s: %w", t.Job.Name, err)
 	}
+	if err := checkReviewed(t.Task, s); err != nil {
+		return nil, err
+	}
 	if err := w.admit(s.spec); err != nil {
 		return s, err
 	}

@@ -5,10 +5,12 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"choir.example/fedavg"
 	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/review"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/protocol"
 	"choir.example/model"
@@ -123,7 +125,7 @@ func (w *Trainer) measure(
 func (w *Trainer) globalModel(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 ) (*model.Model, error) {
-	m, err := w.model(ctx, t.Model, s.Schema)
+	m, err := w.model(ctx, t.Model, s.Schema, false)
 	switch {
 	case err != nil:
 		return nil, err
@@ -193,30 +195,56 @@ func (w *Trainer) evaluate(
 	if n := len(t.Candidates); n < 1 || n > fedavg.MaxParts {
 		return nil, fmt.Errorf("%d candidates to evaluate, want 1 to %d", n, fedavg.MaxParts)
 	}
-	u := &fedavg.Update{}
-	for _, id := range t.Candidates {
+	u, r := &fedavg.Update{}, &reviewer{}
+	for i := range t.Candidates {
 		w.takeBack() // one model at a time
 		memory.Release(4 * s.Network.Size())
-		m, err := w.model(ctx, id, s.Schema)
-		if err == nil && m.Schema == nil && s.Schema != nil {
-			err = fmt.Errorf("model %x has no schema", id)
-		}
-		if err != nil {
-			return nil, err
-		}
-		e, err := w.measure(ctx, t, s, m)
+		e, err := w.candidate(ctx, t, s, i, r)
 		if err != nil {
 			return nil, err
 		}
 		u.Evaluations = append(u.Evaluations, e)
 		u.Weight = min(max(e.Examples, 1), t.Job.WeightCap)
 	}
-	return u, nil
+	if len(t.Reviewed) == 0 {
+		return u, nil
+	}
+	w.takeBack()
+	var err error
+	u.Scalars, err = w.finishReview(t, s, r)
+	return u, err
 }
 
-// model fetches a model. If the model has a schema, it must be the job's.
+// candidate evaluates a candidate, and reviews it if the task says so. The last of several may be
+// a served model of an older schema.
+func (w *Trainer) candidate(
+	ctx context.Context, t *choirv1.Task, s *ParsedJob, i int, r *reviewer,
+) (e model.Evaluation, err error) {
+	id := t.Candidates[i]
+	m, err := w.model(ctx, id, s.Schema, i > 0 && i == len(t.Candidates)-1)
+	switch {
+	case err != nil:
+		return e, err
+	case s.Schema == nil:
+		return w.measure(ctx, t, s, m)
+	case m.Schema == nil:
+		return e, fmt.Errorf("model %x has no schema", id)
+	case i == 0:
+		r.unit = m.Statistics
+	}
+	if slices.Contains(t.Reviewed, uint32(i)) {
+		return w.review(ctx, t, s, m, r)
+	}
+	if m.Schema.Digest() != s.Schema.Digest() {
+		return w.review(ctx, t, s, m, &reviewer{unit: r.unit}) // for its evaluation alone
+	}
+	return w.measure(ctx, t, s, m)
+}
+
+// model fetches a model. If the model has a schema, it must be the job's, or if older is set one
+// that the job's rows suit.
 func (w *Trainer) model(
-	ctx context.Context, id []byte, schema *data.Schema,
+	ctx context.Context, id []byte, schema *data.Schema, older bool,
 ) (*model.Model, error) {
 	body, err := w.fetch(ctx, id)
 	if err != nil {
@@ -227,7 +255,8 @@ func (w *Trainer) model(
 	if err != nil {
 		return nil, fmt.Errorf("model %x: %w", id, err)
 	}
-	if m.Schema != nil && (schema == nil || m.Schema.Digest() != schema.Digest()) {
+	if m.Schema != nil && (schema == nil || m.Schema.Digest() != schema.Digest() &&
+		!(older && review.Comparable(schema, m.Schema))) {
 		return nil, fmt.Errorf("model %x is for schema %s, which differs from the job's", id,
 			m.Schema.Name)
 	}

@@ -141,7 +141,7 @@ func (w *Trainer) Work(
 	if err != nil {
 		return err
 	}
-	shape := s.At(t.Steps).ShapeOf(t.Kind, t.Key.GetRound(), len(t.Candidates))
+	shape := s.In(t.Task).ShapeOf(t.Kind, t.Key.GetRound(), len(t.Candidates))
 	if err := use(u, encoding.Of(shape).In(t.Protocol)); err != nil {
 		return fmt.Errorf("round %d of job %s: %w", t.Key.GetRound(), t.Job.Name, err)
 	}

@@ -77,7 +77,7 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 			clear(u.Evaluations) // after a void round the same numbers would enter a second sum
 			work.Withheld = true
 		}
-		round := s.At(t.Steps).Round(t.Kind, t.Key.Round, len(t.Candidates))
+		round := s.In(t.Task).Round(t.Kind, t.Key.Round, len(t.Candidates))
 		round, err := w.Trainer.Weigh(t, s, round, u)
 		if err != nil {
 			return err

@@ -1,0 +1,57 @@
+package rounds
+
+import (
+	"context"
+	"slices"
+
+	"choir.example/coordinator/state"
+	"choir.example/fedavg"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// reviewed returns the candidates that a planned evaluation round reviews. An older node sends no
+// review, which counts as zeros in a plain round. Under masks its update would have another length
+// than its peers', so a round that may invite one goes without.
+func (rs *Rounds) reviewed(ctx context.Context, plan *choirv1.OpenRound) []uint32 {
+	s := rs.Replica.State()
+	j := s.Jobs[plan.Key.Job]
+	if j == nil || s.Speaks() < protocol.V4 {
+		return nil
+	}
+	spec := j.MustSpec()
+	if j.Declared().Masks.On {
+		all := rs.survey(ctx, s, j, spec)
+		older := slices.DeleteFunc(s.NodeNames(),
+			func(node string) bool { return all[node].Protocol >= protocol.V4 })
+		for i, bits := range bitmap(s.NodeNames(), older) {
+			if i < len(plan.Available) && plan.Available[i]&bits != 0 {
+				return nil
+			}
+		}
+	}
+	var candidates []state.Digest
+	for _, id := range plan.Candidates {
+		candidates = append(candidates, state.Digest(id))
+	}
+	reviewed, _ := j.Reviewable(spec, candidates, plan.Sets)
+	return reviewed
+}
+
+// reviewOf returns the review in a round's sum, or nil if it has none that may be published.
+func (rs *Rounds) reviewOf(
+	j *state.Job, r *state.Round, sum *fedavg.Sum,
+) (*choirv1.Review, error) {
+	if len(r.Reviewed) == 0 {
+		return nil, nil
+	}
+	p, err := rs.ParsedJob(j)
+	if err != nil {
+		return nil, err
+	}
+	read, err := p.in(r).Review.Read(sum.Scalars, sum.Count, p.Declared.LeastEvaluated)
+	if err != nil {
+		return nil, &abandonError{err.Error()}
+	}
+	return read.Message(), nil
+}

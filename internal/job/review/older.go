@@ -1,0 +1,120 @@
+package review
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/model/task"
+)
+
+// Comparable reports whether a model of an older schema can be measured on a job's rows: they have
+// the same label, and all that the model reads.
+func Comparable(job, older *data.Schema) bool {
+	lacks := func(c data.Column) bool {
+		return !slices.ContainsFunc(job.Columns, func(o data.Column) bool { return o.Name == c.Name })
+	}
+	return data.NewTerms(job, older).Related() && reflect.DeepEqual(job.Image, older.Image) &&
+		!slices.ContainsFunc(older.FeatureColumns(), lacks)
+}
+
+// NewLossAs is NewLoss for rows of the unit's schema, which may have grown since the model was
+// made. The model sees each row as it would in a prediction. A label that it cannot give, such as a
+// new class, counts against it.
+func NewLossAs(m *model.Model, p task.Predictor, unit *data.Statistics) (*Loss, error) {
+	job := unit.Schema()
+	if m.Schema.Digest() == job.Digest() {
+		return NewLoss(m, p, unit)
+	}
+	if !Comparable(job, m.Schema) {
+		return nil, fmt.Errorf("its schema %s has another label or other columns than the job's",
+			m.Schema.Name)
+	}
+	growing := *job
+	growing.Grow = true // so numbers are cut to the model's range
+	o := &older{model: m, predictor: p, job: unit, terms: data.NewTerms(&growing, m.Schema),
+		places: placesIn(m.Schema.LabelColumn(), job.LabelColumn())}
+	l, err := NewLoss(&model.Model{Network: m.Network, Schema: job, Statistics: unit}, o, unit)
+	if err != nil {
+		return nil, err
+	}
+	if l.older = o; o.places != nil {
+		l.outputs = len(o.places)
+	}
+	return l, nil
+}
+
+// older is a model of an older schema that answers in a job's terms.
+type older struct {
+	model     *model.Model
+	predictor task.Predictor
+	job       *data.Statistics
+	terms     *data.Terms
+	places    []int // for each class or item of the job the model's output, or -1; otherwise nil
+
+	x, out []float32 // of the rows that were read last
+}
+
+// placesIn returns for each class or item of a job's label its place in an older one, or -1.
+func placesIn(older, job *data.Column) (places []int) {
+	byName := map[string]int{}
+	for i, name := range older.Categories {
+		byName[name] = i + 1
+	}
+	switch {
+	case job.Kind == data.Category:
+		for _, name := range job.Categories {
+			places = append(places, byName[name]-1)
+		}
+	case job.Kind == data.ID:
+		places = slices.Repeat([]int{-1}, int(job.Max)+1)
+		for id := int(job.Min); id < len(places); id++ {
+			own := id
+			if len(job.Categories) > 0 { // listed ids count from 1
+				own = byName[job.Categories[id-1]]
+			}
+			if own >= int(older.Min) && own <= int(older.Max) {
+				places[id] = own
+			}
+		}
+	}
+	return places
+}
+
+// read makes the model's features of rows.
+func (o *older) read(rows []data.Row) {
+	width, row := o.model.Schema.Features(), make(data.Row, o.model.Schema.Values())
+	o.x, o.out = resize(o.x, len(rows)*width), resize(o.out, len(rows)*o.model.Network.Outputs())
+	for i := range rows {
+		o.terms.Into(row, rows[i])
+		o.model.Statistics.Features(row, o.x[i*width:][:width])
+	}
+}
+
+// never is the output for a class or item that a model does not know.
+const never = -1e30
+
+// Predict answers for the rows that were read last, whose features in the job's terms it ignores.
+func (o *older) Predict(_, outputs []float32) {
+	o.predictor.Predict(o.x, o.out)
+	if o.places != nil {
+		for i := range outputs {
+			row, place := i/len(o.places), o.places[i%len(o.places)]
+			outputs[i] = never
+			if place >= 0 {
+				outputs[i] = o.out[row*o.model.Network.Outputs()+place]
+			}
+		}
+		return
+	}
+	copy(outputs, o.out)
+	if job := o.job.Schema(); job.LabelColumn().Kind == data.Numeric {
+		rows, label := []data.Row{make(data.Row, job.Values())}, job.LabelPlace()
+		for i, y := range o.out {
+			rows[0][label] = o.model.Statistics.Value(y)
+			o.job.RowLabels(rows, outputs[i:i+1])
+		}
+	}
+}

@@ -1,0 +1,99 @@
+package training
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/review"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/model/task"
+	"choir.example/node/internal/examples"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// reviewer gathers a node's review while the candidates of an evaluation round pass, one at a time.
+type reviewer struct {
+	own    review.Own
+	unit   *data.Statistics // of the first candidate
+	judged [][]float32      // each model's losses in the judging window, if they will be compared
+}
+
+// checkReviewed refuses a review that no leader asks for.
+func checkReviewed(t *choirv1.Task, s *ParsedJob) error {
+	n := len(t.Reviewed)
+	switch {
+	case n == 0 && !t.AgainstServed:
+		return nil
+	case s.Schema == nil || s.Masks().On && t.Grouping == 0:
+		return fmt.Errorf("job %s: a review needs a schema, and under masks fixed sets", t.Job.Name)
+	case n == 0 || n > review.MaxModels || t.Reviewed[0] != 0 || t.AgainstServed && n == 1 ||
+		!slices.IsSorted(t.Reviewed) || len(slices.Compact(slices.Clone(t.Reviewed))) < n ||
+		int64(t.Reviewed[n-1]) >= int64(len(t.Candidates)):
+		return fmt.Errorf("job %s: the %d reviewed models are not some of the %d candidates, in order",
+			t.Job.Name, n, len(t.Candidates))
+	}
+	return nil
+}
+
+// review is measure that also reviews the model. It asks the model once about each validation row,
+// and evaluates it on those of the judging window.
+func (w *Trainer) review(
+	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model, r *reviewer,
+) (e model.Evaluation, err error) {
+	if err := w.handOver(t, s, m); err != nil {
+		return e, err
+	}
+	p := &task.Asking{Ask: w.runner.predictor(ctx)}
+	loss, err := review.NewLossAs(m, p, r.unit)
+	if err != nil {
+		return e, err
+	}
+	var ages [review.Bands]review.Tally
+	var losses, kept []float32
+	err = w.rows.ByAge(func(band int, judged bool, c examples.Chunk) error {
+		var sum *model.Evaluation
+		if judged {
+			sum = &e
+		}
+		losses = loss.Evaluate(losses[:0], c.Rows, c.Has, sum)
+		for _, l := range losses {
+			ages[band].Add(float64(l))
+		}
+		if judged && t.AgainstServed {
+			kept = append(kept, losses...)
+		}
+		return cmp.Or(p.Err(), ctx.Err())
+	})
+	if err != nil {
+		return e, err
+	}
+	e = encoding.EvaluationIn(t.Protocol, s.Task, e)
+	r.own.Ages = append(r.own.Ages, ages)
+	if len(r.own.Ages) < len(t.Reviewed) || !t.AgainstServed {
+		r.judged = append(r.judged, kept)
+		return e, nil
+	}
+	for _, contender := range r.judged { // all models get the same rows in the same order
+		c := loss.Compare()
+		for i, served := range kept {
+			c.Add(served, contender[i])
+		}
+		r.own.Gains = append(r.own.Gains, c)
+	}
+	return e, nil
+}
+
+// finishReview adds the counts of rows, and returns the update's scalars.
+func (w *Trainer) finishReview(t *choirv1.Task, s *ParsedJob, r *reviewer) ([]int64, error) {
+	ages, err := w.rows.Ages()
+	if err != nil {
+		return nil, err
+	}
+	r.own.Rows, r.own.WindowRows, r.own.NewRows = ages.Bands, ages.Window, ages.New
+	r.own.Columns = make([]int64, review.ColumnsLen(s.Schema))
+	return r.own.Scalars(s.Masks().On), nil
+}
