@@ -33,6 +33,7 @@ type Algorithm struct {
 	Privacy Privacy   // has only the keys of masks, unless nodes must train with Work.Private
 	Sparse  bool      // whether updates are sent without their zeros
 	Recount uint64    // rounds after which a model's counts are made anew; 0: never
+	Began   uint64    // number from which the rounds of a recurring job's present run count
 	First   []float32 // parameters of the first model; nil: Initial makes them
 
 	running []model.Range // see Settings.Running

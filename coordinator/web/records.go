@@ -277,6 +277,8 @@ func about(rec audit.Record) string {
 		return fmt.Sprintf("version %d", rec.Version)
 	case *audit.Baseline:
 		return fmt.Sprintf("%s must beat %s version %d", rec.Job, rec.Model, rec.Version)
+	case *audit.RunPlanned:
+		return strings.TrimSuffix(rec.Job+": "+rec.Why, ": ")
 	case *audit.ReleaseDeleted:
 		return fmt.Sprintf("%s version %d", rec.Model, rec.Version)
 	case *audit.RolledOut:

@@ -46,6 +46,14 @@ type Tally interface {
 	Advance(params []float32, sum []int64)
 }
 
+// InRun returns a training round's place, from 1, in a run whose rounds follow the number began.
+func InRun(round, began uint64) uint64 {
+	if round > began {
+		return round - began
+	}
+	return round
+}
+
 // Recounts reports whether a training round is the first of its period.
 func Recounts(round, period uint64) bool {
 	return round == 1 || period > 0 && round > 0 && (round-1)%period == 0

@@ -108,7 +108,7 @@ func (d *descent) findRounds(l *Lineage) {
 			continue
 		}
 		for a := last.parent; a != nil && a.round > 0 && !a.released; a = a.parent {
-			if model := d.weights.model(a.blob); d.rounds[model].release == nil {
+			if model := d.weights.model(a.blob); d.rounds[model].release == nil && !a.initial {
 				d.rounds[model] = source{r, a.round}
 			}
 		}
@@ -127,6 +127,12 @@ func (d *descent) read(record Record) (one Descendant) {
 	case *Baseline:
 		if r.Start != [32]byte{} {
 			d.jobs[r.Job] = source{release: d.releases[releaseKey{r.Model, r.Version}]}
+		}
+	case *RunPlanned:
+		if r.Anew && r.Start == [32]byte{} {
+			d.jobs[r.Job] = source{}
+		} else if r.Anew {
+			d.startFrom(r.Job, r.Start)
 		}
 	case *RoundOpened:
 		if _, begun := d.jobs[r.Job]; !begun { // only this record names a trainer's first model

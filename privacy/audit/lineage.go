@@ -52,6 +52,7 @@ type ancestor struct {
 	given  *StartModel // set if no round made it
 	origin *Origin     // set if it was given as a file whose weights the log had before
 
+	initial  bool // a statistics round made it, so it has learnt no weights in this job
 	released bool
 	// people could fetch it, or a variant of it, and the log lacks the weights of that file
 	unknown bool
@@ -79,13 +80,15 @@ type lineageReader struct {
 	day     dp.Day
 	origins map[[32]byte]*Origin // by weights
 	latest  map[string]*ancestor // the newest model of each job
+	starts  map[string][32]byte  // by job: RunPlanned.Start of its last run anew
 	open    map[string]*ancestor // the round that each job is in
 }
 
 // LineageOf reads the records of a verified log.
 func LineageOf(records []Record) *Lineage {
 	r := lineageReader{origins: map[[32]byte]*Origin{}, latest: map[string]*ancestor{},
-		open: map[string]*ancestor{}, Lineage: &Lineage{released: map[releaseKey]*ancestor{},
+		starts: map[string][32]byte{}, open: map[string]*ancestor{},
+		Lineage: &Lineage{released: map[releaseKey]*ancestor{},
 			rollbacks: map[releaseKey]uint64{}, models: map[jobModel]*ancestor{},
 			weights: weightsOf(records)}}
 	for _, record := range records {
@@ -106,11 +109,16 @@ func (l *lineageReader) read(record Record) {
 		if r.Start != [32]byte{} {
 			l.give(&StartModel{Job: r.Job, Blob: r.Start, Model: r.Model, Version: r.Version})
 		}
+	case *RunPlanned:
+		if r.Anew {
+			l.starts[r.Job] = r.Start
+		}
 	case *RoundOpened:
 		if l.latest[r.Job] == nil && l.origins[l.weights.model(r.Model)] != nil {
 			l.give(&StartModel{Job: r.Job, Blob: r.Model}) // only this names a trainer's first model
 		}
-		l.open[r.Job] = &ancestor{parent: l.find(r.Job, r.Model), job: r.Job, round: r.Round}
+		l.open[r.Job] = &ancestor{parent: l.parentOf(r), job: r.Job, round: r.Round,
+			initial: r.RoundKind == roundStatistics}
 	case *BatchAccepted:
 		for _, a := range r.Accepted {
 			l.open[r.Job].nodes = append(l.open[r.Job].nodes, a.Node)
@@ -134,6 +142,18 @@ func (l *lineageReader) read(record Record) {
 	}
 }
 
+// parentOf returns the model that a round goes on from, nil if it makes a random one.
+func (l *lineageReader) parentOf(r *RoundOpened) *ancestor {
+	start, anew := l.starts[r.Job]
+	switch {
+	case !anew || r.RoundKind != roundStatistics:
+		return l.find(r.Job, r.Model)
+	case start == [32]byte{}:
+		return nil
+	}
+	return l.find(r.Job, start)
+}
+
 func (l *lineageReader) give(s *StartModel) {
 	a := &ancestor{parent: l.released[releaseKey{s.Model, s.Version}], job: s.Job, given: s}
 	if s.Model == "" {
@@ -152,7 +172,7 @@ func (l *lineageReader) close(blob [32]byte, a *ancestor) {
 		a.parent = l.latest[a.job]
 	}
 	l.keep(blob, a)
-	if a.round == 0 { // it has learnt nothing in this job, and may be that of every job with its seed
+	if a.initial { // it may be that of every job with its seed
 		return
 	}
 	a.unknown = !l.weights.knows(blob)
@@ -214,7 +234,7 @@ func (l *Lineage) mayBeCopyOf(file *ancestor) iter.Seq[*ancestor] {
 		}
 		blind := !l.weights.knows(file.blob)
 		for _, a := range l.all[:file.place] {
-			if (a.unknown || blind && (a.released || a.round > 0)) && !yield(a) {
+			if (a.unknown || blind && (a.released || a.round > 0 && !a.initial)) && !yield(a) {
 				return
 			}
 		}
@@ -229,7 +249,7 @@ func (l *Lineage) RolledBackTo(r *Released) uint64 {
 // Training is what one job has contributed to a release.
 type Training struct {
 	Job      string
-	Rounds   []uint64       // ascending; 0 is the statistics round
+	Rounds   []uint64       // ascending; the first may be a statistics round
 	From, To dp.Day         // on which the first and the last of them closed
 	Nodes    map[string]int // in how many of these rounds each node counts
 	Start    *StartModel    // the release or file that it began with; nil: a random model

@@ -19,6 +19,7 @@ import (
 // groups is what the records say of a masked attempt.
 type groups struct {
 	opened    *audit.RoundOpened
+	began     uint64 // of its run
 	steps     []int32
 	fixed     *audit.GroupsFixed // nil in a plain round
 	sharers   *audit.SharersFixed
@@ -153,7 +154,7 @@ func (k *Collector) updates(
 	if err != nil {
 		return round, nil, err
 	}
-	job = reviewing(job.At(r.steps), r.opened, k.plain[a])
+	job = reviewing(job.Since(r.began).At(r.steps), r.opened, k.plain[a])
 	round = job.Round(choirv1.RoundKind(r.opened.RoundKind), a.round, len(r.opened.Candidates))
 	round.Apart = r.fixed.InSets && !r.fixed.Whole
 	seed, heaviest := seeds.Derive("choir/round/v1", spec.Seed, a.job, a.round), uint64(1)

@@ -102,10 +102,14 @@ func (k *Collector) Recount(records []audit.Record) Tally {
 
 // read notes each record in the round that at returns for its attempt.
 func read(records []audit.Record, at func(attempt) *round) {
+	began := map[string]uint64{} // by job
 	for _, r := range records {
 		switch r := r.(type) {
+		case *audit.RunPlanned:
+			began[r.Job] = r.Began
 		case *audit.RoundOpened:
-			at(attempt{r.Job, r.Round, r.Attempt}).opened = r
+			x := at(attempt{r.Job, r.Round, r.Attempt})
+			x.opened, x.began = r, began[r.Job]
 		case *audit.RoundSteps:
 			x := at(attempt{r.Job, r.Round, r.Attempt})
 			for _, step := range r.Steps {

@@ -10,7 +10,7 @@ import (
 // erasedIn returns CloseRound.erased_ppm of a training round. Only rounding to the nearest integer
 // erases: stochastic rounding keeps small changes on average, and tallies are not rounded.
 func erasedIn(p *ParsedJob, r *state.Round, sum *fedavg.Sum) uint32 {
-	tally := family.Of(p.Network.Family()).Tally(r.Number, p.Recount)
+	tally := family.Of(p.Network.Family()).Tally(family.InRun(r.Number, p.Began), p.Recount)
 	if r.Protocol < protocol.V3 || p.Stochastic || p.Adaptive || tally != nil {
 		return 0
 	}

@@ -26,6 +26,7 @@ type jobCache struct {
 
 type cachedJob struct {
 	spec   []byte
+	began  uint64
 	done   chan struct{} // closed when the fields below are set
 	parsed *ParsedJob
 	err    error
@@ -36,11 +37,11 @@ type cachedJob struct {
 func (c *jobCache) get(j *state.Job) (*ParsedJob, error) {
 	c.mu.Lock()
 	known, ok := c.byJob[j.Name]
-	if !ok || !bytes.Equal(known.spec, j.Spec) {
+	if !ok || !bytes.Equal(known.spec, j.Spec) || known.began != j.Began {
 		jobs := c.state().Jobs
 		maps.DeleteFunc(c.byJob,
 			func(name string, _ *cachedJob) bool { return jobs[name] == nil || jobs[name].Ended() })
-		known, ok = &cachedJob{spec: j.Spec, done: make(chan struct{})}, false
+		known, ok = &cachedJob{spec: j.Spec, began: j.Began, done: make(chan struct{})}, false
 		c.byJob[j.Name] = known
 	}
 	c.mu.Unlock()
@@ -53,8 +54,10 @@ func (c *jobCache) get(j *state.Job) (*ParsedJob, error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		delete(c.byJob, j.Name)
+		return nil, known.err
 	}
-	return known.parsed, known.err
+	known.parsed.Job = known.parsed.Since(j.Began)
+	return known.parsed, nil
 }
 
 // schemaTimeout limits the fetch of a schema. Several calls wait for it, so none can cancel it.

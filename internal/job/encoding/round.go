@@ -49,7 +49,8 @@ func Training(a *fedavg.Algorithm, number uint64) Round {
 	r := Round{Shape: a.ShapeIn(number), Masks: mechanism.MasksOf(a.Privacy), Means: true,
 		Limit: int64(a.Grid.Limit()), WeightCap: a.WeightCap, Outputs: a.Network.Outputs(),
 		Adaptive: a.Adaptive && !repeats(a), Spacing: a.Grid.Step(), Number: number}
-	if t := family.Of(a.Network.Family()).Tally(number, a.Recount); t != nil {
+	nth := family.InRun(number, a.Began)
+	if t := family.Of(a.Network.Family()).Tally(nth, a.Recount); t != nil {
 		r.Limit, r.Adaptive = fedavg.MaxQ, false
 		r.Tally, _ = t.(family.Bounded)
 	}

@@ -34,6 +34,13 @@ type Declared struct {
 
 	exact  bool   // a node's gradients follow from the model and its rows alone
 	period uint64 // training rounds of each run of a recurring job
+	began  uint64 // see Since
+}
+
+// Since returns the declaration for a run whose rounds count from a number.
+func (d Declared) Since(began uint64) Declared {
+	d.began = began
+	return d
 }
 
 // protection is the plain data of a mechanism.Kind. The agreed state holds no functions, so that
@@ -98,8 +105,8 @@ func (d Declared) Repeats(kind choirv1.RoundKind, round uint64) bool {
 
 // onlyFigures reports whether nodes send statistics, counts or evaluations, and no gradients.
 func (d Declared) onlyFigures(kind choirv1.RoundKind, round uint64) bool {
-	return kind != choirv1.RoundKind_ROUND_KIND_TRAIN ||
-		!d.Family.Has(capability.Gradients) || d.Family.Recounts && family.Recounts(round, d.period)
+	return kind != choirv1.RoundKind_ROUND_KIND_TRAIN || !d.Family.Has(capability.Gradients) ||
+		d.Family.Recounts && family.Recounts(family.InRun(round, d.began), d.period)
 }
 
 // Guarded reports whether the job is masked or private.

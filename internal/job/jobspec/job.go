@@ -95,6 +95,14 @@ func (j Job) In(t *choirv1.Task) Job {
 	return j.At(t.Steps).Reviewing(len(t.Reviewed), t.AgainstServed)
 }
 
+// Since returns the job for a run whose rounds count from a number.
+func (j Job) Since(began uint64) Job {
+	a := *j.Algorithm
+	a.Began = began
+	j.Algorithm, j.Declared = &a, j.Declared.Since(began)
+	return j
+}
+
 // Masks returns the job's settings of secure aggregation.
 func (j Job) Masks() mechanism.Masks { return mechanism.MasksOf(j.Privacy) }
 

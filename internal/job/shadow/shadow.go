@@ -33,7 +33,7 @@ func Budget(parameters int) int {
 // Follows reports whether a training round, from 1, ends with a difference. After a round of trees
 // or counts nodes get the exact model.
 func Follows(a *fedavg.Algorithm, round uint64) bool {
-	return a.Adaptive && family.Of(a.Network.Family()).Tally(round, a.Recount) == nil
+	return a.Adaptive && !a.Counts(round)
 }
 
 // Follow moves the shadow in file toward the file of the exact model, and returns the difference.

@@ -16,7 +16,11 @@ type Task struct {
 }
 
 // NewTask reads a task's job. It refuses nothing; Trainer.Check does.
-func NewTask(t *choirv1.Task) Task { return Task{t, readSpec(t.Job)} }
+func NewTask(t *choirv1.Task) Task {
+	s := readSpec(t.Job)
+	s.began, s.Declared = t.Began, s.Declared.Since(t.Began)
+	return Task{t, s}
+}
 
 // With returns the task for a copy of itself that differs only in its job's schema.
 func (t Task) With(whole *choirv1.Task) Task {
@@ -38,6 +42,7 @@ type Spec struct {
 	*choirv1.JobSpec
 	Declared jobspec.Declared
 
+	began     uint64         // as in the task
 	privacy   fedavg.Privacy // all that the job states
 	malformed error          // why its settings cannot be read
 	guard     guard

@@ -81,11 +81,24 @@ func attemptFile(k *choirv1.RoundKey) string {
 // privateMark begins the state of a private job.
 const privateMark = "private "
 
+// runMark follows in the state of a run with a plan. Coordinators begin each such run without their
+// part of the state, so a node's part of another run would not match.
+const runMark = "run "
+
+// markOf returns what the state of a job begins with.
+func markOf(job *Spec) []byte {
+	if job.began == 0 {
+		return job.guard.mark(job)
+	}
+	return fmt.Appendf(job.guard.mark(job), "%s%d ", runMark, job.began)
+}
+
 // load returns the state for a job: n vectors of a length. It returns nil if there is none.
 func (c *StrategyState) load(job *Spec, n, length int) ([][]float32, error) {
 	body, err := c.read(jobFile(job.Name))
-	body, own := bytes.CutPrefix(body, job.guard.mark(job))
-	if err != nil || body == nil || !own || isNoised(body) {
+	body, own := bytes.CutPrefix(body, markOf(job))
+	own = own && !isNoised(body) && !bytes.HasPrefix(body, []byte(runMark))
+	if err != nil || body == nil || !own {
 		return nil, err
 	}
 	vectors, err := fedavg.DecodeState(body, n, length)
@@ -99,7 +112,7 @@ func (c *StrategyState) load(job *Spec, n, length int) ([][]float32, error) {
 func (c *StrategyState) savePending(k *choirv1.RoundKey, job *Spec, vectors [][]float32) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	body := append(job.guard.mark(job), fedavg.EncodeState(vectors)...)
+	body := append(markOf(job), fedavg.EncodeState(vectors)...)
 	if err := c.Discard(k.Job); err != nil || c.stale && !isNoised(body) {
 		return err
 	}

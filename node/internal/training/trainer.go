@@ -13,6 +13,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync"
@@ -94,6 +95,7 @@ func (w *Trainer) parseJob(job *Spec) (*ParsedJob, error) {
 	if err != nil {
 		return nil, err
 	}
+	spec = binary.BigEndian.AppendUint64(spec, job.began)
 	if w.lastJob != nil && w.lastJob.key == string(spec) {
 		return w.lastJob, nil
 	}
@@ -101,6 +103,7 @@ func (w *Trainer) parseJob(job *Spec) (*ParsedJob, error) {
 	if s.Job, err = jobspec.Parse(job.JobSpec, w.Algorithm); err != nil {
 		return nil, err
 	}
+	s.Job = s.Since(job.began)
 	w.lastJob, w.cache = s, fedavg.Cache{}
 	return s, nil
 }

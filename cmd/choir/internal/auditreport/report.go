@@ -264,6 +264,10 @@ func (r *reader) readJob(record audit.Record) {
 		if x.Start != [32]byte{} {
 			r.add(&r.job(x.Job).Events, "trained on from release %d of model %s", x.Version, x.Model)
 		}
+	case *audit.RunPlanned:
+		if x.Anew {
+			r.add(&r.job(x.Job).Events, "began anew with round %d, and gathered new statistics", x.Began)
+		}
 	case *audit.RoundOpened:
 		r.open(r.job(x.Job), x)
 	case *audit.BatchAccepted:
