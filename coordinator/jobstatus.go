@@ -30,6 +30,7 @@ func (c operatorsService) GetJob(
 	out := c.statuses(ctx, s, j)[0]
 	addRounds(out, j, window(req, j))
 	if req.Before == 0 { // later pages need none
+		c.addFit(ctx, s, j, out)
 		for _, r := range s.TermRecords(j.Name) {
 			out.TermRecords = append(out.TermRecords, audit.Encode(r))
 		}
@@ -65,6 +66,9 @@ func (c operatorsService) WatchJob(
 					attempts = span{settled(sent.Rounds), len(j.Rounds)}
 				}
 				addRounds(now, j, attempts)
+				if j.Ended() || now.State == state.JobResting {
+					c.addFit(stream.Context(), s, j, now)
+				}
 				if err := stream.Send(now); err != nil {
 					return err
 				}

@@ -8,6 +8,7 @@ import (
 	"choir.example/node/inference"
 	"choir.example/node/internal/blobs"
 	"choir.example/node/internal/budget"
+	"choir.example/node/internal/columns"
 	"choir.example/node/internal/compare"
 	"choir.example/node/internal/erasure"
 	"choir.example/node/internal/examples"
@@ -111,6 +112,7 @@ func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error
 		EpochClock: n.env.epochClock,
 	}
 	n.trainer = w
+	w.Columns = columns.Open(n.cfg.Dir, n.box, n.tables, w.HidesRows, n.deps.Log)
 	if w.Ledger, err = budget.OpenLedger(n.cfg.Dir, n.box); err != nil {
 		return err
 	}

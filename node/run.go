@@ -151,12 +151,13 @@ func (n *Node) followOrders(ctx context.Context) (stop func()) {
 	}
 }
 
-// startBackground scrubs the store and compares releases with a model trained alone, until ctx ends
-// or the returned function is called.
+// startBackground scrubs the store, compares its columns with the jobs', and compares releases with
+// a model trained alone, until ctx ends or the returned function is called.
 func (n *Node) startBackground(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { n.scrub(ctx) })
+	wg.Go(func() { n.trainer.Columns.Run(ctx, func() bool { return n.schedule.Rests() != "" }) })
 	if n.evaluator.TrainAlone {
 		wg.Go(func() { n.evaluator.Run(ctx, n.schedule) })
 	}

@@ -2,11 +2,13 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
 	"choir.example/internal/mend"
 	"choir.example/node/inference"
+	"choir.example/node/internal/columns"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/witness"
 	"choir.example/node/store"
@@ -39,6 +41,8 @@ type Status struct {
 	Erasures []Erasure `json:"erasures,omitempty"`
 	// which rows it leaves out, and what sets the limit
 	Cuts []string `json:"cuts,omitempty"`
+	// what jobs' schemas leave out of its rows, and columns that are far from the federation's
+	Fit []JobFit `json:"fit,omitempty"`
 	// records under the newest head of the audit log that the node has verified
 	HeadRecords uint64 `json:"head_records,omitempty"`
 	Fork        string `json:"fork,omitempty"` // the fork of that log that it has seen, and what to do
@@ -74,6 +78,9 @@ type Status struct {
 	// tasks declined since the node started, oldest first, at most 100
 	Declined []Declined `json:"declined"`
 }
+
+// JobFit says how the node's rows do not fit a job. Its method Lines words that, with the cures.
+type JobFit = columns.Findings
 
 // JobPart is what a node contributed to a job.
 type JobPart struct {
@@ -115,6 +122,7 @@ func (n *Node) Status() (*Status, error) {
 	for _, table := range tables {
 		s.Cuts = append(s.Cuts, limits.Cuts(table, historyRows)...)
 	}
+	s.Fit = n.trainer.Columns.Findings(context.Background())
 	waiting, err := n.outbox.Spool.Names()
 	s.Waiting = len(waiting)
 	if n.server != nil {

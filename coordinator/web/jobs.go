@@ -124,6 +124,9 @@ func (c *console) job(r *http.Request, s *state.State) (view, error) {
 			body.LeftOut = append(body.LeftOut, leftOut{node, out[node]})
 		}
 	}
+	if source, ok := c.source.(fitting); ok {
+		body.Notes = append(body.Notes, source.Fit(r.Context(), s, j)...)
+	}
 	return view{"job", "jobs", "Job " + j.Name, body}, err
 }
 

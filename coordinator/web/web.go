@@ -44,6 +44,11 @@ type Waiting interface {
 	Waiting(ctx context.Context, job string) (reason string, leftOut map[string]string)
 }
 
+// fitting is an optional interface of a Source. It says how the nodes' rows do not fit a job.
+type fitting interface {
+	Fit(ctx context.Context, s *state.State, j *state.Job) []string
+}
+
 // Canaries is an optional interface of a Source. It says how a release does that only some nodes
 // have, beside the one before.
 type Canaries interface {

@@ -26,7 +26,8 @@ func (p *Tracker) NoteReport(node string, report *choirv1.NodeReport, expires ti
 // cleanReport returns a copy of bounded size that is safe to print.
 func cleanReport(r *choirv1.NodeReport) *choirv1.NodeReport {
 	out := &choirv1.NodeReport{Version: printable(r.Version), Predicts: r.Predicts,
-		Trouble: printable(r.Trouble), Damage: printable(r.Damage), Mended: r.Mended}
+		Trouble: printable(r.Trouble), Damage: printable(r.Damage), Mended: r.Mended,
+		OddColumns: cleanOdd(r.OddColumns)}
 	for _, m := range r.Models[:min(len(r.Models), maxModels)] {
 		out.Models = append(out.Models, &choirv1.ModelReport{Model: printable(m.Model),
 			Version: m.Version, VerifiedOnly: m.VerifiedOnly, Offered: m.Offered,

@@ -25,8 +25,6 @@ type ColumnCount struct {
 // of the past are the same on all nodes, so their sums are divided by the sum of those ones.
 const columnsHead, perColumn = 4, 4
 
-const mostColumns = 16
-
 // ColumnsLen is the number of integers in the section about columns.
 func ColumnsLen(s *data.Schema) int { return columnsHead + perColumn*len(s.Columns) }
 
@@ -58,11 +56,11 @@ func (r *Review) readColumns(s *data.Schema, sums []int64) {
 		return cmp.Or(cmp.Compare(b.LeftOutRows, a.LeftOutRows),
 			cmp.Compare(b.LeftOutValues+b.Beyond, a.LeftOutValues+a.Beyond))
 	})
-	if len(r.Columns) > mostColumns {
-		if at := r.farthest(); at >= mostColumns {
-			r.Columns[mostColumns-1] = r.Columns[at]
+	if len(r.Columns) > MaxColumns {
+		if at := r.farthest(); at >= MaxColumns {
+			r.Columns[MaxColumns-1] = r.Columns[at]
 		}
-		r.Columns = slices.Clone(r.Columns[:mostColumns])
+		r.Columns = slices.Clone(r.Columns[:MaxColumns])
 	}
 }
 

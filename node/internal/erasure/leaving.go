@@ -83,7 +83,7 @@ func AllowNewNode(dir, name string) error {
 var (
 	ownKeys  = []string{"identity", "http.token"}
 	ownFiles = []string{"release-*", "kept", "catalogues", "transfers", "spool", "carry",
-		"masks",
+		"masks", "columns",
 		"worth", "last-token", "officers", "roster", "roots", "clock", "orders", "erasures", "heads",
 		"node.sock", ".new-*", mend.NotesDir}
 

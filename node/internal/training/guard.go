@@ -92,7 +92,7 @@ func (plain) compute(
 ) (*fedavg.Update, error) {
 	switch t.Kind {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
-		return w.statistics(t.Job)
+		return w.statistics(ctx, s)
 	case choirv1.RoundKind_ROUND_KIND_EVALUATE:
 		return w.evaluate(ctx, t, s)
 	}

@@ -88,12 +88,15 @@ func (w *Trainer) review(
 }
 
 // finishReview adds the counts of rows, and returns the update's scalars.
-func (w *Trainer) finishReview(t *choirv1.Task, s *ParsedJob, r *reviewer) ([]int64, error) {
+func (w *Trainer) finishReview(ctx context.Context, s *ParsedJob, r *reviewer) ([]int64, error) {
 	ages, err := w.rows.Ages()
 	if err != nil {
 		return nil, err
 	}
 	r.own.Rows, r.own.WindowRows, r.own.NewRows = ages.Bands, ages.Window, ages.New
-	r.own.Columns = make([]int64, review.ColumnsLen(s.Schema))
+	if r.own.Columns, err = w.countColumns(s, r.unit); err != nil {
+		return nil, err
+	}
+	w.follow(ctx, s, r.unit)
 	return r.own.Scalars(s.Masks().On), nil
 }

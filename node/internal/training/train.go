@@ -20,10 +20,14 @@ import (
 )
 
 // statistics sums up what preprocessing needs to know about the training rows.
-func (w *Trainer) statistics(job *choirv1.JobSpec) (*fedavg.Update, error) {
-	sums, rows, err := w.rows.Statistics(job.WeightCap)
+func (w *Trainer) statistics(ctx context.Context, s *ParsedJob) (*fedavg.Update, error) {
+	w.follow(ctx, s, nil)
+	sums, rows, err := w.rows.Statistics(s.spec.WeightCap)
 	if err != nil {
 		return nil, err
+	}
+	if w.Columns != nil {
+		w.Columns.Sent(s.spec.Name, sums)
 	}
 	return &fedavg.Update{Scalars: sums, Weight: rows}, nil
 }
@@ -140,6 +144,7 @@ func (w *Trainer) globalModel(
 			return nil, fmt.Errorf("statistics %x: %w", t.Statistics, err)
 		}
 	}
+	w.follow(ctx, s, m.Statistics)
 	return m, s.fits(t.Model, m.Network)
 }
 
@@ -211,7 +216,7 @@ func (w *Trainer) evaluate(
 	}
 	w.takeBack()
 	var err error
-	u.Scalars, err = w.finishReview(t, s, r)
+	u.Scalars, err = w.finishReview(ctx, s, r)
 	return u, err
 }
 

@@ -27,6 +27,7 @@ import (
 	"choir.example/internal/job/review"
 	"choir.example/internal/platform/memory"
 	"choir.example/node/internal/budget"
+	"choir.example/node/internal/columns"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/policy"
@@ -49,6 +50,7 @@ type Trainer struct {
 	Ledger        *budget.Ledger
 	StrategyState *StrategyState
 	Programs      Programs
+	Columns       *columns.Watch    // may be nil
 	Records       *masking.Records  // may be nil
 	Sessions      *masking.Sessions // their held updates take memory; may be nil
 

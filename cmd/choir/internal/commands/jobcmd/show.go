@@ -77,7 +77,8 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if v.Plan != nil {
 		fmt.Fprintln(t.Out, "settings:", v.Plan)
 	}
-	for _, line := range slices.Concat(v.endText(), v.Share.text(), v.stepText(), v.slowText()) {
+	for _, line := range slices.Concat(v.Run.text(), v.endText(), v.Share.text(), v.stepText(),
+		v.slowText()) {
 		fmt.Fprintln(t.Out, line)
 	}
 	for _, n := range v.LeftOut {

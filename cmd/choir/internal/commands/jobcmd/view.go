@@ -7,6 +7,7 @@ import (
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/fit"
 	"choir.example/internal/present/groups"
 	"choir.example/internal/present/oversight"
 	choirv1 "choir.example/proto/choir/v1"
@@ -41,6 +42,9 @@ type jobView struct {
 
 	Plan  *planView `json:"plan,omitempty"`  // older coordinators do not send it
 	Notes []string  `json:"notes,omitempty"` // how the training ended, and what to do about it
+
+	Run *runView `json:"run,omitempty"` // of a recurring job
+	Fit *fit.Job `json:"fit,omitempty"` // absent if all rows fit; the notes word it
 
 	Share *shareView `json:"largest_share,omitempty"` // of a masked job
 
@@ -92,7 +96,7 @@ func newJobView(s *choirv1.JobStatus) jobView {
 		v.LeftOut = append(v.LeftOut, leftOut{n.Node, n.Reason})
 	}
 	v.Slow, v.SlowNodes = newSlowNodes(s), s.SlowNodes
-	v.Share = newShareView(s)
+	v.Share, v.Run, v.Fit = newShareView(s), newRunView(s), fit.Of(s.Review, s.OddNodes)
 	v.Variants = view.Variants(s.Variants)
 	return v
 }

@@ -81,6 +81,9 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 	for _, cut := range s.Cuts {
 		fmt.Fprintln(t.Out, cut)
 	}
+	for _, f := range s.Fit {
+		fmt.Fprintln(t.Out, strings.Join(f.Lines(), "\n"))
+	}
 	if s.Damaged != "" {
 		fmt.Fprintln(t.Out, "damaged:", s.Damaged)
 	}

@@ -1,0 +1,64 @@
+package presence
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"choir.example/coordinator/state"
+	"choir.example/model/data"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Most odd columns that are kept of a node's report, and most odd nodes in a job's status.
+const maxOddColumns, maxOddNodes = 16, 64
+
+// cleanOdd returns a copy of bounded size that is safe to print.
+func cleanOdd(told []*choirv1.OddColumn) (clean []*choirv1.OddColumn) {
+	for _, c := range told[:min(len(told), maxOddColumns)] {
+		clean = append(clean, &choirv1.OddColumn{Job: printable(c.GetJob()),
+			Column: printable(c.GetColumn()), How: printable(c.GetHow())})
+	}
+	return clean
+}
+
+// OddNodes returns the members that have told any coordinator that their numbers are far from a
+// job's statistics, by name. A masked or private job has none, whatever nodes say.
+func (p *Tracker) OddNodes(ctx context.Context, s *state.State, j *state.Job) []*choirv1.OddNode {
+	schema := j.MustSpec().Schema
+	if d := j.Declared(); len(schema) == 0 || d.Masks.On || d.Privacy.Protects() {
+		return nil
+	}
+	all := p.Fleet(ctx, s)
+	maps.DeleteFunc(all, func(name string, one Status) bool {
+		member, known := s.Nodes[name]
+		return len(one.Report.GetOddColumns()) == 0 || !known || member.Revoked
+	})
+	if len(all) == 0 {
+		return nil
+	}
+	parsed, err := data.ParseSchema(schema)
+	if err != nil {
+		return nil // no node has worked for such a job
+	}
+	return all.odd(j.Name, parsed)
+}
+
+// odd takes only the columns of numbers that the schema has, each once.
+func (s Statuses) odd(job string, schema *data.Schema) (nodes []*choirv1.OddNode) {
+	for _, name := range slices.Sorted(maps.Keys(s)) {
+		node, told := &choirv1.OddNode{Node: name}, cleanOdd(s[name].Report.GetOddColumns())
+		for _, c := range schema.Columns {
+			at := slices.IndexFunc(told, func(odd *choirv1.OddColumn) bool {
+				return odd.Job == job && odd.Column == printable(c.Name)
+			})
+			if at >= 0 && c.Kind == data.Numeric {
+				node.Columns = append(node.Columns, told[at])
+			}
+		}
+		if len(node.Columns) > 0 && len(nodes) < maxOddNodes {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}

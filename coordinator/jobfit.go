@@ -1,0 +1,26 @@
+package coordinator
+
+import (
+	"context"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/present/fit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// addFit tells which nodes are far from a job's statistics, and adds notes about them and about
+// what its schema leaves out. It asks all coordinators for all nodes' reports.
+func (c *Coordinator) addFit(
+	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
+) {
+	out.OddNodes = c.presence.OddNodes(ctx, s, j)
+	recurs := j.MustSpec().EveryMs > 0 && !j.Ended()
+	out.Notes = append(out.Notes, fit.Of(j.Review.Message(), out.OddNodes).Lines(j.Name, recurs)...)
+}
+
+// Fit says how the nodes' rows do not fit a job.
+func (c consoleSource) Fit(ctx context.Context, s *state.State, j *state.Job) []string {
+	out := &choirv1.JobStatus{}
+	c.addFit(ctx, s, j, out)
+	return out.Notes
+}

@@ -1,0 +1,27 @@
+package fit
+
+import (
+	"strings"
+	"testing"
+
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+func TestLines(t *testing.T) {
+	if got := Of(&choirv1.Review{CheckedRows: 9}, nil); got != nil || got.Lines("j", true) != nil {
+		t.Errorf("rows that fit: %+v", got)
+	}
+	j := Of(&choirv1.Review{LeftOutRows: 520, Columns: []*choirv1.ColumnReview{
+		{Name: "km", Beyond: 70}, {Name: "shop", LeftOutRows: 1}, {Name: "sold", LeftOutRows: 519},
+		{Name: "offer", LeftOutValues: 3}}},
+		[]*choirv1.OddNode{{Node: "harbour", Columns: []*choirv1.OddColumn{{Column: "total", How: "far"}}}})
+	for recurs, cure := range map[bool]string{true: "choir job update j FILE", false: "a new job"} {
+		got := strings.Join(j.Lines("j", recurs), "\n")
+		for _, want := range []string{"leaves out 520 rows for their values in sold (519 rows), shop (1 row);",
+			"as unknown, in offer (3 rows);", cure, "column total of node harbour is odd: far"} {
+			if !strings.Contains(got, want) || strings.Contains(got, "km") {
+				t.Errorf("want %q, and no km, in %s", want, got)
+			}
+		}
+	}
+}

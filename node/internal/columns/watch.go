@@ -1,0 +1,263 @@
+// Package columns compares a node's columns with what a job knows of them. It counts what the job's
+// schema leaves out and what lies beyond its statistics, and finds numbers in another unit than the
+// federation's.
+//
+// CountLeftOut and Beyond make the counts that a review sums over all nodes. A Watch keeps the
+// findings about the node's own rows, for its owner. Nothing here changes what a job learns from.
+package columns
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"choir.example/internal/doubt"
+	"choir.example/internal/mend"
+	"choir.example/internal/pause"
+	"choir.example/internal/sealedfile"
+	"choir.example/model/data"
+	"choir.example/node/store"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Job is a job that the node works for.
+type Job struct {
+	Name, Model     string
+	Schema          *data.Schema
+	Masked, Private bool
+}
+
+// Watch follows the latest job of each model, and looks at its table again when that changes. It
+// saves what it knows of the jobs, and nothing of the rows. It is safe for concurrent use.
+type Watch struct {
+	tables *store.Tables
+	hides  func() bool
+	log    *slog.Logger
+	file   sealedfile.File
+
+	looking sync.Mutex // held while a table is read; taken before mu
+	mu      sync.Mutex // guards the fields below, and those of the jobs
+	jobs    []*followed
+	sent    map[string][]int64 // by job: the node's sums, until the statistics arrive
+}
+
+// followed is a job with one version of its statistics.
+type followed struct {
+	Job, Model string
+	Plain      bool
+	Digest     [32]byte // of the schema and the statistics
+	Schema     json.RawMessage
+	Usual      map[string]doubt.Usual `json:",omitempty"`
+
+	schema   *data.Schema
+	found    Findings
+	table    *store.Store // that was read, at a revision
+	revision uint64
+	next     time.Time // when it may be read again
+}
+
+const (
+	file = "columns"
+	// versions is how many statistics of a model are kept: after a lost trial the earlier ones return.
+	versions = 3
+	mostJobs = 64
+	mostTold = 16
+	look     = 5 * time.Second
+	// A table that changes all the time is read for at most one part in so many of the time.
+	restPerRead = 100
+)
+
+// Open reads the jobs that were followed. hides reports whether the node's rows are protected.
+func Open(
+	dir string, box *seal.Box, tables *store.Tables, hides func() bool, log *slog.Logger,
+) *Watch {
+	w := &Watch{tables: tables, hides: hides, log: log, file: sealedfile.In(dir, file, box),
+		sent: map[string][]int64{}}
+	err := w.file.ReadJSON(&w.jobs)
+	for _, j := range w.jobs {
+		if err == nil {
+			j.schema, err = data.ParseSchema(j.Schema)
+		}
+	}
+	if err != nil {
+		log.Warn("how the rows fit their jobs is unknown until the next round", "file", w.file.Path,
+			"error", err)
+		w.jobs = nil
+		if errors.Is(err, seal.ErrSealed) && os.Remove(w.file.Path) == nil {
+			mend.Note(dir, file, "removed; the node compares its columns in the next round")
+		}
+	}
+	return w
+}
+
+// Sent takes the node's sums of a statistics round, so that it can tell its rows from the others.
+func (w *Watch) Sent(job string, sums []int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.sent) >= mostJobs {
+		clear(w.sent)
+	}
+	w.sent[job] = slices.Clone(sums)
+}
+
+// Follow makes a job its model's latest. It reads the table if the statistics are new. They are nil
+// before the job has any.
+func (w *Watch) Follow(ctx context.Context, job Job, stats *data.Statistics) {
+	if j := w.follow(job, stats); j != nil {
+		w.refresh(ctx, j)
+	}
+}
+
+// follow returns the job if it is new.
+func (w *Watch) follow(job Job, stats *data.Statistics) *followed {
+	j := &followed{Job: job.Name, Model: job.Model, Plain: !job.Masked && !job.Private,
+		Schema: job.Schema.Encode(), schema: job.Schema}
+	if stats != nil {
+		j.Digest = sha256.Sum256(slices.Concat(j.Schema, stats.Encode()))
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	at := slices.IndexFunc(w.jobs, func(old *followed) bool {
+		return old.Model == j.Model && (stats == nil && old.Job == j.Job ||
+			stats != nil && old.Digest == j.Digest)
+	})
+	switch {
+	case at >= 0 && w.jobs[at].Job == j.Job && w.jobs[at].Plain == j.Plain:
+		old := w.jobs[at]
+		w.jobs = slices.Insert(slices.Delete(w.jobs, at, at+1), 0, old)
+		return nil
+	case at >= 0: // it inherits the statistics of another job
+		j.Usual = w.jobs[at].Usual
+	case stats != nil:
+		own, _ := data.NewStatistics(stats.Schema(), w.sent[j.Job]) // nil if it has sent none
+		j.Usual = usualSizes(stats, own, job.Private)
+		delete(w.sent, j.Job)
+	}
+	if i := slices.IndexFunc(w.jobs, func(old *followed) bool { return old.Job == j.Job }); i >= 0 {
+		j.found = w.jobs[i].found // so that the log does not repeat it
+	}
+	kept := map[string]int{}
+	w.jobs = slices.DeleteFunc(slices.Insert(w.jobs, 0, j), func(one *followed) bool {
+		kept[one.Model]++
+		return kept[one.Model] > versions
+	})
+	w.jobs = w.jobs[:min(len(w.jobs), mostJobs)]
+	if err := w.file.WriteJSON(w.jobs); err != nil {
+		w.log.Warn("what the node knows of a job's columns is not saved", "job", j.Job, "error", err)
+	}
+	return j
+}
+
+// latest returns the latest job of each model, by name.
+func (w *Watch) latest() (all []*followed) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, j := range w.jobs {
+		if !slices.ContainsFunc(all, func(later *followed) bool { return later.Model == j.Model }) {
+			all = append(all, j)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *followed) int { return strings.Compare(a.Job, b.Job) })
+	return all
+}
+
+// refresh reads a job's table if it has changed, and logs what is new.
+func (w *Watch) refresh(ctx context.Context, j *followed) {
+	w.looking.Lock()
+	defer w.looking.Unlock()
+	var found Findings
+	if table, err := w.tables.For(j.schema); err == nil {
+		rows, began := table.Snapshot(), time.Now()
+		defer rows.Close()
+		if table == j.table && (rows.Revision() == j.revision || began.Before(j.next)) {
+			return
+		}
+		if rows.Schema() != nil && store.Misfit(rows.Schema(), j.schema) == "" {
+			found, err = j.inspect(ctx, rows)
+		}
+		j.table, j.next = table, time.Now().Add(restAfter(time.Since(began)))
+		if err != nil { // the status names damage; after an erasure the next look succeeds
+			if ctx.Err() == nil && rows.Err() == nil {
+				j.revision = rows.Revision()
+			} else {
+				j.table = nil
+			}
+			return
+		}
+		j.revision = rows.Revision()
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.logNews(j.found, found)
+	j.found = found
+}
+
+// restAfter is 0 for a table that is read in a moment, so that its status is always up to date.
+func restAfter(read time.Duration) time.Duration {
+	return restPerRead * max(read-100*time.Millisecond, 0)
+}
+
+func (w *Watch) logNews(before, now Findings) {
+	if slices.Equal(before.Odd, now.Odd) && len(before.LeftOut) == len(now.LeftOut) {
+		return
+	}
+	for _, line := range now.Lines() {
+		w.log.Warn("rows do not fit a job", "job", now.Job, "reason", line)
+	}
+	if len(before.Odd) > 0 && len(now.Odd) == 0 {
+		w.log.Info("no column is far from the federation's any more", "job", before.Job)
+	}
+}
+
+// Run keeps the findings up to date until ctx ends, except while the node rests.
+func (w *Watch) Run(ctx context.Context, rests func() bool) {
+	for ctx.Err() == nil {
+		for _, j := range w.latest() {
+			if !rests() {
+				w.refresh(ctx, j)
+			}
+		}
+		_ = pause.For(ctx, look) // ctx ends the loop
+	}
+}
+
+// Findings returns what does not fit, by job. It reads the tables that have changed.
+func (w *Watch) Findings(ctx context.Context) []Findings {
+	for _, j := range w.latest() {
+		w.refresh(ctx, j)
+	}
+	return w.known()
+}
+
+func (w *Watch) known() (all []Findings) {
+	for _, j := range w.latest() {
+		w.mu.Lock()
+		f := j.found
+		w.mu.Unlock()
+		if len(f.Odd)+len(f.LeftOut) > 0 {
+			f.Told = len(f.Odd) > 0 && j.Plain && !w.hides()
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+// Told returns what coordinators may hear. It reads no rows.
+func (w *Watch) Told() (all []*choirv1.OddColumn) {
+	for _, f := range w.known() {
+		for _, odd := range f.Odd {
+			if f.Told && len(all) < mostTold {
+				all = append(all, &choirv1.OddColumn{Job: f.Job, Column: odd.Column, How: odd.How})
+			}
+		}
+	}
+	return all
+}
