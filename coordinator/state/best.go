@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/stopping"
+	"choir.example/internal/protocol"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -166,6 +167,8 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 	ids, evaluations := r.Candidates, r.Evaluation
 	if last := len(ids) - 1; last > 0 && ids[last] == j.Served {
 		ids, evaluations, served = ids[:last], evaluations[:last], evaluations[last]
+	} else if i := slices.Index(ids, j.Served); i >= 0 && r.Protocol >= protocol.V4 {
+		served = evaluations[i] // the run has made it again, from the same rows
 	}
 	at := slices.Index(ids, j.Best.Model) // its variants follow those of the last round's model
 	judge := j.task()

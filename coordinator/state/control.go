@@ -133,7 +133,7 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 			j.Served = t.stillToBeat(j, spec)
 		}
 	}
-	if err := checkRunnable(spec, j.Declared(), t.readsContents()); err != nil {
+	if err := t.checkLonger(j, spec, rounds); err != nil {
 		return err
 	}
 	if err := j.storeRounds(spec); err != nil {

@@ -77,7 +77,7 @@ func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 		plan.Anew = true
 	}
 	began := t.numberRun(j, spec, plan)
-	if err := checkRunnable(spec, j.Declared(), t.readsContents()); err != nil {
+	if err := t.checkLonger(j, spec, spec.EveryRounds); err != nil {
 		return err
 	}
 	if err := j.storeRounds(spec); err != nil {

@@ -34,7 +34,7 @@ func (j *Job) Notes() (notes []string) {
 		trend = stopping.Unmeasured
 	}
 	longer := fmt.Sprintf("train on with choir job continue %s --rounds %d", j.Name,
-		max(j.Trained-j.Best.Since, 10))
+		max(len(curve)+1, 10))
 	early := stops && j.Early > 0 && trend != stopping.Unmeasured
 	switch {
 	case early && j.stalled(spec):

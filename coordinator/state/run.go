@@ -9,6 +9,8 @@ import (
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
 )
 
 // Each run of a recurring job has a plan, which the leader chooses. Apply only keeps it within
@@ -90,6 +92,9 @@ func (t *transition) numberRun(j *Job, spec *choirv1.JobSpec, p review.Plan) (be
 	}
 	if last := j.Current(); last != nil {
 		began = last.Number
+		if last.Masks != nil && last.Attempt <= j.Past {
+			began += uint64(j.Past) // nodes may have unmasked rounds that a restore has lost
+		}
 	}
 	if p.Anew || began == 0 {
 		began++
@@ -101,11 +106,22 @@ func (t *transition) numberRun(j *Job, spec *choirv1.JobSpec, p review.Plan) (be
 	return began
 }
 
+// checkLonger checks a job that has got more rounds. A recurring job never ends, so the bound on
+// rounds holds for those that it gets at once.
+func (s *State) checkLonger(j *Job, spec *choirv1.JobSpec, added uint64) error {
+	if s.Speaks() >= protocol.V4 && spec.EveryMs > 0 {
+		spec = proto.CloneOf(spec)
+		spec.Rounds = max(added, 1)
+	}
+	return checkRunnable(spec, j.Declared(), s.readsContents())
+}
+
 // beginRun makes a job follow a plan. The job has the model and statistics to train on from.
 func (t *transition) beginRun(j *Job, spec *choirv1.JobSpec, p review.Plan, began uint64) {
 	r := &j.Runs
 	if p.Trial {
 		r.Trials, r.SinceTrial = r.Trials+1, 0
+		r.LostTrials++ // until it is released, so that one that fails counts too
 	} else if t.RunsByPlan(j) {
 		r.Trials, r.Due, r.SinceTrial = 0, 0, r.SinceTrial+1
 	}
@@ -149,21 +165,13 @@ func (t *transition) endRun(j *Job, spec *choirv1.JobSpec, now int64, why string
 	if !t.RunsByPlan(j) {
 		return
 	}
-	r, evaluation := &j.Runs, j.Closed(spec.Rounds+1)
-	winner, _, _ := j.Winner(spec)
-	r.Winner = 0
-	if winner.Round != j.Trained {
-		r.Winner = 1
-	}
+	r := &j.Runs
+	r.Winner, r.Served, _ = j.WinnerPlace(spec)
 	served, _ := t.Baseline(spec)
-	r.Served = evaluation.Candidates[len(evaluation.Candidates)-1] == j.Served
 	r.Released, r.Ended = served.Index == t.index, now
 	r.MayTry = r.Trials < audit.MostTrials && (r.Released || t.whyOvertaken(j, spec) == "")
-	switch {
-	case j.Plan.Trial && r.Released:
+	if j.Plan.Trial && r.Released {
 		r.LostTrials = 0
-	case j.Plan.Trial:
-		r.LostTrials++
 	}
 	if j.Review != nil {
 		r.AnewRows = cmp.Or(r.AnewRows, j.Review.WindowRows)
