@@ -88,7 +88,8 @@ func (m *metrics) observe(c *Coordinator) {
 	}, c.logDamage.total))
 	scrape.About(m.registry, c.deps.Version)
 	scrape.Disk(m.registry, "choir_coordinator", c.cfg.Dir)
-	m.registry.MustRegister(newJobRounds(c.replica.State), c.fleetMetrics())
+	m.registry.MustRegister(newJobRounds(c.replica.State), c.fleetMetrics(),
+		newRunMetrics(c.replica.State, c.deps.Now))
 	gauge("choir_coordinator_ready", "1 while this coordinator is ready; /readyz says why not.", nil,
 		func() float64 { return oneIf(c.ready() == nil) })
 	holds := func(name, help string, f func(held) uint64) {

@@ -85,6 +85,9 @@ func TestMetrics(t *testing.T) {
 		return nil
 	})
 	all["choir_coordinator_job_round"] = 1
+	for _, name := range []string{"failed_runs", "overdue_seconds"} { // only of recurring jobs
+		all["choir_coordinator_job_"+name] = 1
+	}
 	all["choir_node_predictions_total"] = 1 // by model, of which there is none yet
 	s.ended("purchase", 60*time.Second)
 	eventually(t, 20*time.Second, "alerts are counted from the release on", func() error {

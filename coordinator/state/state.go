@@ -160,7 +160,7 @@ type Release struct {
 
 	Train review.Window `json:",omitzero"` // the rows that its model learnt from
 	Judge review.Window `json:",omitzero"` // the validation rows of its figures
-	// when its model was first released, in Unix milliseconds; 0: unknown
+	// when a recurring job first released its model, in Unix milliseconds; 0: unknown
 	Time int64 `json:",omitempty"`
 }
 

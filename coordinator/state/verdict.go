@@ -25,8 +25,9 @@ func (t *transition) verdict(
 		return RunHeld, why
 	}
 	why = j.whyNotReleased(j.task(), served, own)
-	if j.Review != nil && !j.Served.IsZero() && own.first(j.task()) != task.Unknown {
-		why = j.whyNotByReview(j.Review.Models[0], served, own, why)
+	m, reviewed := j.WinnerReview(spec)
+	if reviewed && m.Nodes > 0 && own.first(j.task()) != task.Unknown {
+		why = j.whyNotByReview(m, served, own, why)
 	}
 	if why != "" {
 		return RunLost, why

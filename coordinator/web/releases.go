@@ -35,6 +35,7 @@ type releaseBody struct {
 	state.Release
 	Columns []figure // what was measured, without values
 	Rows    []variantRow
+	Basis   string // what the figures were measured on
 	Trial   *trial // nil: all nodes get it
 	Fleet   []*choirv1.UptakeGroup
 	Note    string
@@ -85,6 +86,9 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 	body := releaseBody{Release: rel, Columns: figures(rel.Task(), state.Evaluation{})}
 	for _, v := range rel.Variants {
 		body.Rows = append(body.Rows, variantRow{v, figures(rel.Task(), v.Evaluation)})
+	}
+	if e := rel.Variants[0].Evaluation; !rel.MadeUp {
+		body.Basis = rollout.Basis(e.Nodes, e.Examples, !rel.Judge.All())
 	}
 	nodes := c.statuses(r.Context(), s)
 	body.Fleet, body.Note = rollout.Groups(nodes, model), verifiedNote(nodes)

@@ -44,6 +44,20 @@ groups:
           summary: A job has failed
           description: choir job list says why; choir job continue NAME brings it back.
 
+      - alert: ChoirRunsFail
+        expr: max by (name) (choir_coordinator_job_failed_runs) >= 3
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} runs in a row of job {{ $labels.name }} have failed"
+          description: It tries again by itself, and choir job list says why it fails.
+
+      - alert: ChoirJobOverdue
+        expr: max by (name) (choir_coordinator_job_overdue_seconds) > 3 * 24 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "A run of job {{ $labels.name }} has been due for {{ $value | humanizeDuration }}"
+          description: choir job list says what it waits for. Three days outlast a weekend; where nodes are always on, give this alert less.
+
       - alert: ChoirUpdatesRefused
         expr: sum(increase(choir_coordinator_updates_total{outcome="refused"}[15m])) > 0
         labels: {severity: warning}

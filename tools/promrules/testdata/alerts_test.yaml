@@ -53,3 +53,38 @@ tests:
       - expr: count(ALERTS{alertname="ChoirJobStands",alertstate="firing"})
         eval_time: 86m
         exp_samples: [{value: 1}]
+  - name: a job waits over a weekend and then for five days, while another keeps up
+    interval: 5m
+    input_series:
+      - {series: 'choir_coordinator_job_overdue_seconds{instance="c1",name="a"}', values: 0+300x719 0+300x1439 0x20}
+      - {series: 'choir_coordinator_job_overdue_seconds{instance="c1",name="b"}', values: 0x2180}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="ChoirJobOverdue",alertstate="firing"})
+        eval_time: 59h
+        exp_samples: []
+      - expr: count(ALERTS{alertname="ChoirJobOverdue",alertstate="firing"})
+        eval_time: 133h
+        exp_samples: [{value: 1}]
+      - expr: count(ALERTS{alertname="ChoirJobOverdue",alertstate="firing"})
+        eval_time: 179h
+        exp_samples: [{value: 1}]
+      - expr: count(ALERTS{alertname="ChoirJobOverdue",alertstate="firing"})
+        eval_time: 181h
+        exp_samples: []
+  - name: two runs fail, later three for two hours
+    interval: 1m
+    input_series:
+      - {series: 'choir_coordinator_job_failed_runs{instance="c1",name="a"}', values: 1 2 0 1 2 3x119 0x5}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="ChoirRunsFail",alertstate="firing"})
+        eval_time: 1m
+        exp_samples: []
+      - expr: count(ALERTS{alertname="ChoirRunsFail",alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{value: 1}]
+      - expr: count(ALERTS{alertname="ChoirRunsFail",alertstate="firing"})
+        eval_time: 2h
+        exp_samples: [{value: 1}]
+      - expr: count(ALERTS{alertname="ChoirRunsFail",alertstate="firing"})
+        eval_time: 127m
+        exp_samples: []

@@ -7,6 +7,8 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/job/review"
+	"choir.example/internal/present/rollout"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -26,12 +28,21 @@ type releaseView struct {
 	Canary   *canaryView    `json:"canary,omitempty"` // null: all nodes get it
 	Variants []view.Variant `json:"variants"`
 	Fleet    []groupView    `json:"fleet,omitempty"` // which releases of the model the nodes serve
+
+	// whether its figures are of the newest validation rows only, and what they were measured on
+	NewestRows bool   `json:"newest_rows,omitempty"`
+	Basis      string `json:"basis,omitempty"`
 }
 
 func newReleaseView(r *choirv1.Release) releaseView {
 	v := releaseView{Model: r.Model, Version: r.Version, Job: r.Job, Round: r.Round,
 		Deleted: r.Deleted, Recalled: r.Recalled > 0, From: r.From, By: r.By,
 		Variants: append([]view.Variant{}, view.Variants(r.Variants)...)}
+	v.NewestRows = !review.WindowOf(r.JudgeWindow).All()
+	if len(v.Variants) > 0 && !v.Variants[0].Synthetic {
+		m := v.Variants[0].Metrics
+		v.Basis = rollout.Basis(int64(m.Nodes), int64(m.Examples), v.NewestRows)
+	}
 	if r.Canary != nil {
 		v.Canary = newCanaryView(r.Canary)
 	}

@@ -63,13 +63,14 @@ func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 	if len(r.Variants) > 0 && r.Variants[0].Metrics.First() != nil {
 		title = strings.ToUpper(r.Variants[0].Metrics.First().Title)
 	}
-	tab := cli.NewTable("VARIANT", "BYTES", title, "PUBLISHED", "DIGEST")
+	tab := cli.NewTable("VARIANT", "BYTES", title, "NODES", "ROWS", "PUBLISHED", "DIGEST")
 	for _, x := range r.Variants {
 		published := "yes"
 		if !x.Published {
 			published = "no: " + x.Reason
 		}
-		tab.Add(x.Name, x.Bytes, quality.Text(x.Metrics.First()), published, x.Digest)
+		tab.Add(x.Name, x.Bytes, quality.Text(x.Metrics.First()), int64(x.Metrics.Nodes),
+			int64(x.Metrics.Examples), published, x.Digest)
 	}
 	if err := tab.Print(t.Out, "no variants"); err != nil || len(r.Variants) == 0 {
 		return err
@@ -79,7 +80,10 @@ func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 		return err
 	}
 	if others := r.Variants[0].Metrics.Others(); others != "" {
-		_, err = fmt.Fprintf(t.Out, "%s: %s\n", r.Variants[0].Name, others)
+		fmt.Fprintf(t.Out, "%s: %s\n", r.Variants[0].Name, others)
+	}
+	if r.Basis != "" {
+		_, err = fmt.Fprintln(t.Out, r.Basis)
 	}
 	return err
 }

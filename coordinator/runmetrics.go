@@ -1,0 +1,75 @@
+package coordinator
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"choir.example/coordinator/state"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// runMetrics reports whether recurring jobs keep up, and how old the served models are.
+type runMetrics struct {
+	state                func() *state.State
+	now                  func() time.Time
+	failed, overdue, age *prometheus.Desc
+
+	mu sync.Mutex // guards due
+	// for jobs of which no run has ended: when they were due, as far as this coordinator has seen
+	due map[string]int64
+}
+
+func newRunMetrics(s func() *state.State, now func() time.Time) *runMetrics {
+	return &runMetrics{state: s, now: now,
+		failed: prometheus.NewDesc("choir_coordinator_job_failed_runs",
+			"Runs in a row that have failed, by name of the job, of at most 100 recurring jobs.",
+			[]string{"name"}, nil),
+		overdue: prometheus.NewDesc("choir_coordinator_job_overdue_seconds",
+			"How long a run has been due without a model that was judged, by name of the job, of at "+
+				"most 100 recurring jobs; 0 while the job is paused.", []string{"name"}, nil),
+		age: prometheus.NewDesc("choir_coordinator_release_age_seconds",
+			"Time since a recurring job made the newest release, by model, of at most 100 models.",
+			[]string{"model"}, nil)}
+}
+
+// Describe and Collect make it a prometheus.Collector.
+func (m *runMetrics) Describe(out chan<- *prometheus.Desc) {
+	out <- m.failed
+	out <- m.overdue
+	out <- m.age
+}
+
+func (m *runMetrics) Collect(out chan<- prometheus.Metric) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s, now := m.state(), m.now().UnixMilli()
+	gauge := func(d *prometheus.Desc, value float64, label string) {
+		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, label)
+	}
+	since := func(ms int64) float64 { return float64(max(now-ms, 0)) / 1e3 }
+	due := map[string]int64{}
+	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
+		j := s.Jobs[name]
+		if j.Ended() || len(due) == mostJobs || j.MustSpec().EveryMs == 0 {
+			continue
+		}
+		due[name] = cmp.Or(j.Ending.Owed, j.Wakes, m.due[name], now)
+		if j.State == state.JobPaused {
+			due[name] = max(now, j.Wakes)
+		}
+		gauge(m.failed, float64(j.Ending.Failed), name)
+		gauge(m.overdue, since(due[name]), name)
+	}
+	m.due = due
+	told := 0
+	for _, model := range slices.Sorted(maps.Keys(s.Releases)) {
+		if r, ok := s.Newest(model); ok && r.Time > 0 && told < mostJobs {
+			told++
+			gauge(m.age, since(r.Time), model)
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package state_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/coordinator/state"
+)
+
+const (
+	everybody = "abcdefgh"
+	kiosks    = "gh"
+)
+
+func backedByAll(t *testing.T, settings string) *recurring {
+	d := newRecurring(t, 4, settings)
+	d.run(everybody, state.RunReleased)
+	return d
+}
+
+func (d *recurring) tooFew(present string) string {
+	return d.before.WhyTooFew(d.job(), time.UnixMilli(d.now),
+		func(node string) bool { return strings.Contains(present, node) })
+}
+
+func TestGuardKiosksDoNotReplaceTheFleetsRelease(t *testing.T) {
+	d := backedByAll(t, "")
+	d.run(kiosks, state.RunHeld, "only 2 of the 8 nodes", "a, b, c, d, e, f", "after 14 days",
+		"choir cluster revoke")
+	d.wantPause(time.Minute)
+	if d.tooFew("fgh") == "" || d.tooFew("efgh") != "" {
+		t.Errorf("with three: %q; with four: %q", d.tooFew("fgh"), d.tooFew("efgh"))
+	}
+	d.run("efgh", state.RunReleased)
+	d.wantPause(day)
+	d.run(kiosks, state.RunHeld, "only 2 of the 8 nodes") // not 2 of those 4
+	d.tell(`roll_back { model: "m" version: 1 by: "otto" }`)
+	d.run(kiosks, state.RunHeld, "only 2 of the 8 nodes")
+}
+
+func TestGoneNodesStopCounting(t *testing.T) {
+	d := backedByAll(t, "")
+	for range 4 { // weekends do not add up
+		d.run(kiosks, state.RunHeld)
+		d.after(6 * day)
+		d.run(everybody, state.RunReleased)
+	}
+	d.after(60 * day) // nobody misses a run that does not take place
+	d.run(kiosks, state.RunHeld)
+	d.must(d.control("pause", 0))
+	d.after(60 * day)
+	d.must(d.control("resume", 0))
+	d.run(kiosks, state.RunHeld)
+	d.after(14*day - time.Second)
+	d.run(kiosks, state.RunHeld)
+	d.after(time.Second)
+	if why := d.tooFew(kiosks); why != "" {
+		t.Error(why)
+	}
+	d.run(kiosks, state.RunReleased)
+}
+
+func TestRevokedNodesStopCountingAtOnce(t *testing.T) {
+	d := backedByAll(t, "")
+	d.revoke("abc")
+	d.run(kiosks, state.RunHeld, "only 2 of the 5 nodes")
+	d.revoke("d")
+	d.run(kiosks, state.RunReleased)
+}
+
+func TestNewNodesBackAReleaseThatTheyHaveJudged(t *testing.T) {
+	d := newRecurring(t, 4, "")
+	d.run(kiosks, state.RunReleased)
+	d.run("abcdef", state.RunHeld, "only 0 of the 2 nodes")
+	d.run("abcdef", state.RunHeld, "only 0 of the 2 nodes") // they cannot outvote the others
+	d.good = 10
+	d.run(everybody, state.RunLost)
+	d.good = 30
+	d.run(kiosks, state.RunHeld, "only 2 of the 8 nodes")
+}
+
+func TestASampleSpeaksForTheNodesThatWereThere(t *testing.T) {
+	d := backedByAll(t, "goal: 2")
+	for range 3 {
+		d.run(everybody, state.RunReleased)
+	}
+	d.run(kiosks, state.RunHeld, "only 2 of the 8 nodes")
+	d.run("efgh", state.RunReleased)
+}
+
+func TestNodesWithoutValidationRowsNeitherBlockNorStandIn(t *testing.T) {
+	d := newRecurring(t, 4, "")
+	d.idle = "abc"
+	d.run(everybody, state.RunReleased)
+	d.run("fgh", state.RunReleased)
+	d.run("abcgh", state.RunHeld, "only 2 of the 5 nodes")
+	d.revoke("def")
+	d.run("abcgh", state.RunReleased)
+}
+
+func TestNodesThatLoseTheirValidationRowsStopCounting(t *testing.T) {
+	d := backedByAll(t, "")
+	d.idle = "abcdef"
+	d.run(everybody, state.RunHeld, "only 2 of the 8 nodes", "no validation rows")
+	d.after(14 * day)
+	d.run(everybody, state.RunReleased)
+}
+
+func TestAReleaseOfAnOlderProtocolHasBackers(t *testing.T) {
+	d := newRecurring(t, 3, "")
+	d.run(everybody, state.RunReleased)
+	if d.before.Backers != nil || d.job().Ending != (state.Ending{}) {
+		t.Error("older coordinators would not read the snapshot")
+	}
+	d.adopt(4)
+	d.run(kiosks, state.RunHeld, "only 2 of the 8 nodes")
+	d.run("efgh", state.RunReleased)
+	d.run(kiosks, state.RunHeld, "only 2 of the 8 nodes")
+}

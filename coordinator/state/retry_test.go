@@ -1,0 +1,136 @@
+package state_test
+
+import (
+	"testing"
+	"time"
+
+	"choir.example/coordinator/state"
+)
+
+// failRound uses up both attempts at the next round.
+func (d *recurring) failRound() {
+	d.Helper()
+	d.wake()
+	for range 2 {
+		d.begin(everybody)
+		d.tell(`abandon_round { KEY reason: "no line" time_ms: %d }`, d.now)
+	}
+}
+
+func (d *recurring) failBetweenRounds() {
+	d.Helper()
+	d.tell(`end_job { job: "j" state: "failed" reason: "too large" term: 1 time_ms: %d }`, d.now)
+}
+
+func TestAFailedRunRestsLongerEachTime(t *testing.T) {
+	d := backedByAll(t, "")
+	d.failRound()
+	d.wantEnd(state.JobRunning, "its run failed: round 3 abandoned after 2 attempts: no line")
+	owed := d.now
+	for pause := time.Minute; pause < 3*day; pause *= 2 {
+		d.wantPause(min(pause, day))
+		d.failRound()
+	}
+	d.wantEnd(state.JobRunning, "14 runs in a row failed")
+	if got := d.job().Ending.Owed; got != owed {
+		t.Errorf("a run is owed since %d, want %d", got, owed)
+	}
+	d.must(d.control("continue", 0))
+	d.wantPause(0)
+	d.run(everybody, state.RunReleased)
+	d.failRound()
+	d.wantPause(time.Minute)
+}
+
+// Each place of failure is followed by each other, with and without plans. The verifier reads it all.
+func TestARunMayFailAnywhere(t *testing.T) {
+	const planned, anew = `plan { why: "due" }`, `plan { anew: true }`
+	failures := []func(*recurring){
+		(*recurring).failRound,
+		func(d *recurring) { d.wake(); d.failBetweenRounds() },
+		func(d *recurring) { d.wake(); d.train(everybody); d.failBetweenRounds() },
+		func(d *recurring) { d.wake(); d.train(everybody); d.failRound() },
+		(*recurring).failBetweenRounds, // while it rests
+	}
+	for _, plans := range [][2]string{{"", ""}, {planned, ""}, {anew, ""}, {anew, planned}} {
+		for _, first := range failures {
+			for _, second := range failures {
+				d := newRecurring(t, 4, "")
+				for range 2 { // before the first release, and after it
+					d.plan = plans[0]
+					first(d)
+					second(d)
+					d.plan = plans[1]
+					d.wake()
+					if j := d.job(); !j.Served.IsZero() && j.Model != j.Served {
+						t.Fatal("it does not start from the served model")
+					}
+					d.run(everybody, state.RunReleased)
+				}
+			}
+		}
+	}
+}
+
+func TestAFailureWithoutATimeIsFinal(t *testing.T) {
+	d := backedByAll(t, "")
+	d.wake()
+	d.tell(`end_job { job: "j" state: "failed" reason: "budget spent" term: 1 }`)
+	d.wantEnd(state.JobFailed, "budget spent")
+}
+
+func TestAJobThatIsStoppingStopsAfterAFailedRun(t *testing.T) {
+	d := backedByAll(t, "max_attempts: 1")
+	d.wake()
+	d.begin(everybody)
+	d.must(d.control("stop", 0))
+	d.tell(`abandon_round { KEY reason: "no line" time_ms: %d }`, d.now)
+	d.wantEnd(state.JobStopped, "")
+	d.must(d.control("continue", 0))
+	d.wantPause(0)
+	d.run(everybody, state.RunReleased)
+}
+
+func TestVoidRoundsFailOnlyARun(t *testing.T) {
+	for rounds, reason := range map[string]string{"1": "the last, is void", "5": "in a row are void"} {
+		f := newFleet(t, "masked", given+"every_ms: 80000 every_rounds: 5 rounds: "+rounds)
+		f.adopt(4)
+		for f.job().Wakes == 0 {
+			f.charge("abc", "abc")
+			f.must(f.abandon("time_ms: 6000"))
+		}
+		f.wantEnd(state.JobRunning, reason)
+		f.tell(`control_job { job: "j" action: "again" time_ms: 16000 term: 1 }`)
+		f.round(5)
+	}
+}
+
+func TestGuardARepeatingSumEndsARecurringJob(t *testing.T) {
+	f := newFleet(t, "masked", "every_ms: 80000 every_rounds: 1")
+	f.adopt(4)
+	f.charge("abc", "abc")
+	f.must(f.abandon("time_ms: 6000"))
+	f.wantEnd(state.JobFailed, "submit a new job")
+}
+
+// Within its period a private job only finishes the failed run, so it has no more rounds than its
+// calendar.
+func TestGuardAPrivateJobBeginsOneRunInAPeriod(t *testing.T) {
+	s, e := stateAt(t, "groups", "enrolled")
+	d := &recurring{fleet: &fleet{t, telling{e, s}, "ada"}, now: noon.UnixMilli()}
+	d.adopt(4)
+	d.tell(`submit_job { spec { name: "j" model: "m" minimum_cohort: 2 algorithm: "windowed"
+		every_ms: 86400000 every_rounds: 1 rounds: 1 validation: @set %s } by: "otto" time_ms: 1
+		prices { entry: $price(1) round: $price(10) budget: $price(25) } }`, given)
+	for d.failRound(); d.job().Wakes-d.now < day.Milliseconds(); d.failRound() {
+		if j := d.job(); j.Current().Number != 1 || j.MustSpec().Rounds != 1 {
+			t.Fatalf("round %d of %d", j.Current().Number, j.MustSpec().Rounds)
+		}
+	}
+	if d.job().Ending.Failed != 12 {
+		t.Errorf("%+v", d.job().Ending)
+	}
+	d.refuses(d.control("continue", 0), "not possible")
+	d.wake()
+	d.wantNext("2.1")
+}

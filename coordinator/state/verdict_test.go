@@ -1,0 +1,51 @@
+package state_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/review"
+)
+
+// reviewOf is a review of so many nodes and rows, in which the new model gains so many standard
+// errors over the served one.
+func reviewOf(nodes, worse, rows int, errors float64) string {
+	// the gains have a deviation of about a half
+	sum := int64(errors * .5 * 10 * float64(rows) / 100 * review.Grid)
+	ages := fmt.Sprintf("ages { count: %d }", rows) + strings.Repeat(" ages {}", review.Bands-1)
+	return fmt.Sprintf(`review { nodes: %d rows: [%s0] models { %s nodes: %[1]d worse_nodes: %[4]d
+		gain { count: %d sum: %d squares: %d } } models { %[3]s } }`, nodes,
+		strings.Repeat("0, ", review.Bands-1), ages, worse, rows, sum, rows*review.Grid/4)
+}
+
+// The served model has an AUC of 0.5, with 20 good examples.
+func TestTheReviewDecidesARelease(t *testing.T) {
+	const released, lost = state.RunReleased, state.RunLost
+	d := backedByAll(t, "")
+	for _, c := range []struct {
+		good, margin            int
+		review, outcome, reason string
+	}{
+		{20, 0, reviewOf(8, 0, 100, 1), released, ""}, // only better calibrated
+		{19, 0, reviewOf(8, 0, 100, 1), released, ""},
+		{17, 0, reviewOf(8, 0, 100, 1), lost, "0.5000, the new model has 0.4250, which is clearly worse"},
+		{30, 0, reviewOf(8, 0, 100, -1), lost, "on the newest 100 validation rows its loss is not lower"},
+		{30, 15, reviewOf(8, 0, 100, 1), lost, "not lower by 1.5 standard errors"},
+		{30, 15, reviewOf(8, 0, 100, 2), released, ""},
+		{20, -5, reviewOf(8, 0, 100, -.3), released, ""},
+		{20, -5, reviewOf(8, 0, 100, -1), lost, "higher by 0.5 standard errors or more"},
+		{30, 0, reviewOf(8, 4, 100, 3), released, ""},
+		{30, 0, reviewOf(8, 5, 100, 3), lost, "clearly worse for 5 of 8 nodes"},
+		// a review of few nodes or rows decides nothing
+		{19, 0, reviewOf(2, 0, 100, 3), lost, "0.5000, the new model has 0.4750"},
+		{19, 0, reviewOf(8, 0, 50, 3), lost, "0.5000, the new model has 0.4750"},
+		{30, 0, reviewOf(2, 2, 25, -3), released, ""},
+		{20, 0, "", lost, "0.5000, the new model has 0.5000"},
+	} {
+		d.good, d.review = c.good, c.review
+		d.plan = fmt.Sprintf(`plan { why: "due" margin: %d }`, c.margin)
+		d.run(everybody, c.outcome, c.reason)
+	}
+}

@@ -1,0 +1,111 @@
+package federation
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/fedavg"
+	"choir.example/internal/testutil/slowline"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+func everyMinute(spec *choirv1.JobSpec) {
+	spec.Publish, spec.Rounds, spec.EveryRounds, spec.EveryMs, spec.SeenMs = "", 1, 1, 60e3, 20e3
+	spec.StudentRows, spec.StudentEpochs = 20, 1
+}
+
+// untilReason waits until the job gives a reason with all these texts.
+func (s *shops) untilReason(atMost time.Duration, texts ...string) *choirv1.JobStatus {
+	s.t.Helper()
+	for _, text := range texts {
+		s.until("the reason "+text, atMost,
+			func() bool { return strings.Contains(s.job("job").Reason, text) })
+	}
+	return s.job("job")
+}
+
+// untilJudged waits until the job rests after a further run that enough nodes have judged.
+func (s *shops) untilJudged(after *choirv1.JobStatus, atMost time.Duration) {
+	s.t.Helper()
+	s.until("a run is judged", atMost, func() bool {
+		job := s.job("job")
+		return job.State == state.JobResting && job.Round > after.GetRound() && job.FailedRuns == 0 &&
+			!strings.Contains(job.Reason, "half must")
+	})
+}
+
+// Three of five shops close. The others train once in vain, and then wait for them.
+func TestGuardAClosedFleetKeepsItsRelease(t *testing.T) {
+	withShops(t, 1, 1, 5, func(s *shops) {
+		s.submit("job", 4, func(spec *choirv1.JobSpec) { everyMinute(spec); spec.MinimumCohort = 2 })
+		s.untilJudged(nil, time.Minute)
+		before := s.job("job")
+		for i := range 3 {
+			s.StopNode(NodeName(i))
+		}
+		held := s.untilReason(2*time.Minute, "only 2 of the 5 nodes", "node-01, node-02, node-03")
+		time.Sleep(2 * time.Minute)
+		if job := s.job("job"); job.Round != held.Round || job.Release != before.Release {
+			s.t.Errorf("round %d and release %d, want %d and %d", job.Round, job.Release, held.Round,
+				before.Release)
+		}
+		for i := range 3 {
+			s.restart(NodeName(i), false, 0)
+		}
+		s.untilJudged(held, 30*time.Second)
+	})
+}
+
+// Two of nine nodes are gone for good, and break two of the three sets.
+func TestGuardARecurringJobWaitsForARegrouping(t *testing.T) {
+	withShops(t, 1, 1, 9, func(s *shops) {
+		s.submitMasked("job", 1, func(_ *fedavg.Settings, spec *choirv1.JobSpec) { everyMinute(spec) })
+		s.untilJudged(nil, time.Minute)
+		before, gone := s.job("job"), s.heads()[:2]
+		for _, name := range gone {
+			s.StopNode(name)
+		}
+		s.untilReason(3*time.Minute, "only 3 of the 9 nodes")
+		time.Sleep(6 * time.Minute) // in a plain job they would stop counting
+		held := s.untilReason(time.Second, "only 3 of the 9 nodes", "choir job regroup job")
+		if held.Release != before.Release {
+			s.t.Errorf("release %d, want %d", held.Release, before.Release)
+		}
+		s.trainOn(state.ActionRegroup)
+		s.untilJudged(held, time.Minute)
+		for _, name := range gone {
+			s.restart(name, false, 0)
+		}
+	})
+}
+
+// One of two shops has a poor line for some runs.
+func TestARecurringJobOutlastsABadLine(t *testing.T) {
+	withShops(t, 1, 1, 2, func(s *shops) {
+		s.submit("job", 200, func(spec *choirv1.JobSpec) {
+			everyMinute(spec)
+			spec.DurationMs, spec.LongestMs, spec.MaxAttempts = 3000, 0, 2
+		})
+		s.untilJudged(nil, time.Minute)
+		s.lines[far].Set(slowline.Shape{Up: 16, Down: 16})
+		failed := s.untilReason(10*time.Minute, "2 runs in a row failed", "abandoned after 2 attempts")
+		if failed.State != state.JobResting || failed.FailedRuns != 2 {
+			s.t.Errorf("the job is %s after %d failed runs", failed.State, failed.FailedRuns)
+		}
+		s.lines[far].Set(slowline.Shape{})
+		s.untilJudged(failed, 2*time.Minute)
+	})
+}
+
+// heads returns the first member of each fixed set of the job.
+func (s *shops) heads() (names []string) {
+	records := s.records()
+	cohort := last[*audit.RoundOpened](records).Cohort
+	for _, set := range last[*audit.GroupsFixed](records).Members(cohort) {
+		names = append(names, set[0])
+	}
+	return names
+}
