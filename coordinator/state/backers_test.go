@@ -118,3 +118,22 @@ func TestAReleaseOfAnOlderProtocolHasBackers(t *testing.T) {
 	d.run("efgh", state.RunReleased)
 	d.run(kiosks, state.RunHeld, "only 2 of the 8 nodes")
 }
+
+func TestASuccessorTakesOverAsABacker(t *testing.T) {
+	d := newRecurring(t, 4, "")
+	d.run("abcd", state.RunReleased)
+	d.revoke("ab")
+	d.tell(`succeed_node { record: $succeed(e a log) time_ms: %d }`, d.now)
+	d.tell(`succeed_node { record: $succeed(f b log) time_ms: %d }`, d.now)
+	d.run("dg", state.RunHeld, "only 1 of the 4 nodes", "c, e, f")
+	d.run("ef", state.RunReleased)
+}
+
+func TestAPushedReleaseKeepsTheBackers(t *testing.T) {
+	d := backedByAll(t, "")
+	d.tell(`submit_job { spec { name: "push" model: "m" minimum_cohort: 2 protocol: 3 validation: @set
+		%s } prices {} by: "otto" time_ms: 1 }`, given)
+	d.tell(`publish_release { job: "push" term: 1 validation: @set
+		variants { name: "float32" blob: @model-0 bytes: 9 evaluation { $eval(0; 700×30; 300×40) } } }`)
+	d.run(kiosks, state.RunHeld, "only 2 of the 8 nodes")
+}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/testutil/slow"
 )
 
 // failRound uses up both attempts at the next round.
@@ -42,7 +43,8 @@ func TestAFailedRunRestsLongerEachTime(t *testing.T) {
 	d.wantPause(time.Minute)
 }
 
-// Each place of failure is followed by each other, with and without plans. The verifier reads it all.
+// A run fails at each place, with and without plans, and the verifier reads the log. The proof lets
+// each failure follow each other.
 func TestARunMayFailAnywhere(t *testing.T) {
 	const planned, anew = `plan { why: "due" }`, `plan { anew: true }`
 	failures := []func(*recurring){
@@ -52,9 +54,13 @@ func TestARunMayFailAnywhere(t *testing.T) {
 		func(d *recurring) { d.wake(); d.train(everybody); d.failRound() },
 		(*recurring).failBetweenRounds, // while it rests
 	}
+	seconds := failures[:1]
+	if slow.Proofs() {
+		seconds = failures
+	}
 	for _, plans := range [][2]string{{"", ""}, {planned, ""}, {anew, ""}, {anew, planned}} {
 		for _, first := range failures {
-			for _, second := range failures {
+			for _, second := range seconds {
 				d := newRecurring(t, 4, "")
 				for range 2 { // before the first release, and after it
 					d.plan = plans[0]
