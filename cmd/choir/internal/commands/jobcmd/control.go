@@ -82,7 +82,8 @@ func (continueCommand) Help() string {
 	return `A job that was stopped after round 5 of 10 trains five more rounds without --rounds, and six more
 with --rounds 1. A failed job tries the failed round again, up to max_attempts times. A finished
 job needs --rounds; its new rounds are numbered after its evaluation, and it publishes another
-release. Where the policy asks for approvals, a job with added rounds waits for a new one.
+release. Where the policy asks for approvals, a job with added rounds waits for a new one. A
+recurring job that rests after a failed run tries again at once.
 
 Example: choir job continue purchase --rounds 10`
 }
