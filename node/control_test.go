@@ -201,5 +201,5 @@ func TestFeedbackOverTheSocket(t *testing.T) {
 	_, err = c.Feedback(t.Context(),
 		inference.Feedback{PredictionID: strings.Repeat("0", 32), Outcome: "yes"})
 	nodetest.WantError(t, err, "is not remembered", "send its inputs along")
-	storetest.WantCount(t, n.Store(), store.Train, 2)
+	storetest.WantRows(t, n.Store(), 2)
 }

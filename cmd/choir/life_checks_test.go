@@ -218,7 +218,7 @@ func (l *life) withOrigin(r lifeRelease) lifeRelease {
 		if !measured[s.name] || job.public != nil {
 			continue
 		}
-		for _, row := range s.validation {
+		for _, row := range s.judged() {
 			if value, listed := row.label.(string); !listed || slices.Contains(l.values[job.growth], value) {
 				r.rows = append(r.rows, row)
 			}
@@ -302,7 +302,7 @@ func (l *life) checkServing() {
 
 func (l *life) checkShop(s *lifeShop, told view.Delivery) {
 	served := l.serving(s)
-	r, compares := l.release(served.Version), len(s.validation) >= 100
+	r, compares := l.release(served.Version), len(s.judged()) >= 3
 	switch {
 	case told.VerifiedOnly && compares && told.Version != nil && *told.Version == told.Due &&
 		served.Version < told.Due && l.release(told.Due).From == 0: // it hides that it kept a better one
@@ -329,7 +329,7 @@ func (l *life) collectAnswers() {
 		served := l.serving(s)
 		rows := slices.Clone(l.jobs[l.release(served.Version).Job].public)
 		for _, other := range l.shops {
-			rows = append(rows, other.validation...)
+			rows = append(rows, other.judged()...)
 		}
 		rows = slices.DeleteFunc(rows, func(r *rawRow) bool { return l.answers[served.Digest][r] != nil })
 		if served.Version == 0 || len(rows) == 0 {
@@ -399,10 +399,12 @@ func (l *life) checkBetter(r lifeRelease) {
 func (l *life) checkRows(s *lifeShop) {
 	status, err := s.node.Status()
 	l.must(err)
-	if status.Rows[store.Train] != len(s.train) || status.Rows[store.Validation] != len(s.validation) ||
+	validation := len(s.judged())
+	train := len(s.train) + len(s.validation) - validation
+	if status.Rows[store.Train] != train || status.Rows[store.Validation] != validation ||
 		status.Rows[store.Held] != len(s.notes) {
-		l.failf(rulePrinted, "%s has rows %v, want %d, %d and %d", s.name, status.Rows, len(s.train),
-			len(s.validation), len(s.notes))
+		l.failf(rulePrinted, "%s has rows %v, want %d, %d and %d", s.name, status.Rows, train,
+			validation, len(s.notes))
 	}
 	if l.kind.label != nil || len(status.Models) == 0 {
 		return

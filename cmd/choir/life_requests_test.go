@@ -71,10 +71,12 @@ func (l *life) feedbackInParts() bool {
 	if tell(2, wrong, false) == "" {
 		l.failf(rulePrinted, "%s takes the same outcome twice", s.name)
 	}
-	if refusal := tell(2, second.label, true) + tell(1, first.label, false); refusal != "" {
+	refusal := tell(2, second.label, true)
+	l.keepFeedback(s, &second)
+	if refusal += tell(1, first.label, false); refusal != "" {
 		l.failf(ruleWorks, "%s refuses %s", s.name, refusal)
 	}
 	l.tell("   %s at %s", fmt.Sprint(second, first), s.name)
-	s.train = append(s.train, &second, &first)
+	l.keepFeedback(s, &first)
 	return true
 }

@@ -17,6 +17,8 @@ type rawRow struct {
 	customer int64
 	history  []string
 	label    any
+
+	validates bool // it came as feedback, and the node has made it a validation row
 }
 
 // labelKind is what the test knows of a kind of label. It shares no code with the product. values are
@@ -210,6 +212,21 @@ func (l *life) ask(s *lifeShop, rows []*rawRow, byCustomer bool) (servedReply, [
 		}
 	}
 	return reply, answers
+}
+
+// judged returns a shop's validation rows. Those of feedback stand among its training rows, because
+// they belong to its customers.
+func (s *lifeShop) judged() []*rawRow {
+	feedback := slices.DeleteFunc(slices.Clone(s.train), func(r *rawRow) bool { return !r.validates })
+	return slices.Concat(s.validation, feedback)
+}
+
+// keepFeedback notes a row that a shop has just taken as feedback, with the part that it got.
+func (l *life) keepFeedback(s *lifeShop, row *rawRow) {
+	status, err := s.node.Status()
+	l.must(err)
+	row.validates = status.Rows[store.Validation] > len(s.judged())
+	s.train = append(s.train, row)
 }
 
 // nextPurchase returns a row with all that a customer has bought at a shop.

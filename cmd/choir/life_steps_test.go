@@ -306,7 +306,7 @@ func (l *life) anotherLike(s *lifeShop) rawRow {
 	return row
 }
 
-// feedback tells the outcome of a prediction, which becomes a training row.
+// feedback tells the outcome of a prediction, which becomes a row.
 func (l *life) feedback() bool {
 	s := l.servingShop()
 	if s == nil {
@@ -321,7 +321,7 @@ func (l *life) feedback() bool {
 		map[string]any{"prediction_id": reply.Parameters.Prediction, "outcome": row.label}, new(any))
 	l.tell("   %+v at %s %s", row, s.name, refusal)
 	if refusal == "" {
-		s.train = append(s.train, &row)
+		l.keepFeedback(s, &row)
 	}
 	return refusal == ""
 }

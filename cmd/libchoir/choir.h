@@ -63,7 +63,7 @@ choir_result choir_predict(choir_node node, const char *model, const char *row, 
  * rows, and ask for reasons or a number of items. The answer is that of choir_predict. */
 choir_result choir_infer(choir_node node, const char *model, const char *request, char **out);
 
-/* Turns the outcome of a prediction into a training row: {"prediction_id": "...", "outcome": true}.
+/* Turns the outcome of a prediction into a stored row: {"prediction_id": "...", "outcome": true}.
  * Answer: {"examples": 1, ...} */
 choir_result choir_feedback(choir_node node, const char *model, const char *feedback, char **out);
 

@@ -35,5 +35,5 @@ func TestDeletedRowsDoNotReturn(t *testing.T) {
 	if _, err := s.addFeedback(f); !errors.Is(err, ErrUnknownPrediction) {
 		t.Errorf("repeated feedback: %v", err)
 	}
-	storetest.WantCount(t, s.deps.Store, store.Train, 0)
+	storetest.WantRows(t, s.deps.Store, 0)
 }

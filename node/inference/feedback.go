@@ -15,7 +15,7 @@ import (
 	"choir.example/node/store"
 )
 
-// Feedback is the true outcome of a prediction. It becomes a training row.
+// Feedback is the true outcome of a prediction. It becomes a row of the table.
 type Feedback struct {
 	PredictionID string `json:"prediction_id"` // from the reply to the prediction
 	// value of the label: a boolean, 0 or 1, or text such as "yes". Several rows have an array,
@@ -35,7 +35,7 @@ type Feedback struct {
 type FeedbackTaken struct {
 	PredictionID string `json:"prediction_id"` // from the feedback
 	Model        string `json:"model"`         // name of the model that predicted
-	Examples     int    `json:"examples"`      // new training rows
+	Examples     int    `json:"examples"`      // new rows
 	// earlier rows that got another label, or were removed from a basket
 	Corrected int `json:"corrected,omitempty"`
 	Expired   int `json:"expired,omitempty"` // rows left out, because they are older than keep
@@ -48,7 +48,7 @@ type FeedbackTaken struct {
 // ErrUnknownPrediction says that the server does not remember a prediction.
 var ErrUnknownPrediction = errors.New("the prediction is not remembered: its id is wrong, it is older than 24 hours or 100,000 predictions, or the node has restarted or deleted rows; send its inputs along")
 
-// addFeedback adds the outcome of a prediction to the node's training rows, once.
+// addFeedback adds the outcome of a prediction to the node's rows, once.
 func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	s.recent.erasing.RLock()
 	defer s.recent.erasing.RUnlock()

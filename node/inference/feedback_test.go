@@ -20,7 +20,6 @@ import (
 
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
-	"choir.example/node/store"
 )
 
 const feedbackPath = "/v2/models/toy/feedback"
@@ -41,7 +40,7 @@ func predictionOf(t testing.TB, s *Server, body string) string {
 	return readReply(t, ask(s.handler(), "POST", inferPath, body, nil)).Parameters["prediction_id"]
 }
 
-// The outcome of a prediction and its inputs become a training row, once.
+// The outcome of a prediction and its inputs become a row, once.
 func TestFeedbackBecomesAnExample(t *testing.T) {
 	s := answeringServer(t)
 	id := predictionOf(t, s, nodetest.Request)
@@ -52,7 +51,7 @@ func TestFeedbackBecomesAnExample(t *testing.T) {
 		taken.Examples != 2 || taken.Model != "toy" {
 		t.Fatalf("%d %s", w.Code, w.Body)
 	}
-	rows, err := s.deps.Store.Rows(store.Train)
+	rows, err := storetest.Rows(s.deps.Store, nil)
 	if want := "[[30 100.5 0 1 1] [NaN 20 2 0 0]]"; err != nil || fmt.Sprint(rows) != want {
 		t.Errorf("the store holds %v, %v; want %s", rows, err, want)
 	}
@@ -61,7 +60,7 @@ func TestFeedbackBecomesAnExample(t *testing.T) {
 	if w.Code != 409 || !strings.Contains(w.Body.String(), "already known") {
 		t.Errorf("a second outcome: %d %s", w.Code, w.Body)
 	}
-	storetest.WantCount(t, s.deps.Store, store.Train, 2)
+	storetest.WantRows(t, s.deps.Store, 2)
 }
 
 const otherID = "00112233445566778899aabbccddeeff"
@@ -103,13 +102,13 @@ func TestBadFeedbackIsRefused(t *testing.T) {
 			t.Errorf("%s: %d %s, want %d %s", name, w.Code, w.Body, c.code, c.say)
 		}
 	}
-	storetest.WantCount(t, s.deps.Store, store.Train, 0)
+	storetest.WantRows(t, s.deps.Store, 0)
 	w := ask(s.handler(), "POST", feedbackPath,
 		fmt.Sprintf(`{"prediction_id":%q,"outcome":true,%s}`, otherID, inputs), s.token.show)
 	if w.Code != 200 {
 		t.Errorf("inputs sent along: %d %s", w.Code, w.Body)
 	}
-	storetest.WantCount(t, s.deps.Store, store.Train, 1)
+	storetest.WantRows(t, s.deps.Store, 1)
 	other := answeringServer(t)
 	other.deps.Store = storetest.Open(t, t.TempDir())
 	w = ask(other.handler(), "POST", feedbackPath,
@@ -135,7 +134,7 @@ func TestFeedbackNeedsTheToken(t *testing.T) {
 			t.Errorf("%s: %d %s", name, w.Code, w.Body)
 		}
 	}
-	storetest.WantCount(t, s.deps.Store, store.Train, 0)
+	storetest.WantRows(t, s.deps.Store, 0)
 	s.token = ""
 	if w := ask(s.handler(), "POST", feedbackPath, body, token("").show); w.Code != 401 {
 		t.Errorf("a server without a token takes an empty one: %d", w.Code)
@@ -227,7 +226,7 @@ func TestFeedbackToAnOlderModel(t *testing.T) {
 	id := predictionOf(t, s, nodetest.Request)
 	w := ask(s.handler(), "POST", feedbackPath,
 		fmt.Sprintf(`{"prediction_id":%q,"outcome":[true,"no"]}`, id), s.token.show)
-	rows, err := s.deps.Store.Rows(store.Train)
+	rows, err := storetest.Rows(s.deps.Store, nil)
 	if want := "[[30 100.5 1 1 1] [NaN 20 3 0 0]]"; w.Code != 200 || err != nil ||
 		fmt.Sprint(rows) != want {
 		// red and blue stand behind pink

@@ -135,7 +135,7 @@ func TestFeedbackOfAnItemNewerThanTheModel(t *testing.T) {
 	if err := cmp.Or(s.deps.Store.SetSchema(grown), buy(s, "new"), buy(s, "a")); err != nil {
 		t.Fatal(err)
 	}
-	if rows, err := s.deps.Store.Rows(store.Train); len(rows) != 2 || rows[0].Label(grown) != 6 {
+	if rows, err := storetest.Rows(s.deps.Store, nil); len(rows) != 2 || rows[0].Label(grown) != 6 {
 		t.Errorf("rows %v, error %v", rows, err)
 	}
 }

@@ -7,7 +7,6 @@ import (
 
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
-	"choir.example/node/store"
 )
 
 // Rows and feedback are refused until the cure in the answer is followed. Then copies add nothing.
@@ -25,7 +24,7 @@ func TestPolicyTakesRowsOnlyWithAKey(t *testing.T) {
 	const rows, one = "toy/rows?part=train", `{"id":1,"income":5,"y":true}`
 	wantRows(t, s, rows, "batch-1", `{"income":5,"y":true}`, 400, `"NO_KEY","hint":"add a column`)
 	feedback(nodetest.Request, 400, "choir data schema FILE")
-	storetest.WantCount(t, s.deps.Store, store.Train, 0)
+	storetest.WantRows(t, s.deps.Store, 0)
 
 	if err := s.deps.Store.SetSchema(withKey(s.deps.Store.Schema())); err != nil {
 		t.Fatal(err)
@@ -38,5 +37,5 @@ func TestPolicyTakesRowsOnlyWithAKey(t *testing.T) {
 	).Replace(nodetest.Request)
 	feedback(keyed, 200, `"examples":2`)
 	feedback(keyed, 409, "already known")
-	storetest.WantCount(t, s.deps.Store, store.Train, 3)
+	storetest.WantRows(t, s.deps.Store, 3)
 }

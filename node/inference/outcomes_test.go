@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"choir.example/node/internal/nodetest"
-	"choir.example/node/store"
+	"choir.example/node/internal/storetest"
 )
 
 // feedbackTurn is the keys of a feedback, its status, a part of its reply, and the labels that the
@@ -23,7 +23,7 @@ func wantTurns(t *testing.T, s *Server, id string, turns []feedbackTurn) {
 	for _, turn := range turns {
 		w := ask(s.handler(), "POST", feedbackPath,
 			fmt.Sprintf(`{"prediction_id":%q,%s}`, id, turn.keys), s.token.show)
-		rows, err := s.deps.Store.Rows(store.Train)
+		rows, err := storetest.Rows(s.deps.Store, nil)
 		labels := ""
 		for _, row := range rows {
 			labels += fmt.Sprint(row.Label(s.deps.Store.Schema()))
@@ -57,7 +57,7 @@ func TestOutcomesOneByOneAndCorrected(t *testing.T) {
 		{`"outcome":true,"row":2` + inputs, 409, "already known", "00"},
 		{`"outcome":true,"row":2,"replace":true` + inputs, 200, `"corrected":1`, "10"},
 	})
-	rows, _ := s.deps.Store.Rows(store.Train)
+	rows, _ := storetest.Rows(s.deps.Store, nil)
 	if fmt.Sprint(rows) != "[[NaN 20 2 0 1] [30 100.5 0 1 0]]" {
 		t.Errorf("corrections changed the inputs: %v", rows)
 	}

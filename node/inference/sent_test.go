@@ -10,6 +10,7 @@ import (
 
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
 
 	"google.golang.org/grpc/credentials/insecure"
@@ -30,7 +31,7 @@ func growTable(t *testing.T, s *Server, edit func(*data.Schema)) {
 
 // stored returns the table's colours and rows.
 func stored(s *Server) string {
-	rows, err := s.deps.Store.Rows(store.Train)
+	rows, err := storetest.Rows(s.deps.Store, nil)
 	return fmt.Sprint(s.deps.Store.Schema().Columns[2].Categories, rows, err)
 }
 

@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/predictor"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
 	"choir.example/proto/inference"
 )
@@ -58,7 +59,7 @@ func TestStoreOfAnotherVersionOfTheSchema(t *testing.T) {
 			if !own.Covers(m.Schema) {
 				return // it cannot train this model
 			}
-			rows, err := s.deps.Store.RowsAs(m.Schema, store.Train)
+			rows, err := storetest.Rows(s.deps.Store, m.Schema)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -9,7 +9,6 @@ import (
 	"choir.example/model"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
-	"choir.example/node/store"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -73,7 +72,7 @@ func TestFeedbackOfUnseenValues(t *testing.T) {
 			t.Errorf("%s: %d %s, want %d %s", colour, w.Code, w.Body, c.code, c.say)
 		}
 	}
-	rows, err := s.deps.Store.Rows(store.Train)
+	rows, err := storetest.Rows(s.deps.Store, nil)
 	if err != nil || len(rows) != 1 || rows[0][0] != 120 {
 		t.Errorf("the store holds %v, %v; want one row of age 120", rows, err)
 	}

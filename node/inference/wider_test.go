@@ -8,6 +8,7 @@ import (
 
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
 )
 
@@ -27,7 +28,7 @@ func TestFeedbackKeepsValuesThatOnlyTheStoreKnows(t *testing.T) {
 		}
 		w := ask(s.handler(), "POST", feedbackPath,
 			fmt.Sprintf(`{"prediction_id":%q,"outcome":[true,false]%s`, id, rest), s.token.show)
-		rows, err := s.deps.Store.RowsAs(nodetest.GrownSchema(t), store.Train)
+		rows, err := storetest.Rows(s.deps.Store, nodetest.GrownSchema(t))
 		if want := "[[140 100.5 0 1 1] [NaN 20 3 0 0]]"; err != nil || fmt.Sprint(rows) != want {
 			t.Errorf("remembered %v: %s stored %v, %v; want %s", remembered, w.Body, rows, err, want)
 		}

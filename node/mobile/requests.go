@@ -40,7 +40,7 @@ func (n *Node) Infer(model, request string) (string, error) {
 	return n.post("model", model, "infer", request, http.Header{})
 }
 
-// Feedback turns the outcome of a prediction into a training row. It takes JSON such as
+// Feedback turns the outcome of a prediction into a row of the table. It takes JSON such as
 // {"prediction_id": "…", "outcome": true}, and its answer counts the new rows as "examples".
 func (n *Node) Feedback(model, feedback string) (string, error) {
 	return n.post("model", model, "feedback", feedback, http.Header{})

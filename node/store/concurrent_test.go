@@ -66,9 +66,10 @@ func TestConcurrentUse(t *testing.T) {
 	for _, size := range sizes {
 		want += size + 1 + size + 201
 	}
-	wantCount(t, s, Train, want)
+	wantCount(t, s, Train, want-4)
 	s = reopen(t, s)
-	wantCount(t, s, Train, want)
+	wantCount(t, s, Train, want-4)
+	wantCount(t, s, Validation, 4)
 	wantNothing(t, s, 7)
 	for _, b := range backups {
 		if _, err := openTestStore(t, t.TempDir()).Restore(t.Context(), bytes.NewReader(b), unlock, 0,

@@ -404,7 +404,8 @@ func TestErasureHoldsForEveryWayIn(t *testing.T) {
 	if err != nil || taken.Blocked != 2 || len(taken.Added[2]) != 1 {
 		t.Errorf("feedback: %+v, %v", taken, err)
 	}
-	f.want("b", "2 4 8")
+	f.want("b", "2 4")
+	wantCount(t, b, Validation, 1) // the later outcome
 	if list := b.List(); len(list) != 2 {
 		t.Errorf("imports: %+v, want none without rows", list)
 	}

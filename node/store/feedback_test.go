@@ -14,8 +14,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// All outcomes of predictions are rows of one import, on which rounds train. Each prediction counts
-// once.
+// All outcomes of predictions are rows of one import. Each prediction counts once.
 func TestFeedbackIsOneImport(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 2)
 	at := time.Date(2026, 5, 6, 7, 8, 9, 0, time.UTC)

@@ -34,7 +34,8 @@ type record struct {
 	Feedback bool   `json:"feedback,omitempty"` // the import that holds outcomes of predictions
 	Open     bool   `json:"open,omitempty"`     // it takes rows as they happen
 	Hidden   int    `json:"hidden,omitempty"`   // rows, besides Rows
-	ByKey    bool   `json:"by_key,omitempty"`   // the part of each row follows from its key alone
+	// the part of each row follows from its key alone, or in feedback from its prediction
+	ByKey bool `json:"by_key,omitempty"`
 	// Rows that damage took. The record stays even without rows: it gives those that come back their
 	// first day, and so keeps them from a second privacy budget.
 	Lost int `json:"lost,omitempty"`

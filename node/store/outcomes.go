@@ -37,9 +37,9 @@ type Taken struct {
 	Schema *data.Schema // of the rows above; nil unless they needed a growth
 }
 
-// AddOutcomes stores outcomes as training rows of the import FeedbackID, all of them or none. It
-// skips those that it has already, so a caller may repeat itself. Further items of a basket get the
-// inputs of its first item, and its time of arrival.
+// AddOutcomes stores outcomes as rows of the import FeedbackID, all of them or none. They are split
+// by the shares of most imports. It skips those that it has already, so a caller may repeat itself.
+// Further items of a basket get the inputs of its first item, and its time of arrival.
 //
 // Without replace, the error is ErrAnswered if nothing is new, or if an outcome that is no basket
 // contradicts an earlier one. With replace, each outcome takes the place of the earlier one. If
@@ -58,7 +58,7 @@ func (s *Store) GrowByOutcomes(
 		return Taken{}, err
 	}
 	defer c.abort()
-	plan := &feedbackPlan{}
+	plan := &feedbackPlan{shares: c.base.state.usualShares()}
 	if outcomes, err = c.admitOutcomes(g, outcomes, &plan.Taken); err == nil {
 		plan.schema, plan.keys = c.schema, c.newFeedbackKeys()
 		defer plan.keys.close()
@@ -79,6 +79,7 @@ func (s *Store) GrowByOutcomes(
 type feedbackPlan struct {
 	Taken
 	schema  *data.Schema
+	shares  Shares
 	keys    *feedbackKeys
 	writes  []answer
 	removed []answer
@@ -215,7 +216,7 @@ func (c *change) answersTo(id string, rows *Batch) (known []answer, err error) {
 
 // add plans the way from the known rows of an outcome to the wanted ones.
 func (p *feedbackPlan) add(o Outcome, known []answer, replace bool) error {
-	at, meta := p.schema.LabelPlace(), Meta{Part: Train}
+	at, meta := p.schema.LabelPlace(), Meta{}
 	var inputs data.Row
 	var labels []float64
 	if len(o.Rows) > 0 { // else other rows have their keys
@@ -239,7 +240,9 @@ func (p *feedbackPlan) add(o Outcome, known []answer, replace bool) error {
 	corrected := p.Corrected
 	for i, label := range labels {
 		a := answer{key: itemKey(o.ID, i), row: slices.Clone(inputs), meta: meta}
-		switch a.row[at], after = label, append(after, a.row); {
+		a.row[at], after = label, append(after, a.row)
+		a.meta.Part = p.partOf(o.ID, a.row, i, known)
+		switch {
 		case i >= len(known):
 			added = append(added, a.row)
 		case known[i].row[at] != label:
@@ -264,7 +267,7 @@ func (p *feedbackPlan) add(o Outcome, known []answer, replace bool) error {
 func (c *change) carryOut(p *feedbackPlan, at time.Time) error {
 	c.urgent = true // an outcome cannot be sent again later, and is small
 	c.small = len(p.writes) <= smallRows
-	edits := map[uint64]map[digest]data.Row{} // by place; a nil row is removed
+	edits := map[uint64]map[digest]answer{} // by place; a nil row is removed
 	for _, a := range p.removed {
 		a.row = nil
 		p.writes = append(p.writes, a)
@@ -274,9 +277,9 @@ func (c *change) carryOut(p *feedbackPlan, at time.Time) error {
 			continue
 		}
 		if edits[a.place] == nil {
-			edits[a.place] = map[digest]data.Row{}
+			edits[a.place] = map[digest]answer{}
 		}
-		edits[a.place][a.key] = a.row
+		edits[a.place][a.key] = a
 	}
 	var rows Batch
 	for place, edit := range edits {
@@ -322,14 +325,17 @@ func (p *feedbackPlan) store(to *appender, a answer) error {
 }
 
 // correct replaces and removes rows of a block by their answers.
-func (c *change) correct(place uint64, edit map[digest]data.Row, rows *Batch) error {
+func (c *change) correct(place uint64, edit map[digest]answer, rows *Batch) error {
 	if err := c.read(place, rows); err != nil {
 		return err
 	}
 	rows.deleteFunc(func(i int) bool {
-		row, edited := edit[rows.Meta[i].answer]
-		copy(rows.Row(i), row)
-		return edited && row == nil
+		a, edited := edit[rows.Meta[i].answer]
+		if a.row != nil {
+			copy(rows.Row(i), a.row)
+			rows.Meta[i].Part = a.meta.Part
+		}
+		return edited && a.row == nil
 	})
 	return c.rewrite(rows)
 }

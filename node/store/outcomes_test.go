@@ -91,5 +91,6 @@ func TestBasketShrinksBetweenTwoPieces(t *testing.T) {
 	if _, err = to.Restore(t.Context(), &out, unlock, 0, nil); err != nil || contents(t, to) != want {
 		t.Errorf("the backup has another state, error %v", err)
 	}
-	wantCount(t, s, Train, 2*feedbackRows-1)
+	wantCount(t, s, Train, 399)
+	wantCount(t, s, Validation, 2*feedbackRows-1-399)
 }

@@ -201,6 +201,9 @@ func (st *state) fitsItsSchema() bool {
 	})
 }
 
+// recoveredName is the file of an import whose record was lost.
+const recoveredName = "recovered"
+
 // recount makes the records agree with the blocks that were found. Blocks without a record get one.
 func (b *rebuilding) recount() {
 	st, had := b.state, map[string]int{}
@@ -210,7 +213,7 @@ func (b *rebuilding) recount() {
 	}
 	for _, one := range st.blocks {
 		if st.byID(one.owner) == nil {
-			r := &record{Import: Import{ID: one.owner, File: "recovered"}, Order: 1,
+			r := &record{Import: Import{ID: one.owner, File: recoveredName}, Order: 1,
 				Feedback: one.answers != 0 && st.feedback() == nil}
 			if n := len(st.imports); n > 0 {
 				r.Order = st.imports[n-1].Order + 1
@@ -224,7 +227,7 @@ func (b *rebuilding) recount() {
 		before, known := had[r.ID]
 		if !known { // private jobs ask only which parts an import has
 			r.Shares = Shares{min(r.Train, 1), 0, min(r.Held, 1)}
-			r.Shares.Validation = 100 - r.Shares.Train - r.Shares.Held
+			r.Shares.Validation, r.ByKey = 100-r.Shares.Train-r.Shares.Held, r.Feedback
 		}
 		if lost := before - r.Rows - r.Hidden; lost > 0 {
 			r.Lost += lost

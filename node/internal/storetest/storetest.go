@@ -2,11 +2,14 @@
 package storetest
 
 import (
+	"cmp"
 	"crypto/rand"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -65,5 +68,33 @@ func WantCount(t testing.TB, s *store.Store, part store.Part, want int) {
 	t.Helper()
 	if n, err := s.Count(part); err != nil || n != want {
 		t.Errorf("%d %s rows (%v), want %d", n, part, err, want)
+	}
+}
+
+// Rows returns the rows of all parts in their order, in terms of a schema; nil is the store's own.
+// Tests of feedback need it, because the random id of a prediction decides its part.
+func Rows(s *store.Store, schema *data.Schema) (rows []data.Row, err error) {
+	sn := s.Snapshot()
+	defer sn.Close()
+	schema = cmp.Or(schema, sn.Schema())
+	terms := data.NewTerms(sn.Schema(), schema)
+	err = sn.Scan(func(row data.Row, _ *store.Meta) error {
+		converted := make(data.Row, schema.Values())
+		if schema == sn.Schema() {
+			rows = append(rows, slices.Clone(row))
+		} else if terms.Into(converted, row) {
+			rows = append(rows, converted)
+		}
+		return nil
+	})
+	schema.Gather(rows)
+	return rows, err
+}
+
+// WantRows checks the number of rows in all parts.
+func WantRows(t testing.TB, s *store.Store, want int) {
+	t.Helper()
+	if rows, err := Rows(s, nil); err != nil || len(rows) != want {
+		t.Errorf("%d rows (%v), want %d", len(rows), err, want)
 	}
 }
