@@ -3,6 +3,7 @@ package budget
 import (
 	"crypto/sha256"
 	"fmt"
+	"strings"
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
@@ -134,4 +135,16 @@ func (l *Ledger) PayRound(j Job, day dp.Day) error {
 		a.Model, a.User, a.Days = j.Spec.Model, j.Privacy.User, a.Days.Add(c.days, 1)
 	}
 	return l.pay(c, key, a)
+}
+
+// HasEntered reports whether the node's rows were in a private job of a name.
+func (l *Ledger) HasEntered(job string) bool {
+	s := l.current()
+	for key := range s.Jobs {
+		if strings.HasPrefix(key, job+" ") {
+			return true
+		}
+	}
+	_, logged := s.Estate.Logged[job]
+	return logged
 }

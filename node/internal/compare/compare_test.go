@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"testing"
 
@@ -20,26 +21,31 @@ import (
 )
 
 // answers is how a model does that answers each of n rows rightly with some probability.
-func answers(rng *rand.Rand, judge task.Task, outputs, n int, right float64) Measured {
-	r := Measured{task: judge}
-	for i := range groups {
-		size := (i+1)*n/groups - i*n/groups
-		out, y := make([]float32, size*outputs), make([]float32, size)
-		for row := range y {
-			label := rng.IntN(2)
-			y[row] = float32(label)
-			if rng.Float64() >= right {
-				label = 1 - label
-			}
-			if outputs == 1 {
-				out[row] = float32(2*label-1) + rng.Float32()
-			} else {
-				out[row*outputs+label] = 3
-			}
+func answers(rng *rand.Rand, judge task.Task, outputs, n int, right float64) measured {
+	r := measured{figure: judge.Figures()[0]}
+	out, y := make([]float32, n*outputs), make([]float32, n)
+	for row := range y {
+		label := rng.IntN(2)
+		y[row] = float32(label)
+		if rng.Float64() >= right {
+			label = 1 - label
 		}
-		r.groups = append(r.groups, judge.Measure(out, y))
+		if outputs == 1 {
+			out[row] = float32(2*label-1) + rng.Float32()
+		} else {
+			out[row*outputs+label] = 3
+		}
+		r.losses = append(r.losses, float32(model.CrossEntropy(out[row*outputs:][:outputs], y[row])))
+	}
+	if sums := judge.Measure(out, y); n > 0 {
+		r.value = value(task.Values(judge, &sums)[0])
 	}
 	return r
+}
+
+func refuses(now, before measured) bool {
+	_, _, _, worse := now.clearlyWorse(before)
+	return worse
 }
 
 // A loss counts if chance hardly explains it and a user would notice it.
@@ -54,7 +60,8 @@ func TestClearlyWorse(t *testing.T) {
 		"equal":           {400, .8, .8, 0, trials / 50},
 		"better":          {400, .8, .9, 0, 0},
 		"much worse":      {400, .9, .7, trials * 99 / 100, trials},
-		"few rows":        {99, .9, .1, 0, 0},
+		"few rows":        {40, .9, .1, trials, trials},
+		"two rows":        {2, 1, 0, 0, 0},
 		"nobody sees it":  {100_000, .9, .898, 0, trials / 50},
 		"no row at all":   {0, .9, .1, 0, 0},
 		"equally perfect": {400, 1, 1, 0, 0},
@@ -67,7 +74,7 @@ func TestClearlyWorse(t *testing.T) {
 			}
 			for range trials {
 				before := answers(rng, judge, outputs, c.rows, c.before)
-				if answers(rng, judge, outputs, c.rows, c.now).ClearlyWorse(before) {
+				if refuses(answers(rng, judge, outputs, c.rows, c.now), before) {
 					refused++
 				}
 			}
@@ -77,8 +84,49 @@ func TestClearlyWorse(t *testing.T) {
 		}
 	}
 	rng, judge := rand.New(rand.NewPCG(1, 2)), task.ForClasses(1)
-	if answers(rng, judge, 1, 400, .1).ClearlyWorse(answers(rng, judge, 1, 401, .9)) {
+	if refuses(answers(rng, judge, 1, 400, .1), answers(rng, judge, 1, 401, .9)) {
 		t.Error("models are compared on different rows")
+	}
+}
+
+// Of a thousand nodes only a few refuse an equal release, and nearly all a grossly worse one,
+// however few rows they have. Both models miss a row's noise, and each has errors of its own.
+func TestRatesOfRefusal(t *testing.T) {
+	const nodes = 2000
+	for _, rows := range []int{5, 10, 20, 40, 67, 300} {
+		for _, tail := range []float64{0, 1} { // with 1, rows differ in scale like prices
+			rng := rand.New(rand.NewPCG(uint64(rows), 1))
+			rate := func(off float64) (refused int) {
+				for range nodes {
+					var before, now measured
+					for range rows {
+						scale, noise := math.Exp(tail*rng.NormFloat64()), rng.NormFloat64()
+						a, b := scale*(noise+rng.NormFloat64()), scale*(noise+rng.NormFloat64())+off
+						before.losses = append(before.losses, float32(a*a))
+						now.losses = append(now.losses, float32(b*b))
+					}
+					if refuses(now, before) {
+						refused++
+					}
+				}
+				return refused
+			}
+			equal, worse := rate(0), rate(189/2.8*math.Sqrt2)
+			t.Logf("%d rows, tail %v: %d of %d refuse an equal release, %d a worse one", rows, tail, equal,
+				nodes, worse)
+			if equal > nodes*6/1000 || worse < nodes*95/100 {
+				t.Errorf("%d rows, tail %v: %d and %d", rows, tail, equal, worse)
+			}
+		}
+	}
+}
+
+// A shop with another base rate has a higher loss under a release that ranks its rows better.
+func TestABetterFigureIsNotRefused(t *testing.T) {
+	rng, judge := rand.New(rand.NewPCG(1, 2)), task.ForClasses(1)
+	before, now := answers(rng, judge, 1, 400, .9), answers(rng, judge, 1, 400, .5)
+	if now.value, before.value = before.value, now.value; refuses(now, before) {
+		t.Errorf("AUC %v is refused for %v", *now.value, *before.value)
 	}
 }
 

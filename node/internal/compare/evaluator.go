@@ -13,6 +13,7 @@ import (
 
 	"choir.example/internal/baseline"
 	"choir.example/internal/capability"
+	"choir.example/internal/errkind"
 	"choir.example/internal/job/footprint"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/pause"
@@ -21,7 +22,6 @@ import (
 	"choir.example/node/inference"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/lowpriority"
-	"choir.example/node/internal/schedule"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -29,8 +29,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Evaluator measures models on the node's own validation rows: a new release before it is served,
-// and afterwards a model that the node trains alone. Nothing of this leaves the machine.
+// Evaluator measures models on the node's newest validation rows: a new release before it is
+// served, and afterwards a model that the node trains alone. Nothing of this leaves the machine.
 //
 // Fill in the exported fields, then call Open. It is safe for concurrent use.
 type Evaluator struct {
@@ -79,17 +79,24 @@ func (e *Evaluator) SetLargest(model string, size Size) {
 	}
 }
 
-const (
-	compareLook  = 5 * time.Second  // how often to check for a release that was not compared yet
-	compareAgain = 10 * time.Minute // pause after an error
-	roundLook    = 20 * time.Millisecond
-)
+// Serving notes the basis of the release that is about to be served.
+func (e *Evaluator) Serving(model string, b Basis) {
+	if e.results.of(model).Basis != b {
+		e.change(model, func(w *savedResult) { w.Basis = b })
+	}
+}
+
+// RefusedBasis returns the basis of the release that Refused names.
+func (e *Evaluator) RefusedBasis(model string) Basis { return e.results.of(model).RefusedBasis }
+
+// ErrWorse is wrapped by the error of CheckWorse.
+var ErrWorse = errors.New("the release does worse than the one in use")
 
 // CheckWorse refuses a release that does clearly worse here than the one in use, unless the owner
 // wants it.
-func (e *Evaluator) CheckWorse(m *model.Model, version uint64) error {
+func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 	var why string
-	lowpriority.Run(func() { why = e.whyWorse(m) })
+	lowpriority.Run(func() { why = e.whyWorse(m, b) })
 	if why == "" {
 		return nil
 	}
@@ -99,52 +106,53 @@ func (e *Evaluator) CheckWorse(m *model.Model, version uint64) error {
 		return nil
 	}
 	why += "; serve_worse: true in the node's configuration serves it all the same"
-	e.change(m.Name, func(w *savedResult) { w.Refused = &RefusedRelease{version, why} })
-	return errors.New(why)
+	refused := RefusedRelease{version, why}
+	if was := e.Refused(m.Name); was == nil || *was != refused {
+		e.change(m.Name, func(w *savedResult) { w.Refused, w.RefusedBasis = &refused, b })
+	}
+	return errkind.Of(errors.New(why), ErrWorse)
 }
 
 // whyWorse says how much worse a model does than the one in use. It is empty if the model does not
 // do clearly worse, or the node has too few rows to tell.
-func (e *Evaluator) whyWorse(m *model.Model) string {
+func (e *Evaluator) whyWorse(m *model.Model, b Basis) string {
 	old, version := e.Server.Model(m.Name)
 	if old == nil {
 		return ""
 	}
-	before, now, err := e.measureBoth(old, m)
-	for tries := 1; errors.Is(err, store.ErrErased) && tries < examples.ErasureTries; tries++ {
-		before, now, err = e.measureBoth(old, m)
+	b.Private = b.Private || e.results.of(m.Name).Basis.Private
+	var before, now measured
+	err := store.ErrErased
+	for tries := 0; errors.Is(err, store.ErrErased) && tries < examples.ErasureTries; tries++ {
+		var rows *examples.Reader
+		if rows, err = e.rowsFor(m.Schema, b); err == nil {
+			before, now, err = measureBoth(old, e.Server.Predictor(old), m, rows)
+			rows.Close()
+		}
 	}
-	if err != nil || !now.ClearlyWorse(before) { // the status names damage
+	title, was, is, worse := now.clearlyWorse(before)
+	if err != nil || !worse { // the status names damage
 		return ""
 	}
-	return fmt.Sprintf("its %s on this node's validation rows is %s, that of release %d in use is %s",
-		now.Figure().Title, FormatMetric(*now.Value()), version, FormatMetric(*before.Value()))
-}
-
-// measureBoth measures two models on one snapshot of the validation rows.
-func (e *Evaluator) measureBoth(old, m *model.Model) (before, now Measured, err error) {
-	rows, err := e.rowsFor(m.Schema)
-	if err != nil {
-		return before, now, err
+	which := "validation"
+	if !b.Judge.All() {
+		which = "newest validation"
 	}
-	defer rows.Close()
-	oldRows, err := rows.As(old.Schema)
-	if err == nil {
-		before, err = measure(old, e.Server.Predictor(old), oldRows)
-	}
-	if err == nil {
-		now, err = Measure(m, rows)
-	}
-	return before, now, err
+	return fmt.Sprintf("its %s on this node's %s rows is %s, that of release %d in use is %s", title,
+		which, FormatMetric(is), version, FormatMetric(was))
 }
 
 // rowsFor returns the rows that a model of a schema takes, as many as a round uses.
-func (e *Evaluator) rowsFor(schema *data.Schema) (*examples.Reader, error) {
+func (e *Evaluator) rowsFor(schema *data.Schema, b Basis) (*examples.Reader, error) {
 	table, err := e.Tables.For(schema)
 	if err != nil {
 		return nil, err
 	}
-	return e.Examples.Aside(table, schema)
+	rows, err := e.Examples.Aside(table, schema)
+	if err == nil {
+		b.apply(rows)
+	}
+	return rows, err
 }
 
 // change saves what the node found out about a model.
@@ -164,70 +172,6 @@ func (e *Evaluator) KeepJob(spec *choirv1.JobSpec, declared jobspec.Declared) {
 	if err == nil && !bytes.Equal(body, e.results.of(spec.Model).Job) {
 		e.change(spec.Model, func(w *savedResult) { w.Job = body })
 	}
-}
-
-// Run compares each new release with a model that it trains alone, until ctx ends. It works only
-// when the schedule lets the node train.
-func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
-	for ctx.Err() == nil {
-		wait := compareLook
-		for _, used := range e.Server.InUse() {
-			err := when.UntilPause(ctx, func(ctx context.Context) (err error) {
-				if e.comparable(used) && when.Rests() == "" {
-					lowpriority.Run(func() { err = e.compareAlone(ctx, used.Name) })
-				}
-				return err
-			})
-			if err != nil && ctx.Err() == nil && !errors.Is(err, store.ErrErased) &&
-				!errors.Is(err, schedule.ErrPaused) {
-				e.Log.Warn("release not compared with a model trained alone", "model", used.Name,
-					"version", used.Version, "error", err)
-				wait = compareAgain
-			}
-		}
-		_ = pause.For(ctx, wait) // ctx ends the loop
-	}
-}
-
-// comparable reports whether a release was not compared yet and has rows to be compared on.
-func (e *Evaluator) comparable(used inference.ModelInUse) bool {
-	m, _ := e.Server.Model(used.Name)
-	if m == nil || e.results.of(used.Name).isDone(used.Version) {
-		return false
-	}
-	table, err := e.Tables.For(m.Schema)
-	if err != nil || store.Misfit(table.Schema(), m.Schema) != "" {
-		return false
-	}
-	rows, err := table.Count(store.Validation)
-	return err == nil && rows > 0
-}
-
-// compareAlone measures the release in use, and a model that the node trains on its own rows.
-func (e *Evaluator) compareAlone(ctx context.Context, name string) error {
-	m, version := e.Server.Model(name)
-	rows, err := e.rowsFor(m.Schema)
-	if err != nil {
-		return err
-	}
-	federated, err := measure(m, e.Server.Predictor(m), rows)
-	rows.Close()
-	if err != nil {
-		return err
-	}
-	e.change(name, func(w *savedResult) {
-		w.Metric, w.Release, w.Federated = federated.Figure().Title, version, federated.Value()
-	})
-	if e.results.of(name).Job != nil {
-		err = e.trainAlone(ctx, name)
-	}
-	if errors.Is(err, errYielded) {
-		return nil // the next look begins again
-	}
-	if ctx.Err() == nil && !errors.Is(err, store.ErrErased) {
-		e.change(name, func(w *savedResult) { w.Done = version })
-	}
-	return err
 }
 
 // errYielded ends training alone when a round or a release needs its memory.
@@ -256,7 +200,7 @@ func (e *Evaluator) trainAlone(ctx context.Context, name string) error {
 		return err
 	}
 	defer done()
-	rows, err := e.rowsFor(job.Schema)
+	rows, err := e.rowsFor(job.Schema, known.Basis)
 	if err != nil {
 		return err
 	}
@@ -278,6 +222,9 @@ func (e *Evaluator) trainAlone(ctx context.Context, name string) error {
 	e.Log.Info("trained a model alone", "model", name)
 	return err
 }
+
+// roundLook is how often training alone looks whether a round still needs the processor.
+const roundLook = 20 * time.Millisecond
 
 // aside returns a function that training alone calls before each step. It lets rounds and
 // predictions go first.

@@ -41,7 +41,11 @@ type savedResult struct {
 	Job     []byte `json:"job,omitempty"`     // specification of the job that trains the model
 	Trained string `json:"trained,omitempty"` // digest of the rows and settings behind Alone
 	Done    uint64 `json:"done,omitempty"`    // release that was compared with Alone
+	Judged  int    `json:"judged,omitempty"`  // number of validation rows at that comparison
 	Largest Size   `json:"largest,omitzero"`  // see Evaluator.Largest
+
+	Basis        Basis `json:"basis,omitzero"` // of the release in use
+	RefusedBasis Basis `json:"refused_basis,omitzero"`
 }
 
 // isDone reports whether a release was compared with everything that the node can train.

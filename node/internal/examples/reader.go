@@ -39,6 +39,7 @@ type Reader struct {
 	digest   [32]byte           // of schema
 
 	train, judge review.Window
+	unread       bool // see Unread
 	order        *order
 	bands        []stamp // see bandStarts
 
@@ -70,7 +71,8 @@ func (p *Pool) reader(sn *store.Snapshot, schema *data.Schema, room int64) (*Rea
 func (r *Reader) As(schema *data.Schema) (*Reader, error) {
 	other := &Reader{pool: r.pool, snapshot: r.snapshot, schema: schema, values: schema.Values(),
 		gathers: schema.Gathers(), room: r.room, kept: &kept{}, digest: schema.Digest(),
-		least: maps.Clone(r.least), train: r.train, judge: r.judge, order: r.order}
+		least: maps.Clone(r.least), train: r.train, judge: r.judge, unread: r.unread,
+		order: r.order}
 	switch own := r.snapshot.Schema(); {
 	case own == nil:
 		return nil, &ReadError{store.ErrNoSchema}
@@ -261,14 +263,14 @@ func (r *Reader) Evaluate(
 }
 
 // Validation calls do with the validation rows, a window at a time, and with the items that each
-// row's owner had already. all is the number of rows in all windows.
-func (r *Reader) Validation(do func(rows []data.Row, has [][]int32, all int)) error {
+// row's owner had already.
+func (r *Reader) Validation(do func(rows []data.Row, has [][]int32)) error {
 	s, err := r.used(store.Validation)
 	if err != nil {
 		return err
 	}
 	return s.each(true, func(rows []data.Row, has [][]int32) error {
-		do(rows, has, s.n)
+		do(rows, has)
 		return nil
 	})
 }

@@ -322,7 +322,7 @@ func TestHistoriesAreGatheredByOwner(t *testing.T) {
 			t.Errorf("in %d bytes: another update, of %d rows", room, u.Weight)
 		}
 	}
-	err := l.reader(poolOf(10_000)).Validation(func([]data.Row, [][]int32, int) {})
+	err := l.reader(poolOf(10_000)).Validation(func([]data.Row, [][]int32) {})
 	if short := (*ShortError)(nil); !errors.As(err, &short) {
 		t.Errorf("a history that does not fit gives %v", err)
 	}

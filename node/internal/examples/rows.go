@@ -20,8 +20,8 @@ type rows struct {
 	stamped bool  // whether read sets at, also if the filter does not need it
 	at      stamp // of the row that read passes on
 	// With tag, tags has its result for each of the rows that each or inOrder passes on.
-	tag  func(stamp) uint64
-	tags []uint64
+	tag  func(stamp) uint8
+	tags []uint8
 }
 
 // filter says which rows of a table are wanted.
@@ -52,6 +52,7 @@ type choice struct {
 	part        store.Part
 	window      review.Window
 	least, most int
+	unread      bool
 }
 
 // keptChoices is the number of selections that a table remembers. A round needs up to six.
@@ -59,7 +60,7 @@ const keptChoices = 16
 
 // rowsOf returns the rows of a part in a window: all, or the newest if there are more than most.
 func (r *Reader) rowsOf(part store.Part, w review.Window, most int) (*rows, error) {
-	c := choice{r.digest, part, w, max(r.least[part], 1), most}
+	c := choice{r.digest, part, w, max(r.least[part], 1), most, r.unread}
 	if known := r.order.chosen[c]; known != nil {
 		return &rows{Reader: r, selection: *known}, nil
 	}
@@ -122,7 +123,7 @@ func (r *Reader) count(f filter) (*rows, error) {
 // countIn returns the number of a block's rows in the part of a filter.
 func (r *Reader) countIn(block int, part store.Part) int {
 	switch {
-	case part == "" && !r.snapshot.TrainsPrivately(block):
+	case part == "" && !r.snapshot.TrainsPrivately(block), r.wasRead(block, part):
 		return 0
 	case part == "" || part == both:
 		return r.snapshot.CountIn(block, store.Train) + r.snapshot.CountIn(block, store.Validation)
@@ -143,10 +144,10 @@ func (s *rows) read(block int, each func(row data.Row, mine bool)) error {
 		return &ReadError{err}
 	}
 	others, either := s.gathers && s.part != "" && !s.raw, s.part == "" || s.part == both
-	stamped := s.stamped || s.tag != nil || s.cuts()
+	stamped, barred := s.stamped || s.tag != nil || s.cuts(), s.wasRead(block, s.part)
 	for i := range s.batch.Len() {
 		part := s.batch.Meta[i].Part
-		mine := part == s.part || either && part != store.Held
+		mine := part == s.part && !barred || either && part != store.Held
 		if mine && stamped {
 			s.at = s.order.stampOf(block, &s.batch, i)
 			mine = !s.at.before(s.from) && s.at.arrived <= s.until

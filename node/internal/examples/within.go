@@ -25,6 +25,13 @@ func (r *Reader) AtLeast(part store.Part, rows int) {
 	r.least[part] = rows
 }
 
+// Unread makes the reader leave out the validation rows that private jobs train on.
+func (r *Reader) Unread() { r.unread = true }
+
+func (r *Reader) wasRead(block int, part store.Part) bool {
+	return r.unread && part == store.Validation && r.snapshot.TrainsPrivately(block)
+}
+
 // windowKey is a window in terms of the store.
 type windowKey struct {
 	at     int64 // seconds
@@ -163,11 +170,11 @@ func (r *Reader) Ages() (a Ages, _ error) {
 type Chunk struct {
 	Rows []data.Row
 	Has  [][]int32 // the items that each row's owner had already; nil if the label is no item
-	IDs  []uint64  // of the rows; the same in readers that As makes
 }
 
 // ByAge calls do with the validation rows of all ages, up to the round's limit. Each call has some
-// rows of one band. The rows that are judged are those of Evaluate.
+// rows of one band. The rows that are judged are those of Evaluate. Their order is the same each
+// time.
 func (r *Reader) ByAge(do func(band int, judged bool, c Chunk) error) error {
 	starts, err := r.bandStarts()
 	if err != nil {
@@ -181,24 +188,23 @@ func (r *Reader) ByAge(do func(band int, judged bool, c Chunk) error) error {
 	if err != nil {
 		return err
 	}
-	const idBits = 56 // the rest of a tag has the band, and whether the row is too old to be judged
-	s.tag = func(at stamp) uint64 {
-		class := uint64(2 * bandOf(starts, at))
+	s.tag = func(at stamp) uint8 { // twice the band, and 1 more if the row is too old to be judged
+		tag := uint8(2 * bandOf(starts, at))
 		if at.before(judged.from) {
-			class++
+			tag++
 		}
-		return class<<idBits | at.place
+		return tag
 	}
 	r.reserve(0, r.passing())
 	var c Chunk
 	return s.each(true, func(rows []data.Row, has [][]int32) error {
 		for class := range 2 * review.Bands {
-			c = Chunk{c.Rows[:0], c.Has[:0], c.IDs[:0]}
+			c = Chunk{c.Rows[:0], c.Has[:0]}
 			for i, tag := range s.tags {
-				if int(tag>>idBits) != class {
+				if int(tag) != class {
 					continue
 				}
-				c.Rows, c.IDs = append(c.Rows, rows[i]), append(c.IDs, tag&(1<<idBits-1))
+				c.Rows = append(c.Rows, rows[i])
 				if len(has) > 0 {
 					c.Has = append(c.Has, has[i])
 				}

@@ -21,9 +21,10 @@ type Publisher struct {
 	Coordinators   map[string]*seal.Credential // the coordinators, by name
 	Releases       map[string]*audit.Released
 	Blobs          map[string][]byte
-	Asked, Fetched int            // releases and files
-	From           uint64         // release that the next ones bring back
-	History        []audit.Record // if set, the one log under which its records are proved
+	Asked, Fetched int                // releases and files
+	From           uint64             // release that the next ones bring back
+	Window         *choirv1.RowWindow // of the releases, for training and judging
+	History        []audit.Record     // if set, the one log under which its records are proved
 }
 
 // NewPublisher returns a publisher without coordinators and releases.
@@ -80,7 +81,7 @@ func (s *Publisher) Prove(record audit.Record, signers ...string) audit.Proof {
 // Answer is the reply of an honest coordinator.
 func (s *Publisher) Answer(rel *audit.Released) *choirv1.Release {
 	out := &choirv1.Release{Model: rel.Model, Version: rel.Version, Proof: s.Prove(rel).Encode(),
-		From: s.From}
+		From: s.From, TrainWindow: s.Window, JudgeWindow: s.Window}
 	for _, v := range rel.Variants {
 		out.Variants = append(out.Variants,
 			&choirv1.Variant{Name: v.Name, Blob: v.Blob[:], Published: v.Published, Reason: v.Reason})

@@ -166,10 +166,11 @@ func TestCallsDoNotTellOfARefusedRelease(t *testing.T) {
 	}
 }
 
+// Two rows cannot tell a worse release from chance.
 func TestFewRowsRefuseNoRelease(t *testing.T) {
 	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)
-	for _, rows := range []int{0, 1, 99} {
+	for _, rows := range []int{0, 1, 2} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newShop(t, rows, good)
 			n := s.start(false)
@@ -186,7 +187,7 @@ func TestAKilledNodeMeasuresAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newShop(t, 200, bad)
 		n := s.start(false)
-		if err := n.verify(good, 2, false, size{}); err != nil {
+		if err := n.verify(good, candidate{ReleaseRef: fedtest.Ref("toy", 2)}, size{}); err != nil {
 			t.Fatal(err)
 		}
 		_ = n.Close()
@@ -194,7 +195,8 @@ func TestAKilledNodeMeasuresAgain(t *testing.T) {
 		serves(t, n, bad, 1)
 		s.release(t, n, good, 2)
 		serves(t, n, good, 2)
-		if err := n.verify(bad, 3, false, size{}); !transport.IsFinal(err) {
+		err := n.verify(bad, candidate{ReleaseRef: fedtest.Ref("toy", 3)}, size{})
+		if !transport.IsFinal(err) {
 			t.Fatal(err)
 		}
 		_ = n.Close()

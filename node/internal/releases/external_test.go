@@ -38,7 +38,8 @@ choir.serve({"w": [1]})`
 		}
 		m.Network, m.Params, m.External = e.Network, e.Params, e.External
 		body, _ := nodetest.Encode(t, m)
-		err = n.install(t.Context(), fedtest.Ref(name, 1), body, "float32", false)
+		err = n.install(t.Context(), candidate{ReleaseRef: fedtest.Ref(name, 1), body: body,
+			variant: "float32"})
 		if (err == nil) != runs || transport.IsFinal(err) {
 			t.Errorf("%s: %v", name, err)
 		}

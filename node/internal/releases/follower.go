@@ -58,12 +58,16 @@ type Follower struct {
 	fetched    map[string][]byte // by model: a release that could not be installed yet
 	sizes      map[[32]byte]size // of downloaded files, by blob
 	loading    map[string]int64  // by model: Loading of the size that counts for it
+
+	refusedOn map[string]compare.Rows // by model: those on which its refused release did worse
+	retried   time.Time               // when retryRefused last looked at them
 }
 
 // New returns a follower that does not run yet.
 func New(cfg Config, deps Deps) *Follower {
 	f := &Follower{Config: cfg, Deps: deps, fetched: map[string][]byte{},
-		sizes: map[[32]byte]size{}, loading: map[string]int64{}}
+		sizes: map[[32]byte]size{}, loading: map[string]int64{},
+		refusedOn: map[string]compare.Rows{}}
 	f.offers = newOffers(f.serves)
 	return f
 }
@@ -140,6 +144,7 @@ func (f *Follower) followNext(ctx context.Context) {
 		f.Take(ctx, ref)
 		return
 	}
+	wait = min(wait, f.retryRefused(ctx))
 	select {
 	case <-ctx.Done():
 	case <-f.offers.added:

@@ -11,10 +11,12 @@ import (
 	"slices"
 
 	"choir.example/internal/canon/blob"
+	"choir.example/internal/job/review"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/platform/shred"
 	"choir.example/model"
+	"choir.example/node/internal/compare"
 	"choir.example/node/internal/partial"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/training"
@@ -33,9 +35,16 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 		return fmt.Errorf("version %d is known here, but a coordinator offers an older one", version)
 	}
 	var rel *audit.Released
-	rollback, head := false, f.Witness.Request()
+	c, head := candidate{ReleaseRef: ref}, f.Witness.Request()
 	take := func(answer *choirv1.Release, address string) (err error) {
-		rollback = answer.From > 0
+		c.rollback = answer.From > 0 || again
+		c.basis = compare.Basis{Train: review.WindowOf(answer.TrainWindow),
+			Judge: review.WindowOf(answer.JudgeWindow)}
+		if err := cmp.Or(c.basis.Train.Check(), c.basis.Judge.Check()); err != nil {
+			f.complain(ref, "a coordinator names wrong rows for the release", "address", address,
+				"error", err)
+			return err
+		}
 		ctx := witness.WithReply(ctx, head, answer.Head)
 		if rel, err = f.committed(ctx, answer.Proof, ref); err != nil {
 			f.complain(ref, "a coordinator did not prove that the release was committed", "address", address,
@@ -49,6 +58,7 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	if err := f.checkNotRecalled(rel.Model, rel.Version, rel.Blobs()...); err != nil {
 		return err
 	}
+	c.basis.Private = f.Trainer.Ledger.HasEntered(rel.Job)
 	v, err := f.variantOf(rel)
 	if err != nil {
 		return refusal.Because(err, "the release has no variant for it")
@@ -71,7 +81,8 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 		if !f.pool().Budget().IsLarge(int64(len(body))) {
 			f.fetched[ref.Model] = body
 		}
-		err = f.install(ctx, ref, body, v.Name, rollback || again)
+		c.body, c.variant = body, v.Name
+		err = f.install(ctx, c)
 		if err == nil || transport.IsFinal(err) {
 			delete(f.fetched, ref.Model)
 		}
@@ -173,11 +184,20 @@ func (f *Follower) committed(
 	return rel, nil
 }
 
+// candidate is a proven release with its file.
+type candidate struct {
+	*choirv1.ReleaseRef
+	body     []byte
+	variant  string // empty if it is kept
+	basis    compare.Basis
+	rollback bool
+	kept     bool // it was refused before, and its file is at refusedPath
+}
+
 // install saves a verified model file and uses it. It refuses a model that does worse here than the
 // one in use, except in a rollback, which people order because they know more.
-func (f *Follower) install(
-	ctx context.Context, ref *choirv1.ReleaseRef, body []byte, variant string, rollback bool,
-) error {
+func (f *Follower) install(ctx context.Context, c candidate) error {
+	ref, body := c.ReleaseRef, c.body
 	defer memory.Release(len(body))
 	s, unread := sizeOf(body)
 	m, err := model.DecodeAny(body)
@@ -187,7 +207,7 @@ func (f *Follower) install(
 	case m.Schema == nil:
 		return transport.Final(errNoSchema)
 	}
-	if m.Name != ref.Model || m.Variant != variant {
+	if m.Name != ref.Model || m.Variant != c.variant && !c.kept {
 		return transport.Final(fmt.Errorf("the file holds variant %s of model %q", m.Variant, m.Name))
 	}
 	m, err = f.Trainer.Runnable(m, training.ProbeNew(ctx), f.Log)
@@ -197,22 +217,34 @@ func (f *Follower) install(
 		return err
 	}
 	// The file is written before the model is verified, so that a full disk tells nothing about rows.
-	id, path := blob.ID(body), f.savedPath(m.Name, variant)
-	version := binary.BigEndian.AppendUint64(nil, ref.Version)
-	if err := seal.WriteParts(path+".new", version, id[:], body); err != nil {
-		return err
+	id, path := blob.ID(body), f.savedPath(m.Name, m.Variant)
+	staged := f.refusedPath(m.Name)
+	if !c.kept {
+		staged = path + ".new"
+		version := binary.BigEndian.AppendUint64(nil, ref.Version)
+		if err := seal.WriteParts(staged, version, id[:], body); err != nil {
+			return err
+		}
+		defer os.Remove(staged)
 	}
-	defer os.Remove(path + ".new")
 	f.offers.verify(ref)
-	hidden := !rollback && f.countCandidate(m.Name, s)
-	if err := f.verify(m, ref.Version, rollback, s); err != nil {
-		return err
+	hidden := !c.rollback && f.countCandidate(m.Name, s)
+	rows := f.Evaluator.RowsOf(m.Name)
+	worse := f.verify(m, c, s)
+	if worse != nil && !errors.Is(worse, compare.ErrWorse) {
+		return worse
 	}
 	if err := f.checkNotRecalled(m.Name, ref.Version, id); err != nil { // verifying takes time
-		return errors.Join(err, shred.File(path+".new"))
+		return errors.Join(err, shred.File(staged))
 	}
+	if worse != nil {
+		f.refusedOn[m.Name] = rows
+		_ = osfile.Rename(staged, f.refusedPath(m.Name)) // retry does without it
+		return worse
+	}
+	f.Evaluator.Serving(m.Name, c.basis)
 	// If a crash undoes the rename, the node fetches again.
-	if err := osfile.Rename(path+".new", path); err != nil {
+	if err := osfile.Rename(staged, path); err != nil {
 		return err
 	}
 	if !hidden {
@@ -227,7 +259,7 @@ const worseReason = "it does worse on the node's validation rows than the releas
 
 // verify refuses a model that fails its self-test, or does worse than the one in use. Each test
 // makes a predictor, in the memory of the file or of the predictor before.
-func (f *Follower) verify(m *model.Model, version uint64, rollback bool, s size) error {
+func (f *Follower) verify(m *model.Model, c candidate, s size) error {
 	collect := func() { f.pool().Budget().Collect(s.Served) }
 	collect()
 	defer collect()
@@ -235,14 +267,14 @@ func (f *Follower) verify(m *model.Model, version uint64, rollback bool, s size)
 		return transport.Final(refusal.Because(fmt.Errorf("its self-test: %w", err),
 			"it fails the node's self-test"))
 	}
-	if rollback {
+	if c.rollback {
 		return nil
 	}
 	if err := f.checkLabel(m); err != nil {
 		return transport.Final(refusal.Because(err, "it predicts another label than the release in use"))
 	}
 	collect()
-	if err := f.Evaluator.CheckWorse(m, version); err != nil {
+	if err := f.Evaluator.CheckWorse(m, c.Version, c.basis); err != nil {
 		return transport.Final(refusal.Because(err, worseReason))
 	}
 	return nil

@@ -51,7 +51,8 @@ func (f *Follower) savedPath(model, variant string) string {
 
 // removeSaved removes the saved files of a model, except one.
 func (f *Follower) removeSaved(model, except string) {
-	for _, path := range []string{f.releasePath(model), f.replacementPath(model)} {
+	paths := []string{f.releasePath(model), f.replacementPath(model), f.refusedPath(model)}
+	for _, path := range paths {
 		if path != except {
 			_ = os.Remove(path) // of an older release; if it stays, the node fetches the newer one again
 		}
@@ -189,7 +190,7 @@ func (f *Follower) loadRelease(path string) error {
 	if m, err = f.Trainer.Runnable(m, training.ProbeSaved, f.Log); err != nil {
 		return err
 	}
-	if err := f.verify(m, version, true, s); err != nil {
+	if err := f.verify(m, candidate{rollback: true}, s); err != nil {
 		return err
 	}
 	if !hidden {

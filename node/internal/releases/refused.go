@@ -1,0 +1,96 @@
+package releases
+
+import (
+	"context"
+	"errors"
+	"os"
+	"time"
+
+	"choir.example/internal/canon/blob"
+	"choir.example/node/internal/compare"
+	"choir.example/node/internal/transport"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// A release may do worse here only because the node's rows are behind those of the others, and no
+// further release may come. So the node keeps its file, and compares it again when the rows have
+// changed. To fetch it again would tell of the refusal.
+
+// retryLook is how often a node looks whether its rows have changed since it refused a release.
+const retryLook = 10 * time.Minute
+
+// refusedPath is where the refused release of a model is kept, in the form of a saved one.
+func (f *Follower) refusedPath(model string) string { return f.releasePath(model) + ".refused" }
+
+// retryRefused compares the refused releases again whose rows have changed, unless it has looked a
+// moment ago. It returns when to call it again.
+func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
+	wait = lastRefetch
+	due := time.Since(f.retried) >= retryLook
+	if due {
+		f.retried = time.Now()
+	}
+	for _, used := range f.Server.InUse() {
+		r := f.Evaluator.Refused(used.Name)
+		if r == nil || r.Release <= used.Version || f.Evaluator.ServeWorse {
+			continue
+		}
+		wait = retryLook - time.Since(f.retried)
+		if rows := f.Evaluator.RowsOf(used.Name); due && rows != f.refusedOn[used.Name] {
+			ref := &choirv1.ReleaseRef{Model: used.Name, Version: r.Release}
+			err := f.retry(ctx, ref)
+			if err == nil || transport.IsFinal(err) {
+				f.refusedOn[used.Name] = rows
+			}
+			if err != nil && !errors.Is(err, compare.ErrWorse) && ctx.Err() == nil {
+				f.complain(ref, "a refused release was not compared again", "error", err)
+			}
+		}
+	}
+	return wait
+}
+
+// retry serves a refused release unless it still does worse.
+func (f *Follower) retry(ctx context.Context, ref *choirv1.ReleaseRef) error {
+	path := f.refusedPath(ref.Model)
+	version, id := releaseHeader(path)
+	if version != ref.Version { // it was recalled, or refused by an older program
+		return f.fetchAgain(ref)
+	}
+	s, measured := f.sizes[id]
+	if !measured {
+		s = leastSize(fileSize(path))
+	}
+	if !f.fits(ref.Model, s, false) {
+		return errTooLarge
+	}
+	done, err := f.claim(ctx, s.Loading)
+	if err != nil {
+		return err
+	}
+	defer done()
+	file, err := os.ReadFile(path)
+	if err != nil || len(file) < 40 || blob.ID(file[40:]) != id {
+		return f.fetchAgain(ref)
+	}
+	if s, err = sizeOf(file[40:]); err == nil && !f.fits(ref.Model, s, false) {
+		return errTooLarge
+	}
+	err = f.install(ctx, candidate{ReleaseRef: ref, body: file[40:], kept: true,
+		basis: f.Evaluator.RefusedBasis(ref.Model)})
+	if err == nil {
+		f.Log.Info("a refused release no longer does worse", "model", ref.Model, "version", version)
+	}
+	return err
+}
+
+// fetchAgain has coordinators offer a refused release whose file is lost, unless that would tell
+// something about protected rows.
+func (f *Follower) fetchAgain(ref *choirv1.ReleaseRef) error {
+	if f.Trainer.HidesRows() {
+		return transport.Final(errors.New("its file is lost; the node waits for the next release"))
+	}
+	f.Server.Unskip(ref.Model)
+	f.offers.forget(ref.Model)
+	return nil
+}
