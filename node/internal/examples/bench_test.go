@@ -2,10 +2,14 @@ package examples
 
 import (
 	"bytes"
+	"fmt"
 	"io"
+	"math/rand/v2"
 	"testing"
+	"time"
 
 	"choir.example/internal/job"
+	"choir.example/internal/job/review"
 	"choir.example/model/data"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -30,6 +34,44 @@ func BenchmarkRound(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				l.update(l.work(p, 1))
+			}
+		})
+	}
+}
+
+// BenchmarkWindow chooses the newest quarter of two million rows in the least memory: for the first
+// time, and again after a row has arrived.
+func BenchmarkWindow(b *testing.B) {
+	const n = 2_000_000
+	for name, rows := range map[string][]int{"sorted": numbers(0, n),
+		"shuffled": rand.New(rand.NewPCG(1, 2)).Perm(n)} {
+		d := newDiary(b, timeColumn)
+		d.put(0, rows)
+		w := review.Window{At: time.Now().UnixMilli(), Newest: 250_000}
+		budget, _ := NewBudget("48MiB", 0)
+		round := func() {
+			r := d.reader(w, w)
+			defer r.Close()
+			for _, part := range []store.Part{store.Train, store.Validation} {
+				_, err := r.Count(part)
+				check(b, err)
+			}
+		}
+		b.Run(name+"/first", func(b *testing.B) {
+			for b.Loop() {
+				d.pool = NewPool(budget)
+				round()
+			}
+		})
+		arrive := func() {
+			check(b, d.table.AddExample(fmt.Sprint(d.table.Revision()), data.Row{n, 0, 0},
+				time.Now().Add(time.Minute)))
+			round()
+		}
+		arrive()
+		b.Run(name+"/again", func(b *testing.B) {
+			for b.Loop() {
+				arrive()
 			}
 		})
 	}

@@ -54,8 +54,14 @@ func numbers(from, to int) (all []int) {
 	return all
 }
 
-// add imports rows in their order, and lets an hour pass. Row n is n hours after 1996 began.
+// add is put, after which an hour passes.
 func (d *diary) add(label int, rows []int) {
+	d.put(label, rows)
+	time.Sleep(time.Hour)
+}
+
+// put imports rows in their order. Row n is n minutes after 1996 began.
+func (d *diary) put(label int, rows []int) {
 	for i, part := range []store.Part{store.Train, store.Validation} {
 		var csv []byte
 		for _, c := range d.table.Schema().Columns {
@@ -68,7 +74,7 @@ func (d *diary) add(label int, rows []int) {
 				continue
 			}
 			if csv = fmt.Appendf(csv, "%d,", n); d.dated {
-				csv = fmt.Appendf(csv, "%d,", year1996+3600*n)
+				csv = fmt.Appendf(csv, "%d,", year1996+60*n)
 			} else if d.table.Schema().Keyed() {
 				csv = fmt.Appendf(csv, "%d,", n)
 			}
@@ -78,7 +84,6 @@ func (d *diary) add(label int, rows []int) {
 			storetest.Import(d.t, d.table, part, string(csv))
 		}
 	}
-	time.Sleep(time.Hour)
 }
 
 func (d *diary) reader(train, judge review.Window) *Reader {
