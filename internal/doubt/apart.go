@@ -101,7 +101,7 @@ func (s *side) judge() (subject string, _ stretch) {
 		return "its newest numbers are", s.newest
 	case s.standsOut(s.best):
 		return "the numbers of some imports are", s.best
-	case float64(2*s.all.odd)-n >= max(8, 3*math.Sqrt(n)):
+	case float64(2*s.all.odd)-n >= max(8, 2*math.Sqrt(n)):
 		return allOf, s.all
 	}
 	return "", stretch{}

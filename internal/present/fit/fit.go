@@ -60,13 +60,9 @@ func (j *Job) Lines(name string, recurs bool) (lines []string) {
 	if j == nil {
 		return nil
 	}
-	if left := LeftOut(j.LeftOutRows, j.Columns); left != "" {
-		cure := "submit a new job"
-		if recurs {
-			cure = "run choir job update " + name + " FILE"
-		}
-		lines = append(lines, fmt.Sprintf("the job's schema does not cover the nodes' rows: %s; widen "+
-			"it, as choir data schema on a node does, and %s", left, cure))
+	learn, widen := "submit a new job", "submit a new job"
+	if recurs {
+		learn, widen = "the next run learns from them", "run choir job update "+name+" FILE"
 	}
 	for _, odd := range j.Odd[:min(len(j.Odd), MostNamed)] {
 		lines = append(lines, fmt.Sprintf("column %s of node %s is odd: %s", odd.Column, odd.Node,
@@ -76,12 +72,13 @@ func (j *Job) Lines(name string, recurs bool) (lines []string) {
 		lines = append(lines, "and "+format.Count(more, "more odd column"))
 	}
 	if len(j.Odd) > 0 {
-		cure := "submit a new job"
-		if recurs {
-			cure = "the next run learns from them"
-		}
 		lines = append(lines, "odd rows are not left out, and can spoil the model; if they are in "+
-			"another unit, such as cents, their owner imports them converted, and then "+cure)
+			"another unit, such as cents, have their owner import them converted; then "+learn)
+	}
+	if left := LeftOut(j.LeftOutRows, j.Columns); left != "" {
+		lines = append(lines, fmt.Sprintf("the job's schema does not cover the nodes' rows: %s; if they "+
+			"are right, give it the ranges and categories that choir data schema prints on the nodes, and %s",
+			left, widen))
 	}
 	return lines
 }
@@ -90,8 +87,11 @@ func (j *Job) Lines(name string, recurs bool) (lines []string) {
 func LeftOut(rows int64, columns []Column) string {
 	var parts []string
 	if names := worst(columns, func(c Column) int64 { return c.Rows }); names != "" {
-		parts = append(parts, fmt.Sprintf("it leaves out %s for their values in %s",
-			format.Count(rows, "row"), names))
+		all := format.Count(rows, "row")
+		if only, ok := strings.CutSuffix(names, " ("+all+")"); ok && !strings.Contains(only, " (") {
+			names = only
+		}
+		parts = append(parts, fmt.Sprintf("it leaves out %s because of %s", all, names))
 	}
 	if names := worst(columns, func(c Column) int64 { return c.Values }); names != "" {
 		parts = append(parts, "it cuts values to its range, or takes them as unknown, in "+names)

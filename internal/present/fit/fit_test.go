@@ -14,10 +14,15 @@ func TestLines(t *testing.T) {
 	j := Of(&choirv1.Review{LeftOutRows: 520, Columns: []*choirv1.ColumnReview{
 		{Name: "km", Beyond: 70}, {Name: "shop", LeftOutRows: 1}, {Name: "sold", LeftOutRows: 519},
 		{Name: "offer", LeftOutValues: 3}}},
-		[]*choirv1.OddNode{{Node: "harbour", Columns: []*choirv1.OddColumn{{Column: "total", How: "far"}}}})
+		[]*choirv1.OddNode{
+			{Node: "harbour", Columns: []*choirv1.OddColumn{{Column: "total", How: "far"}}}})
+	one := LeftOut(3, []Column{{Name: "sold", Rows: 3}})
+	if one != "it leaves out 3 rows because of sold" {
+		t.Errorf("one column: %s", one)
+	}
 	for recurs, cure := range map[bool]string{true: "choir job update j FILE", false: "a new job"} {
 		got := strings.Join(j.Lines("j", recurs), "\n")
-		for _, want := range []string{"leaves out 520 rows for their values in sold (519 rows), shop (1 row);",
+		for _, want := range []string{"520 rows because of sold (519 rows), shop (1 row);",
 			"as unknown, in offer (3 rows);", cure, "column total of node harbour is odd: far"} {
 			if !strings.Contains(got, want) || strings.Contains(got, "km") {
 				t.Errorf("want %q, and no km, in %s", want, got)

@@ -36,7 +36,7 @@ func (f Findings) Lines() (lines []string) {
 	}
 	if len(f.LeftOut) > 0 {
 		lines = append(lines, fmt.Sprintf("the schema of job %s does not cover this node's %d rows: %s; "+
-			"choir data schema prints a schema that does, which the job's operator can use", f.Job, f.Rows,
+			"if they are right, send the job's operator what choir data schema prints", f.Job, f.Rows,
 			fit.LeftOut(f.LeftOutRows, f.LeftOut)))
 	}
 	return lines

@@ -44,7 +44,7 @@ type Watch struct {
 	file   sealedfile.File
 
 	looking sync.Mutex // held while a table is read; taken before mu
-	mu      sync.Mutex // guards the fields below, and those of the jobs
+	mu      sync.Mutex // guards the fields below, and each job's findings
 	jobs    []*followed
 	sent    map[string][]int64 // by job: the node's sums, until the statistics arrive
 }
@@ -57,8 +57,9 @@ type followed struct {
 	Schema     json.RawMessage
 	Usual      map[string]doubt.Usual `json:",omitempty"`
 
-	schema   *data.Schema
-	found    Findings
+	schema *data.Schema
+	found  Findings
+	// guarded by Watch.looking:
 	table    *store.Store // that was read, at a revision
 	revision uint64
 	next     time.Time // when it may be read again

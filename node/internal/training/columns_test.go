@@ -1,0 +1,39 @@
+package training
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"choir.example/model/data"
+	"choir.example/node/internal/columns"
+	"choir.example/node/internal/fedtest"
+	"choir.example/node/internal/nodetest"
+	"choir.example/node/internal/storetest"
+	"choir.example/node/store"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// A third of all rows are in cents, so only a node that knows its own sums can tell.
+func TestRoundsLetANodeFindItsOddLabel(t *testing.T) {
+	schema := nodetest.ParseSchema(t, `{"name":"baskets","unit":"row","label":"total","columns":[
+		{"name":"items","kind":"numeric","max":20},{"name":"total","kind":"numeric","max":10000}]}`)
+	dir := t.TempDir()
+	b := newTestTrainer(t, "harbour", 1, 0)
+	b.Tables = storetest.Tables(t, dir)
+	b.Columns = columns.Open(dir, fedtest.Box(t, dir), b.Tables, func() bool { return false },
+		slog.New(slog.DiscardHandler))
+	storetest.Import(t, fedtest.Must(b.Tables.SetSchema("", schema)), store.Train,
+		"items,total\n"+strings.Repeat("1,800\n5,4000\n9,7200\n", 20))
+	task := b.task(func(task *choirv1.Task) {
+		task.Kind, task.Job.Schema = choirv1.RoundKind_ROUND_KIND_STATISTICS, schema.Encode()
+	})
+	sums := b.do(task).Scalars
+	for i, x := range data.Collect(schema, []data.Row{{1, 8}, {5, 40}, {9, 72}}) {
+		sums[i] += 40 * x
+	}
+	b.follow(t.Context(), b.lastJob, fedtest.Must(data.NewStatistics(schema, sums)))
+	if told := b.Columns.Told(); len(told) != 1 || told[0].Column != "total" {
+		t.Errorf("it tells %v", told)
+	}
+}
