@@ -249,8 +249,9 @@ func (n *maskedNode) call(ctx context.Context, do func(*grpc.ClientConn) error) 
 
 func (n *maskedNode) live(ctx context.Context) {
 	defer n.hangUp()
-	req := &choirv1.PollRequest{Roster: 1, WaitMs: 20_000, Protocol: n.speaks}
+	req := &choirv1.PollRequest{Roster: 1, WaitMs: 20_000}
 	for ctx.Err() == nil {
+		req.Protocol = n.speaks
 		var reply *choirv1.PollReply
 		err := n.call(ctx, func(c *grpc.ClientConn) (err error) {
 			reply, err = choirv1.NewNodesClient(c).Poll(ctx, req)

@@ -442,7 +442,7 @@ func changes(path string, a, b reflect.Value) (lines []string) {
 	}
 	switch a.Kind() {
 	case reflect.Pointer:
-		return changes(path, a.Elem(), b.Elem())
+		return change(path, a.Elem(), b.Elem())
 	case reflect.Struct:
 		if a.Type() == reflect.TypeFor[dp.Counts]() {
 			break

@@ -12,6 +12,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/review"
 	"choir.example/model"
 	"choir.example/node"
 	"choir.example/privacy/audit"
@@ -122,6 +123,11 @@ func (c *curious) ledgers() map[string]*ledger {
 	}
 	for _, h := range c.read() {
 		o := h.opened
+		for _, payload := range h.plain {
+			p, err := fedavg.DecodePayload(payload)
+			c.must(err)
+			job.Review = review.LayoutOf(job.Schema, len(p.Scalars))
+		}
 		round := job.Round(choirv1.RoundKind(o.RoundKind), o.Round, len(o.Candidates))
 		for name, payload := range h.plain {
 			p, err := fedavg.DecodePayload(payload)
@@ -181,7 +187,9 @@ func (c *curious) open(h *heard, round encoding.Round, found func([]string, figu
 // figuresOf returns what a sum says about rows. Gradients are left out.
 func figuresOf(round encoding.Round, sum *fedavg.Sum) figures {
 	all := figures{}
-	if len(sum.Vectors) == 0 && len(sum.Scalars) > 0 {
+	if round.Shape.Review != nil {
+		all["review"] = sum.Scalars[:3*review.Bands] // the rows by age, which repeat
+	} else if len(sum.Vectors) == 0 && len(sum.Scalars) > 0 {
 		all["statistics"] = sum.Scalars
 	}
 	if len(sum.Evaluations) > 0 && sum.Evaluations[0].Examples > 0 {

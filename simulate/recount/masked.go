@@ -191,17 +191,9 @@ func reviewing(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]byte
 	if len(r.Candidates) == 0 || job.Schema == nil {
 		return job
 	}
-	scalars := 0
 	for _, payload := range payloads {
-		if p, err := fedavg.DecodePayload(payload); err == nil {
-			scalars = max(scalars, len(p.Scalars))
-		}
-	}
-	for models := 1; models <= review.MaxModels; models++ {
-		for _, served := range []bool{false, models > 1} {
-			if with := job.Reviewing(models, served); with.Review.Len() == scalars {
-				return with
-			}
+		if p, err := fedavg.DecodePayload(payload); err == nil && len(p.Scalars) > 0 {
+			job.Review = review.LayoutOf(job.Schema, len(p.Scalars))
 		}
 	}
 	return job

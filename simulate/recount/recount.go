@@ -217,6 +217,14 @@ func add(held []Held) (*fedavg.Sum, error) {
 		if i == 0 {
 			sum = fedavg.NewSum(shapeOf(p))
 		}
+		if len(p.Vectors) == 0 && len(p.Evaluations) > 0 { // an older node leaves out the review
+			n := max(len(sum.Scalars), len(p.Scalars))
+			for _, scalars := range []*[]int64{&sum.Scalars, &p.Scalars} {
+				if len(*scalars) == 0 {
+					*scalars = make([]int64, n)
+				}
+			}
+		}
 		if err := sum.Add(&p.Update); err != nil {
 			return nil, err
 		}

@@ -1,15 +1,18 @@
 package encoding_test
 
 import (
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/job/review"
 	"choir.example/internal/mechanism"
 	"choir.example/internal/testutil/slow"
 	"choir.example/model"
@@ -158,12 +161,48 @@ func (j *job) train(round uint64) {
 	j.model.Params = got
 }
 
+// review compares the model with one that has half its losses, so the gains are negative.
+func (j *job) review(rows []data.Row) []int64 {
+	loss := must(review.NewLoss(j.model, j.model.Predictor(), j.model.Statistics))(j)
+	own := review.Own{Ages: make([][review.Bands]review.Tally, 2),
+		Gains: []review.Comparison{loss.Compare()}, Columns: make([]int64, review.ColumnsLen(j.Schema))}
+	for i, l := range loss.Append(nil, rows, nil) {
+		own.Ages[0][i%review.Bands].Add(float64(l))
+		own.Ages[1][i%review.Bands].Add(float64(l / 2))
+		own.Gains[0].Add(l/2, l)
+	}
+	return own.Scalars(true)
+}
+
+// Nobody sees a masked review, so only its group's sum can be refused.
+func TestAnImpossibleMaskedReviewSpoilsOnlyItsSum(t *testing.T) {
+	j := maskedJob(t, yesOrNo, fedavg.Settings{Architecture: model.Architecture{Name: "mlp"}})
+	r := j.Reviewing(1, false).Round(choirv1.RoundKind_ROUND_KIND_EVALUATE, 2, 1)
+	unchecked := r
+	unchecked.Shape.Review = nil
+	lie := &fedavg.Update{Weight: 1, Scalars: make([]int64, r.Shape.Scalars),
+		Evaluations: make([]model.Evaluation, 1)}
+	lie.Scalars[1] = -1 // rows
+	if _, err := r.Hold(lie, 1); err == nil {
+		t.Error("a node would send it")
+	}
+	held := must(unchecked.Hold(lie, 1))(t)
+	if _, err := r.Unmasked(1, true, held, held, held); !strings.Contains(fmt.Sprint(err), "review") {
+		t.Errorf("the sum gives %v", err)
+	}
+}
+
 func (j *job) evaluate() {
+	j.Job = j.Reviewing(2, true)
 	masked, plain := j.round(choirv1.RoundKind_ROUND_KIND_EVALUATE, 4,
 		func(rows []data.Row) *fedavg.Update {
-			return &fedavg.Update{Weight: 1,
+			return &fedavg.Update{Weight: 1, Scalars: j.review(rows),
 				Evaluations: []model.Evaluation{j.measure(rows), j.measure(rows[1:])}}
 		})
+	r := must(j.Review.Read(masked.Scalars, 4, 3))(j)
+	if r.Nodes != 4 || r.Models[0].Gain.Sum >= 0 {
+		j.Errorf("the review is %+v", r)
+	}
 	if !reflect.DeepEqual(masked.Evaluations, plain.Evaluations) || masked.Evaluated[1] != 4 {
 		j.Errorf("evaluations of %v nodes differ from plain ones", masked.Evaluated)
 	}

@@ -45,6 +45,18 @@ type Layout struct {
 	Served bool         // whether the last of two or more is the served model
 }
 
+// LayoutOf returns the layout that has so many scalars, or else the zero one.
+func LayoutOf(schema *data.Schema, scalars int) Layout {
+	for models := 1; models <= MaxModels; models++ {
+		for _, served := range []bool{false, models > 1} {
+			if l := (Layout{schema, models, served}); l.Len() == scalars {
+				return l
+			}
+		}
+	}
+	return Layout{}
+}
+
 // Compared returns the number of models, the first ones, that are compared with the served one.
 func (l Layout) Compared() int {
 	if l.Served {

@@ -176,8 +176,15 @@ func printSent(t *cli.Terminal, s *node.Status) error {
 		tab.Add(x.Time.UTC().Format(time.RFC3339), x.Job, fmt.Sprintf("%d.%d", x.Round, x.Attempt),
 			x.Kind, x.Bytes, x.Policy, x.Mechanism, x.Clip, x.Outcome, x.Update[:min(len(x.Update), 16)])
 	}
-	if err := tab.Print(t.Out, "nothing"); err != nil || len(s.Declined) == 0 {
+	if err := tab.Print(t.Out, "nothing"); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(s.Sent, func(x node.Sent) bool { return x.Kind == "evaluate" }) {
+		fmt.Fprintln(t.Out, "an evaluation has the models' figures, and may have their losses by age of "+
+			"rows, and counts of rows by age and by column")
+	}
+	if len(s.Declined) == 0 {
+		return nil
 	}
 	fmt.Fprintln(t.Out, "\nwhat it declined")
 	tab = cli.NewTable("TIME", "JOB", "ROUND", "REASON")

@@ -1,0 +1,88 @@
+package review
+
+import (
+	"math"
+	"math/rand/v2"
+	"testing"
+
+	"choir.example/model"
+)
+
+// fires returns how often a model is called clearly worse, in comparisons on so many rows.
+func fires(
+	least float64, rows int, losses func(rng *rand.Rand) (before, now float64),
+) (share float64) {
+	const tries = 2000
+	rng := rand.New(rand.NewPCG(uint64(rows), 1))
+	for range tries {
+		c := Comparison{least: least}
+		for range rows {
+			before, now := losses(rng)
+			c.Add(float32(before), float32(now))
+		}
+		if c.ClearlyWorse(voteErrors) {
+			share++
+		}
+	}
+	return share / tries
+}
+
+// scores returns the losses of two calibrated models, whose scores lie so many deviations apart
+// for the two classes, and are correlated. The AUC is Φ(apart/√2).
+func scores(before, now, correlation float64) func(*rand.Rand) (float64, float64) {
+	return func(rng *rand.Rand) (float64, float64) {
+		y, a := rng.IntN(2), rng.NormFloat64()
+		b := correlation*a + math.Sqrt(1-correlation*correlation)*rng.NormFloat64()
+		loss := func(apart, noise float64) float64 {
+			logit := apart * (apart*(float64(y)-.5) + noise)
+			return model.CrossEntropy([]float32{float32(logit)}, float32(y))
+		}
+		return loss(before, a), loss(now, b)
+	}
+}
+
+func TestHowOftenANodeCallsAModelWorse(t *testing.T) {
+	const auc79, auc68 = 1.14, .66
+	errs := func(before, now, tail float64) func(*rand.Rand) (float64, float64) {
+		return func(rng *rand.Rand) (float64, float64) {
+			a, b := before*rng.NormFloat64(), now*rng.NormFloat64()*math.Exp(tail*rng.NormFloat64())
+			return a * a, b * b
+		}
+	}
+	for _, c := range []struct {
+		name        string
+		share       float64
+		least, most float64
+	}{
+		{"AUC .68 against .79, 40 rows", fires(leastEntropy, 40, scores(auc79, auc68, .58)), .25, 1},
+		{"AUC .68 against .79, 400 rows", fires(leastEntropy, 400, scores(auc79, auc68, .58)), .95, 1},
+		{"RMSE 189 against 2.8, 10 rows", fires(leastSquare, 10, errs(2.8, 189, 0)), .995, 1},
+		{"the same with a long tail", fires(leastSquare, 10, errs(2.8, 189, 1)), .98, 1},
+		{"equal AUC, 5 rows", fires(leastEntropy, 5, scores(auc79, auc79, .9)), 0, .04},
+		{"equal AUC, 40 rows", fires(leastEntropy, 40, scores(auc79, auc79, .9)), 0, .04},
+		{"equal RMSE, 10 rows", fires(leastSquare, 10, errs(1, 1, 0)), 0, .04},
+		{"a better RMSE", fires(leastSquare, 10, errs(189, 2.8, 0)), 0, 0},
+		{"two rows", fires(leastSquare, 2, errs(2.8, 189, 0)), 0, 0},
+	} {
+		t.Logf("%s: %.3f", c.name, c.share)
+		if c.share < c.least || c.share > c.most {
+			t.Errorf("%s: in %.3f of the tries, want %v to %v", c.name, c.share, c.least, c.most)
+		}
+	}
+}
+
+func TestASureLossMustBeNoticeable(t *testing.T) {
+	for _, c := range []struct {
+		before, now float32
+		worse       bool
+	}{{.5, .502, false}, {.5, .51, true}, {1e-6, 9e-6, false}, {0, 0, false}} {
+		both := Comparison{least: leastEntropy}
+		for range 1000 {
+			both.Add(c.before, c.now)
+			both.Add(float32(math.NaN()), 1)
+		}
+		if both.ClearlyWorse(3) != c.worse || both.Rows() != 1000 {
+			t.Errorf("%+v on %d rows", c, both.Rows())
+		}
+	}
+}

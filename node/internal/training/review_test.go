@@ -1,0 +1,89 @@
+package training
+
+import (
+	"fmt"
+	"math"
+	"testing"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/review"
+	"choir.example/internal/protocol"
+	"choir.example/model"
+	"choir.example/node/internal/fedtest"
+	"choir.example/node/internal/nodetest"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// reviewing returns a task that compares a model with a served one. A variant lies between them.
+func (b *testTrainer) reviewing(served *model.Model) *choirv1.Task {
+	return b.task(func(t *choirv1.Task) {
+		t.Kind, t.Protocol = choirv1.RoundKind_ROUND_KIND_EVALUATE, protocol.V4
+		t.Candidates = [][]byte{t.Model, b.publish(fedtest.Quantised(b.t)), b.publish(served)}
+		t.Reviewed, t.AgainstServed = []uint32{0, 2}, true
+	})
+}
+
+func (b *testTrainer) read(u *fedavg.Update) *review.Review {
+	b.t.Helper()
+	r, err := review.Layout{Schema: nodetest.Schema(b.t), Models: 2, Served: true}.Read(u.Scalars, 1, 1)
+	if err != nil || r == nil {
+		b.t.Fatalf("review %v: %v", r, err)
+	}
+	return r
+}
+
+// The bands have all validation rows, and the gain those of the judging window. The evaluations are
+// those of a round without a review.
+func TestAReviewCoversAllRowsAndComparesTheNewest(t *testing.T) {
+	t.Parallel()
+	b := newTestTrainer(t, "node-01", 100, 300)
+	task := b.reviewing(nodetest.Model(t, "toy", 2))
+	task.JudgeWindow = &choirv1.RowWindow{AtMs: math.MaxInt64 / 2, NewestPpm: 250_000}
+	u := b.do(task)
+	task.Reviewed, task.AgainstServed = nil, false
+	e := b.do(task).Evaluations
+	if fmt.Sprint(u.Evaluations) != fmt.Sprint(e) || e[0].Examples < 1 || e[0].Examples > 150 {
+		t.Fatalf("the evaluations of %d rows differ with a review", e[0].Examples)
+	}
+	r := b.read(u)
+	var rows, validation int64
+	for band, n := range r.Rows {
+		rows, validation = rows+n, validation+r.Models[1].Ages[band].Count
+	}
+	gain, want := r.Models[0].Gain, float64(e[2].Loss-e[0].Loss)/(1<<20)/float64(e[0].Examples)
+	if got := math.Ldexp(gain.Mean(), int(r.Exponent)); rows != 400 || validation != 300 ||
+		gain.Count != e[0].Examples || math.Abs(got-want) > 1e-5 || want == 0 {
+		t.Errorf("%d rows, %d for validation; a gain of %v on %d, want %v on %d", rows, validation, got,
+			gain.Count, want, e[0].Examples)
+	}
+}
+
+// The served model has a smaller range of ages, so it would refuse some of the job's rows.
+func TestAServedModelOfAnOlderSchemaIsMeasuredOnAllRows(t *testing.T) {
+	t.Parallel()
+	b, older := newTestTrainer(t, "node-01", 10, 100), nodetest.Schema(t)
+	older.Columns[0].Max, older.Columns[0].Required = 70, true
+	task := b.reviewing(nodetest.ModelOf(t, older, "toy", 2))
+	u := b.do(task)
+	if n := b.read(u).Models[0].Gain.Count; n != 100 || u.Evaluations[2].Examples != 100 {
+		t.Errorf("%d rows are compared, and %d evaluated", n, u.Evaluations[2].Examples)
+	}
+	task.Reviewed, task.AgainstServed = nil, false
+	if got := b.do(task).Evaluations[2]; fmt.Sprint(got) != fmt.Sprint(u.Evaluations[2]) {
+		t.Errorf("without a review %d rows are evaluated", got.Examples)
+	}
+	older.Name = "another"
+	_, err := b.work(t.Context(), b.reviewing(nodetest.ModelOf(t, older, "toy", 2)))
+	nodetest.WantError(t, err, "differs from the job's")
+}
+
+func TestMalformedReviewsAreDeclined(t *testing.T) {
+	t.Parallel()
+	b := newTestTrainer(t, "node-01", 10, 10)
+	for _, reviewed := range [][]uint32{nil, {0}, {1, 2}, {0, 0}, {0, 2, 1}, {0, 3}, {0, 1 << 31}} {
+		task := b.reviewing(nodetest.Model(t, "toy", 2))
+		task.Reviewed = reviewed
+		_, err := b.work(t.Context(), task)
+		nodetest.WantError(t, err, "reviewed models")
+	}
+}
