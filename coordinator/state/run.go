@@ -30,6 +30,7 @@ type Runs struct {
 	Ended      int64 `json:",omitempty"`
 	SinceTrial int   `json:",omitempty"`
 	LostTrials int   `json:",omitempty"`
+	SinceAnew  int   `json:",omitempty"`
 	AnewRows   int64 `json:",omitempty"`
 }
 
@@ -51,9 +52,12 @@ func (s *State) RunsByPlan(j *Job) bool {
 // may change.
 func (s *State) PastOf(j *Job) review.Past {
 	r := j.Runs
-	served, _ := s.Baseline(j.MustSpec())
+	spec := j.MustSpec()
+	served, _ := s.Baseline(spec)
 	p := review.Past{Plan: j.Plan, Winner: r.Winner, Served: r.Served, Released: r.Released,
 		Train: served.Train, Ended: r.Ended, Renews: j.MayRenew(),
+		Restarts: spec.MinGainPpm > 0 && !j.keepsWeights(spec),
+		Grows:    !j.Declared().Family.Has(capability.Gradients), SinceAnew: r.SinceAnew,
 		SinceTrial: r.SinceTrial, LostTrials: r.LostTrials, AnewRows: r.AnewRows}
 	if r.Ended > 0 && j.Review != nil && r.Winner < len(j.Review.Models) {
 		p.Review = j.Review
@@ -139,12 +143,18 @@ func (t *transition) beginRun(j *Job, spec *choirv1.JobSpec, p review.Plan, bega
 	t.record(record)
 }
 
-// renew drops a job's statistics and its model. A network that was given its first weights keeps
-// its present ones, because the nodes' rows may never teach it as much.
+// keepsWeights reports whether a job's network was given its first weights. It keeps its present
+// ones in a run anew, because the nodes' rows may never teach it as much.
+func (j *Job) keepsWeights(spec *choirv1.JobSpec) bool {
+	family := j.Declared().Family
+	return family.Has(capability.Gradients) &&
+		(len(spec.StartModel) > 0 || family.Has(capability.Trainer))
+}
+
+// renew drops a job's statistics and its model.
 func (j *Job) renew(spec *choirv1.JobSpec) {
-	family, weights := j.Declared().Family, Digest{}
-	if family.Has(capability.Gradients) &&
-		(len(spec.StartModel) > 0 || family.Has(capability.Trainer)) {
+	var weights Digest
+	if j.keepsWeights(spec) {
 		weights = j.Model
 	}
 	j.startOver(weights)
@@ -175,8 +185,9 @@ func (t *transition) endRun(j *Job, spec *choirv1.JobSpec, now int64, why string
 	}
 	if j.Review != nil {
 		r.AnewRows = cmp.Or(r.AnewRows, j.Review.WindowRows)
+		r.SinceAnew++
 		if j.Plan.Anew {
-			r.AnewRows = j.Review.WindowRows
+			r.AnewRows, r.SinceAnew = j.Review.WindowRows, 0
 		}
 	}
 }

@@ -2,9 +2,9 @@ package review
 
 import "fmt"
 
-// A recurring job trains once when it is due: on from the served model, on that model's rows and
-// all that came since. Only if the review of that run gives a reason, a trial follows at once. It
-// trains anew, on other rows or with new statistics, and the release rule decides whether that paid.
+// A recurring job trains once when it is due, on the served model's rows and all that came since.
+// Only if the review of that run gives a reason, a trial follows at once. It trains anew, on other
+// rows or with new statistics, and the release rule decides whether that paid.
 
 // Past is what the next plan of a job follows from.
 type Past struct {
@@ -17,10 +17,14 @@ type Past struct {
 	Ended    int64   // when the run of Review ended, in Unix milliseconds
 	// whether the job may train anew, with new statistics; if not, trials only change the window
 	Renews bool
+	// whether a run anew begins from nothing, and trains until its model stops improving
+	Restarts bool
+	Grows    bool // training on adds to the model, as with trees, and changes nothing in it
 	// the ordinary runs since the last trial, and the trials in a row that were not released
 	SinceTrial, LostTrials int
-	// Review.WindowRows of the last run that was the first or anew, released or not
-	AnewRows int64
+	// the runs since the last one anew, and its Review.WindowRows, released or not
+	SinceAnew int
+	AnewRows  int64
 }
 
 const (
@@ -32,6 +36,8 @@ const (
 	forgetMargin, renewMargin = 15, -5
 	// longestWait is the number of runs after which a trial is repeated in any case.
 	longestWait = 16
+	// mostOnward is the number of runs in a row that train on from the served model.
+	mostOnward = 6
 )
 
 // Next plans a job's next run. If the run is not due yet, it plans a trial or returns false.
@@ -40,7 +46,7 @@ func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 	case p.Review == nil:
 		return Plan{Train: p.Train}, due
 	case due:
-		return Plan{Train: p.Train, Judge: p.newest(p.Ended)}, true
+		return Plan{Train: p.Train, Judge: p.newest(p.Ended), Anew: p.worn()}, true
 	case !p.Plan.Trial:
 		if plan, ok = p.renewal(now); !ok {
 			plan, ok = p.otherWindow(now)
@@ -56,6 +62,14 @@ func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 	return plan, true
 }
 
+// worn reports whether an ordinary run trains anew. A model that trains on from run to run has seen
+// its oldest rows far too often. Trees can never take that back, and a new forest takes few more
+// rounds than adding to an old one.
+func (p Past) worn() bool {
+	return p.Renews && p.Restarts &&
+		(p.Grows || p.SinceAnew >= mostOnward || 4*p.Review.WindowRows >= 5*p.AnewRows)
+}
+
 // newest returns the window that judges a run on the served release's rows.
 func (p Past) newest(at int64) Window {
 	rows := min(max(leastJudged, p.Review.WindowRows/8), p.Review.WindowRows)
@@ -65,7 +79,7 @@ func (p Past) newest(at int64) Window {
 // renewal plans a run anew on the same rows, if the statistics no longer fit them.
 func (p Past) renewal(now int64) (Plan, bool) {
 	column, misfit := p.Review.Misfit()
-	if !misfit || !p.Renews || p.LostTrials > 0 && !p.fresh(p.Review.CheckedRows) {
+	if !misfit || !p.Renews || p.Plan.Anew || p.LostTrials > 0 && !p.fresh(p.Review.CheckedRows) {
 		return Plan{}, false
 	}
 	return Plan{Train: p.Train, Judge: p.newest(now), Margin: renewMargin,

@@ -157,3 +157,22 @@ func TestExceeds(t *testing.T) {
 		}
 	}
 }
+
+func TestWhenAnOrdinaryRunTrainsAnew(t *testing.T) {
+	for name, c := range map[string]struct {
+		past Past
+		want bool
+	}{
+		"a network":              {Past{Renews: true, Restarts: true, AnewRows: 900}, false},
+		"a quarter more rows":    {Past{Renews: true, Restarts: true, AnewRows: 800}, true},
+		"after six runs":         {Past{Renews: true, Restarts: true, AnewRows: 900, SinceAnew: 6}, true},
+		"trees":                  {Past{Renews: true, Restarts: true, AnewRows: 900, Grows: true}, true},
+		"fixed rounds":           {Past{Renews: true, Grows: true}, false},
+		"terms without renewals": {Past{Restarts: true, Grows: true}, false},
+	} {
+		c.past.Review = &Review{Rows: []int64{1000}, WindowRows: 1000}
+		if plan, _ := Next(c.past, 1, true); plan.Anew != c.want || plan.Trial {
+			t.Errorf("%s: %+v", name, plan)
+		}
+	}
+}
