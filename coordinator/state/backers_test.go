@@ -132,7 +132,7 @@ func TestASuccessorTakesOverAsABacker(t *testing.T) {
 func TestAPushedReleaseKeepsTheBackers(t *testing.T) {
 	d := backedByAll(t, "")
 	d.tell(`submit_job { spec { name: "push" model: "m" minimum_cohort: 2 protocol: 3 validation: @set
-		%s } prices {} by: "otto" time_ms: 1 }`, given)
+		%s } prices {} by: "otto" time_ms: %d }`, given, d.now)
 	d.tell(`publish_release { job: "push" term: 1 validation: @set
 		variants { name: "float32" blob: @model-0 bytes: 9 evaluation { $eval(0; 700×30; 300×40) } } }`)
 	d.run(kiosks, state.RunHeld, "only 2 of the 8 nodes")

@@ -55,7 +55,7 @@ type Description struct {
 	Duration *time.Duration `yaml:"duration"`
 	// how long a round that has enough nodes waits for others that are expected
 	Wait        time.Duration `yaml:"wait"`
-	MaxAttempts uint32        `yaml:"max_attempts"` // attempts at one round before the job or its run fails
+	MaxAttempts uint32        `yaml:"max_attempts"` // attempts at a round before the job or run fails
 	// random seed; the same seed gives the same model, except for the noise of differential privacy
 	Seed uint64 `yaml:"seed"`
 	// most training rounds that a node may take part in; 0 means no limit
