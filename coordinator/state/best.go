@@ -52,17 +52,21 @@ func (e *Evaluation) point(judge task.Task, round uint64) stopping.Point {
 // curve returns the evaluations of the models that the job has made since it last began to train.
 func (j *Job) curve(judge task.Task) (points []stopping.Point) {
 	made := uint64(0)
-	from := sort.Search(len(j.Rounds), func(i int) bool { return j.Rounds[i].Number > j.Best.Since })
-	for _, r := range j.Rounds[from:] {
-		if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Phase != PhaseClosed {
-			continue
-		}
+	for _, r := range j.trainings() {
 		if made > 0 && (r.Masks == nil || !r.Masks.Blind) { // silence is no lack of gain
 			points = append(points, r.Evaluation[0].point(judge, made))
 		}
 		made = r.Number
 	}
 	return points
+}
+
+// trainings returns the closed training rounds since the job last began to train.
+func (j *Job) trainings() []*Round {
+	from := sort.Search(len(j.Rounds), func(i int) bool { return j.Rounds[i].Number > j.Best.Since })
+	return slices.DeleteFunc(slices.Clone(j.Rounds[from:]), func(r *Round) bool {
+		return r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Phase != PhaseClosed
+	})
 }
 
 // restartCurve gives the job's next rounds their full patience.
@@ -123,10 +127,18 @@ func (t *transition) endEarly(j *Job, spec *choirv1.JobSpec, r *Round) error {
 	return nil
 }
 
-// stalled reports whether the job's models no longer improve.
+// stalled reports whether the job's models no longer improve. A planned run that trains on from the
+// served model counts as having stood at that model before. So without a gain it ends after its
+// patience, and not after twice as many rounds.
 func (j *Job) stalled(spec *choirv1.JobSpec) bool {
 	judge := j.task()
-	return jobspec.Stop(spec).Ends(judge, j.curve(judge), j.Best.Worse)
+	curve := j.curve(judge)
+	if j.Began > 0 && !j.Plan.Anew && !j.Served.IsZero() && len(curve) >= int(spec.Patience) &&
+		len(curve) > 0 {
+		served := j.trainings()[0].Evaluation[0].point(judge, j.Began)
+		curve = append(slices.Repeat([]stopping.Point{served}, int(spec.Patience)), curve...)
+	}
+	return jobspec.Stop(spec).Ends(judge, curve, j.Best.Worse)
 }
 
 // outOfRounds reports whether budget_rounds leaves too few nodes for another round of a job with

@@ -19,7 +19,7 @@ import (
 // groups is what the records say of a masked attempt.
 type groups struct {
 	opened    *audit.RoundOpened
-	began     uint64 // of its run
+	run       audit.RunPlanned // zero without a plan
 	steps     []int32
 	fixed     *audit.GroupsFixed // nil in a plain round
 	sharers   *audit.SharersFixed
@@ -154,7 +154,7 @@ func (k *Collector) updates(
 	if err != nil {
 		return round, nil, err
 	}
-	job = reviewing(job.Since(r.began).At(r.steps), r.opened, k.plain[a])
+	job = reviewing(job.Since(r.run.Began).At(r.steps), r.opened, k.plain[a])
 	round = job.Round(choirv1.RoundKind(r.opened.RoundKind), a.round, len(r.opened.Candidates))
 	round.Apart = r.fixed.InSets && !r.fixed.Whole
 	seed, heaviest := seeds.Derive("choir/round/v1", spec.Seed, a.job, a.round), uint64(1)
@@ -177,8 +177,8 @@ func (k *Collector) updates(
 		}
 		heaviest = max(heaviest, updates[name].Weight())
 	}
-	// A tally that does not count its rows does not tell what its node announced.
-	known := round.Tally == nil || heaviest < fedavg.MaxWeight
+	// A tally that does not count all its node's rows does not tell what the node announced.
+	known := round.Tally == nil || heaviest < fedavg.MaxWeight && r.run.Train == audit.Window{}
 	if unit := int64(1) << bits.Len64(heaviest-1); r.fixed.Unit != unit && known {
 		return round, nil, fmt.Errorf("its unit is %d, and the weights need %d", r.fixed.Unit, unit)
 	}

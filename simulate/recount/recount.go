@@ -102,14 +102,14 @@ func (k *Collector) Recount(records []audit.Record) Tally {
 
 // read notes each record in the round that at returns for its attempt.
 func read(records []audit.Record, at func(attempt) *round) {
-	began := map[string]uint64{} // by job
+	runs := map[string]audit.RunPlanned{} // by job
 	for _, r := range records {
 		switch r := r.(type) {
 		case *audit.RunPlanned:
-			began[r.Job] = r.Began
+			runs[r.Job] = *r
 		case *audit.RoundOpened:
 			x := at(attempt{r.Job, r.Round, r.Attempt})
-			x.opened, x.began = r, began[r.Job]
+			x.opened, x.run = r, runs[r.Job]
 		case *audit.RoundSteps:
 			x := at(attempt{r.Job, r.Round, r.Attempt})
 			for _, step := range r.Steps {

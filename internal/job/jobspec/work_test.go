@@ -28,6 +28,10 @@ func TestWorkDigestCoversTheTask(t *testing.T) {
 			task.Job = &choirv1.JobSpec{Seed: 1}
 		case f.Name() == "candidates":
 			task.Candidates = [][]byte{nil}
+		case f.Name() == "train_window" || f.Name() == "judge_window":
+			m.Set(f, protoreflect.ValueOf((&choirv1.RowWindow{NewestPpm: 1}).ProtoReflect()))
+		case f.Name() == "reviewed":
+			task.Reviewed = []uint32{0}
 		case f.Name() == "steps":
 			task.Steps = []int32{0}
 		default:
@@ -82,6 +86,9 @@ func TestWhichSumsRepeat(t *testing.T) {
 		spec.EveryRounds = 5
 		d := Declare(spec)
 		got := [3]bool{d.Repeats(train, 1), d.Repeats(train, 2), d.Repeats(train, 6)}
+		if run := d.Since(7); run.Repeats(train, 8) != got[0] || run.Repeats(train, 11) != got[1] {
+			t.Errorf("%s: a run does not count its rounds from its beginning", name)
+		}
 		if got != c.rounds || d.FixedGroups != (name == "trees") ||
 			!d.Repeats(choirv1.RoundKind_ROUND_KIND_STATISTICS, 0) ||
 			!d.Repeats(choirv1.RoundKind_ROUND_KIND_EVALUATE, 7) {

@@ -1,0 +1,187 @@
+package coordinator
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/review"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// plannedJob is a recurring job with one node, whose plans a test may choose.
+type plannedJob struct {
+	*testFederation
+	node *testNode
+}
+
+const plannedDay = 4 * time.Minute
+
+func withPlannedJob(t *testing.T, test func(*testing.T, plannedJob)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		f.wait("c1", "protocol 4", func(s *state.State) bool { return s.Speaks() >= protocol.V4 })
+		j := plannedJob{f, f.enrol("a")[0]}
+		j.node.speaks = protocol.V4
+		test(t, j)
+		f.checkBundle()
+	})
+}
+
+func (j plannedJob) submitDaily(spec *choirv1.JobSpec) {
+	spec.EveryMs, spec.EveryRounds = uint64(plannedDay.Milliseconds()), spec.Rounds
+	j.submit(spec)
+}
+
+func (j plannedJob) state() *state.State { return j.member("c1").replica.State() }
+
+// run answers the rounds of a run, and returns their tasks. Its training gains nothing, and its
+// last model wins or loses.
+func (j plannedJob) run(wins bool) (tasks []*choirv1.Task) {
+	j.t.Helper()
+	for evaluated := false; !evaluated; {
+		task := j.node.poll("c1")
+		p := j.node.payload(task, int32(1000+task.Key.Round))
+		evaluated = task.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE
+		for i := range p.Evaluations {
+			served := task.AgainstServed && i == len(p.Evaluations)-1
+			p.Evaluations[i] = graded(!evaluated || wins != served)
+		}
+		j.node.deliver("c1", task, p)
+		tasks = append(tasks, task)
+	}
+	j.wait("c1", "the run's end", func(s *state.State) bool {
+		return s.Jobs[tasks[0].Job.Name].Ended() || s.Jobs[tasks[0].Job.Name].Wakes > 0
+	})
+	return tasks
+}
+
+func (j plannedJob) tomorrow() {
+	j.ahead.Add(int64(plannedDay))
+	j.token(time.Hour) // an entry has the leader look at its clock at once
+}
+
+// try begins a trial anew, as the leader would after a review that calls for one.
+func (j plannedJob) try(train review.Window) error {
+	served, _ := j.state().Newest("toy")
+	c := j.member("c1")
+	cmd := state.Again("job", time.Now().UnixMilli(), c.replica.Term())
+	cmd.GetControlJob().Baseline = &choirv1.Baseline{Version: served.Version, Comparable: true,
+		Start: served.Variants[0].Blob[:]}
+	cmd.GetControlJob().Plan = review.Plan{Train: train, Anew: true, Trial: true}.Message()
+	return c.proposer.ProposeAsLeader(j.ctx(), cmd)
+}
+
+func (j plannedJob) mustTry(train review.Window) {
+	j.t.Helper()
+	if err := j.try(train); err != nil {
+		j.t.Fatal(err)
+	}
+}
+
+func (j plannedJob) params(id []byte) []float32 {
+	m, err := j.member("c1").rounds.LoadModel(j.ctx(), state.Digest(id))
+	if err != nil {
+		j.t.Fatal(err)
+	}
+	return m.Params
+}
+
+// A trial anew trains like the first run. After it has lost, the job goes on from the served model
+// and its statistics. Without a gain that run ends after its patience.
+func TestRunAnewAndQuietDay(t *testing.T) {
+	withPlannedJob(t, func(t *testing.T, j plannedJob) {
+		spec := testJob(t, 30)
+		spec.Patience, spec.MinGainPpm, spec.Protocol = 2, 1000, protocol.V3
+		j.submitDaily(spec)
+		first, window := j.run(true), review.Window{At: 5, Newest: 1000}
+		due := j.jobStatus("job").NextRunMs
+		j.mustTry(window)
+		anew := j.run(false)
+		if len(first) != 7 || len(anew) != 7 || anew[0].Kind != first[0].Kind ||
+			!slices.Equal(j.params(anew[1].Model), j.params(first[1].Model)) {
+			t.Errorf("the first run has %d rounds, the trial %d or another beginning", len(first), len(anew))
+		}
+		for _, task := range anew {
+			if task.Began != 7 || review.WindowOf(task.TrainWindow) != window {
+				t.Errorf("round %d began with %d and has %v", task.Key.Round, task.Began, task.TrainWindow)
+			}
+		}
+		if s := j.jobStatus("job"); due == 0 || s.NextRunMs != due || !s.Plan.GetAnew() {
+			t.Errorf("the next run is at %d, want %d; plan %v", s.NextRunMs, due, s.Plan)
+		}
+		j.tomorrow()
+		quiet, served := j.run(false), j.state().Releases["toy"][0].Variants[0].Blob
+		if len(quiet) != 4 || state.Digest(quiet[0].Model) != served ||
+			!slices.Equal(quiet[0].Statistics, first[1].Statistics) {
+			t.Errorf("the next day has %d rounds, or does not start from the served model", len(quiet))
+		}
+	})
+}
+
+func TestRunAnewKeepsPretrainedWeights(t *testing.T) {
+	withPlannedJob(t, func(t *testing.T, j plannedJob) {
+		once := testJob(t, 1)
+		once.Name = "once"
+		j.submit(once)
+		j.run(true)
+		j.submitDaily(testJob(t, 1)) // starts from the release
+		j.run(true)
+		served, _ := j.state().Newest("toy")
+		j.mustTry(review.Window{})
+		anew := j.run(true)
+		if anew[0].Kind != choirv1.RoundKind_ROUND_KIND_STATISTICS ||
+			!slices.Equal(j.params(anew[1].Model), j.params(served.Variants[0].Blob[:])) {
+			t.Error("the run has no new statistics, or other weights than the served ones")
+		}
+	})
+}
+
+// A trial must beat the job's own canary, and replaces it on the same nodes.
+func TestTrialAfterACanary(t *testing.T) {
+	withPlannedJob(t, func(t *testing.T, j plannedJob) {
+		spec := testJob(t, 1)
+		spec.CanaryPercent = 10
+		j.submitDaily(spec)
+		j.run(true)
+		j.tomorrow()
+		j.run(true)
+		j.mustTry(review.Window{})
+		rivals := j.run(true)[2].Candidates
+		all := j.state().Releases["toy"]
+		if len(all) != 3 || state.Digest(rivals[len(rivals)-1]) != all[1].Variants[0].Blob ||
+			all[2].Canary != all[1].Canary || all[2].Canary.After != 1 {
+			t.Errorf("releases %+v", all)
+		}
+	})
+}
+
+// An older node keeps a job at the zero plan. It gets no task of a run that has another.
+func TestPlansWaitForOlderNodes(t *testing.T) {
+	withPlannedJob(t, func(t *testing.T, j plannedJob) {
+		j.node.speaks = protocol.V3
+		j.submitDaily(testJob(t, 1))
+		j.run(true)
+		j.tomorrow()
+		if task := j.run(true)[0]; task.Began != 0 {
+			t.Errorf("the older node's task began with %d", task.Began)
+		}
+		if notes := strings.Join(j.jobStatus("job").Notes, "\n"); !strings.Contains(notes, "upgrade a") {
+			t.Errorf("notes: %s", notes)
+		}
+		j.mustTry(review.Window{})
+		reply, err := j.node.at("c1").Poll(j.ctx(),
+			&choirv1.PollRequest{Roster: 1, Done: j.node.done, WaitMs: 2000, Protocol: protocol.V3})
+		if left := j.jobStatus("job").LeftOut; err != nil || reply.Task != nil || len(left) != 1 ||
+			!strings.Contains(left[0].Reason, "upgrade it") {
+			t.Errorf("task %v, error %v, left out %v", reply.GetTask(), err, left)
+		}
+		j.node.speaks = protocol.V4
+		j.run(true)
+	})
+}
