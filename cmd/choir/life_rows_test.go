@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"choir.example/node/store"
 )
 
 // rawRow is a row as a shop's export has it, with an id, a customer and a time. A table has x, z, way
