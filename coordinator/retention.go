@@ -125,12 +125,13 @@ func (u *upkeep) sweepBlobs(now time.Time) (hoarder string, err error) {
 			}
 		}
 	}
+	ahead := time.Until(u.now()) // of the clock that dates files, in a simulation
 	err = u.blobs.Each(func(id state.Digest, written time.Time) error {
 		switch {
 		case needed[id]:
 			u.past.forget(id)
 		case u.past.isHeld(id):
-		case u.past.is(id, now), now.Sub(written) > strayAfter:
+		case u.past.is(id, now), now.Sub(written)-ahead > strayAfter:
 			return u.blobs.Remove(id)
 		}
 		return nil
