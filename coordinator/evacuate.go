@@ -107,13 +107,10 @@ func liveBlobs(s *state.State) (out []state.Digest) {
 	}
 	for _, j := range s.Jobs {
 		add(j.Model, j.Statistics, j.Strategy, j.Best.Model, j.Shadow.Blob)
-		add(schemaBlob(j)) // a job that has ended may be continued
-		spec := j.MustSpec()
-		if !j.Ended() {
-			for _, id := range [][]byte{spec.Validation, spec.Public} {
-				if len(id) == len(state.Digest{}) {
-					add(state.Digest(id))
-				}
+		for _, spec := range j.Specs() {
+			add(schemaBlob(spec)) // a job that has ended may be continued
+			if !j.Ended() {
+				add(publicSets(spec)...)
 			}
 		}
 		if r := j.Active(); r != nil {

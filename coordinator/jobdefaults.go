@@ -56,9 +56,10 @@ func (c *Coordinator) olderNodes(
 }
 
 // algorithmOf returns settings with the architecture and inputs of a release: those of its job, or,
-// if that is deleted, those of its model.
+// if that is deleted or may have changed since, those of its model.
 func (c *Coordinator) algorithmOf(ctx context.Context, rel *choirv1.Release) ([]byte, error) {
-	if j := c.replica.State().Jobs[rel.Job]; j != nil {
+	j := c.replica.State().Jobs[rel.Job]
+	if j != nil && (j.Updated == nil || rel.Version > j.Updated.Over && rel.From == 0) {
 		s, err := jobspec.Settings(j.MustSpec())
 		if err != nil {
 			return nil, err

@@ -31,6 +31,7 @@ func (c operatorsService) GetJob(
 	addRounds(out, j, window(req, j))
 	if req.Before == 0 { // later pages need none
 		c.addFit(ctx, s, j, out)
+		c.addUpdate(ctx, s, j, out)
 		for _, r := range s.TermRecords(j.Name) {
 			out.TermRecords = append(out.TermRecords, audit.Encode(r))
 		}
@@ -136,6 +137,7 @@ func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 		out.Variants, out.ReleasedRound = variantStatuses(made), made.Round
 	}
 	spec, terms := j.MustSpec(), j.Stated()
+	out.UpdatePending = j.Update != nil
 	out.ReleasesBest = jobspec.ReleasesBest(spec)
 	out.Purpose, out.Terms = terms.Purpose, terms.String()
 	if note := j.Declared().Protection.Start; note != "" && len(spec.StartModel) > 0 {

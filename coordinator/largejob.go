@@ -48,7 +48,7 @@ func (c *Coordinator) fitIntoLog(ctx context.Context, cmd *choirv1.SubmitJob) er
 }
 
 // schemaBlob returns the blob with a job's schema, zero if the log has the schema.
-func schemaBlob(j *state.Job) (id state.Digest) {
-	copy(id[:], j.MustSpec().SchemaBlob)
+func schemaBlob(spec *choirv1.JobSpec) (id state.Digest) {
+	copy(id[:], spec.SchemaBlob)
 	return id
 }

@@ -40,7 +40,7 @@ func public(s *state.State, id state.Digest) bool {
 		}
 	}
 	for _, j := range s.Jobs { // last, because it decodes specifications
-		if schemaBlob(j) == id {
+		if schemaBlob(j.MustSpec()) == id {
 			return true
 		}
 	}

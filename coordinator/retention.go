@@ -11,6 +11,7 @@ import (
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/state"
 	"choir.example/internal/pause"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 const (
@@ -196,15 +197,22 @@ func neededBlobs(s *state.State) (needed map[state.Digest]bool, hoarder string) 
 // the variants that it has measured. They are not live, because older versions have deleted them.
 // Nor are differences: a node that cannot get them fetches the shadow whole.
 func idleBlobs(j *state.Job) (ids []state.Digest) {
-	spec := j.MustSpec()
 	ids = j.Shadow.Blobs()
+	for _, spec := range j.Specs() {
+		ids = append(ids, publicSets(spec)...)
+	}
+	if r := j.Current(); r != nil && r.Phase == state.PhaseClosed && j.State != state.JobFinished {
+		ids = append(ids, r.Candidates...)
+	}
+	return ids
+}
+
+// publicSets returns the blobs of a job's public rows.
+func publicSets(spec *choirv1.JobSpec) (ids []state.Digest) {
 	for _, id := range [][]byte{spec.Validation, spec.Public} {
 		if len(id) == len(state.Digest{}) {
 			ids = append(ids, state.Digest(id))
 		}
-	}
-	if r := j.Current(); r != nil && r.Phase == state.PhaseClosed && j.State != state.JobFinished {
-		ids = append(ids, r.Candidates...)
 	}
 	return ids
 }

@@ -28,10 +28,13 @@ func (c *Coordinator) checkMemory(spec *choirv1.JobSpec, file uint64) (int64, er
 	return bytes, nil
 }
 
-// SubmitJob commits a job, which then starts by itself.
+// SubmitJob commits a job, which then starts by itself, or an update of one.
 func (c operatorsService) SubmitJob(
 	ctx context.Context, req *choirv1.SubmitJobRequest,
 ) (*choirv1.SubmitJobReply, error) {
+	if req.Update != nil {
+		return c.update(ctx, req)
+	}
 	return c.submit(ctx, req, func() error { return c.rounds.StartFromRelease(ctx, req.Spec) })
 }
 
@@ -39,27 +42,9 @@ func (c operatorsService) SubmitJob(
 func (c *Coordinator) submit(
 	ctx context.Context, req *choirv1.SubmitJobRequest, start func() error,
 ) (*choirv1.SubmitJobReply, error) {
-	needs, err := c.checkMemory(req.Spec, 0)
+	needs, err := c.checkJob(ctx, "submit job", req, start)
 	if err != nil {
 		return nil, err
-	}
-	sets, err := rounds.TakePublicSets(req)
-	if err == nil {
-		err = start()
-	}
-	if err == nil {
-		err = state.CheckSpec(req.Spec)
-	}
-	if err == nil {
-		err = c.rounds.CheckPublicSets(req.Spec, sets)
-	}
-	if err != nil {
-		return nil, status.Errorf(codes.InvalidArgument, "submit job: %v", err)
-	}
-	for _, s := range sets {
-		if _, err := c.rounds.StoreBlob(ctx, s.CSV); err != nil {
-			return nil, rpcError("submit job", err)
-		}
 	}
 	if req.FitDuration && c.replica.State().Speaks() >= protocol.V3 {
 		req.Spec.LongestMs = uint64(rounds.LongestAttempt.Milliseconds())
@@ -68,19 +53,8 @@ func (c *Coordinator) submit(
 	if cmd.Baseline, err = c.rounds.FirstBaseline(ctx, req.Spec); err != nil {
 		return nil, rpcError("submit job", err)
 	}
-	if len(req.Spec.StartModel) > 0 || c.replica.State().Speaks() >= protocol.V2 {
-		cmd.By = caller(ctx).Name
-		if cmd.Prices, err = state.Prices(req.Spec); err != nil {
-			return nil, status.Errorf(codes.InvalidArgument, "submit job: %v", err)
-		}
-	}
-	if c.replica.State().Speaks() >= protocol.V3 {
-		if cmd.Reads, err = state.Reads(req.Spec); err != nil {
-			return nil, status.Errorf(codes.InvalidArgument, "submit job: %v", err)
-		}
-	}
 	cmd.Renews = c.replica.State().Speaks() >= protocol.V4 && renewsByDefault(req.Spec)
-	if err := c.fitIntoLog(ctx, cmd); err != nil {
+	if err := c.complete(ctx, "submit job", cmd); err != nil {
 		return nil, err
 	}
 	if err := c.requireOfficer(ctx); err != nil {
@@ -100,6 +74,52 @@ func (c *Coordinator) submit(
 			"memory", memory.Size(needs))
 	}
 	return &choirv1.SubmitJobReply{Name: req.Spec.Name}, nil
+}
+
+// checkJob refuses a job that cannot run, stores its public sets, and returns the memory it needs.
+func (c *Coordinator) checkJob(
+	ctx context.Context, doing string, req *choirv1.SubmitJobRequest, start func() error,
+) (needs int64, err error) {
+	if needs, err = c.checkMemory(req.Spec, 0); err != nil {
+		return 0, err
+	}
+	sets, err := rounds.TakePublicSets(req)
+	if err == nil {
+		err = start()
+	}
+	if err == nil {
+		err = state.CheckSpec(req.Spec)
+	}
+	if err == nil {
+		err = c.rounds.CheckPublicSets(req.Spec, sets)
+	}
+	if err != nil {
+		return 0, status.Errorf(codes.InvalidArgument, "%s: %v", doing, err)
+	}
+	for _, s := range sets {
+		if _, err := c.rounds.StoreBlob(ctx, s.CSV); err != nil {
+			return 0, rpcError(doing, err)
+		}
+	}
+	return needs, nil
+}
+
+// complete adds to a command what Apply needs for the job's terms, and fits it into the log.
+func (c *Coordinator) complete(
+	ctx context.Context, doing string, cmd *choirv1.SubmitJob,
+) (err error) {
+	speaks := c.replica.State().Speaks()
+	if len(cmd.Spec.StartModel) > 0 || speaks >= protocol.V2 {
+		cmd.By = caller(ctx).Name
+		cmd.Prices, err = state.Prices(cmd.Spec)
+	}
+	if err == nil && speaks >= protocol.V3 {
+		cmd.Reads, err = state.Reads(cmd.Spec)
+	}
+	if err != nil {
+		return status.Errorf(codes.InvalidArgument, "%s: %v", doing, err)
+	}
+	return c.fitIntoLog(ctx, cmd)
 }
 
 // renewsByDefault reports whether the terms of a new job say that it renews its statistics. Only

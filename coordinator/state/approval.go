@@ -63,7 +63,8 @@ func (j *Job) MayRenew() bool { return j.Renews || !j.Declared().Guarded() }
 
 // termKinds are the records that make up terms and approvals.
 var termKinds = []audit.Kind{audit.KindJobSubmitted, audit.KindJobTerms, audit.KindStartModel,
-	audit.KindDecision, audit.KindJobControlled, audit.KindRestored}
+	audit.KindDecision, audit.KindJobControlled, audit.KindRestored, audit.KindJobUpdated,
+	audit.KindUpdateSettled}
 
 // TermRecords returns the records about a job's terms and their approval, oldest first, also for a
 // deleted job. It looks through the whole log.
@@ -87,6 +88,10 @@ func concerns(record audit.Record, job string) bool {
 	case *audit.JobSubmitted:
 		return r.Job == job
 	case *audit.JobTerms:
+		return r.Job == job
+	case *audit.JobUpdated:
+		return r.Terms.Job == job
+	case *audit.UpdateSettled:
 		return r.Job == job
 	case *audit.StartModel:
 		return r.Job == job
@@ -112,6 +117,10 @@ func (s *State) replayTerms(job string) (added uint64, j *Job) {
 			if r.Action == ActionRegroup {
 				j.dropApproval()
 			}
+		case *audit.UpdateSettled:
+			if r.EndsApproval {
+				j.dropApproval()
+			}
 		case *audit.Restored:
 			j.dropApproval()
 		}
@@ -122,6 +131,7 @@ func (s *State) replayTerms(job string) (added uint64, j *Job) {
 // obey notes an officer's approval or halt.
 func (j *Job) obey(d *audit.Decision) {
 	j.Approved, j.Halted, j.Limits = d.Officer, "", d.Limits
+	j.judgeUpdate(d)
 	if d.Action == audit.DecideHalt {
 		j.dropApproval()
 		j.Halted = strings.TrimSuffix("halted by officer "+d.Officer+": "+d.Reason, ": ")

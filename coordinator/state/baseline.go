@@ -41,18 +41,21 @@ func (s *State) whyHeld(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) (str
 	if r.Version != b.GetVersion() {
 		return "", fmt.Errorf("train job %s again from release %d: %w", j.Name, b.GetVersion(), ErrStale)
 	}
-	const cure = "; roll back to a release that fits this job, or submit a new job"
+	cure := "; roll back to a release that fits this job, or submit a new job"
+	if s.Speaks() >= protocol.V4 {
+		cure = "; roll back to a release that fits this job, or change the job with choir job update"
+	}
 	_, released := s.newest(spec.Model, func(r Release) bool { return r.Job == j.Name })
 	switch {
 	case !ok || r.Version == j.Replaces:
 		return "", nil
-	case r.Recalled > 0 || s.recallOfCopy(r.Blobs()...) != nil:
+	case s.IsRecalled(r):
 		return held(r, "was recalled"+cure), nil
 	case r.Deleted:
 		return held(r, "has no files to compare with"+cure), nil
 	case !b.Comparable:
 		return held(r, "has another schema, so the job cannot compare with it"+cure), nil
-	case len(b.Start) == 0 && released: // the job's own model was taken back or replaced
+	case len(b.Start) == 0 && released && !j.mayOutgrow(r): // its model was taken back or replaced
 		return held(r, "has another architecture, so the job cannot start from it"+cure), nil
 	}
 	return s.whyUndecided(j, r), nil
@@ -85,7 +88,7 @@ func (t *transition) follow(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) 
 			return err
 		}
 	}
-	if r.Job == j.Name { // trainAgain has taken its model as it is
+	if r.Job == j.Name && !j.carriesOver(r, b) { // trainAgain has taken its model as it is
 		return nil
 	}
 	if j.From, err = optional("start", b.Start); err != nil {

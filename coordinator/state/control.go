@@ -34,6 +34,9 @@ func (t *transition) controlJob(c *choirv1.ControlJob) error {
 	if c.Action == ActionRegroup && t.Speaks() >= protocol.V4 {
 		return t.regroup(j)
 	}
+	if c.Action == actionUpdate && t.Speaks() >= protocol.V4 {
+		return t.beginUpdate(j, c)
+	}
 	if c.Action == actionAgain {
 		return t.trainAgain(j, c)
 	}
@@ -142,6 +145,9 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 	j.State, j.Reason = JobRunning, ""
 	t.hurry(j)
 	j.outgrow(rounds)
+	if rounds == 0 {
+		j.interruptForUpdate()
+	}
 	if t.Speaks() >= protocol.V2 {
 		j.resetAttempts(spec)
 	}

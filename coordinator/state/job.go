@@ -101,6 +101,9 @@ type Job struct {
 	// the round before it. It is 0 under the zero plan.
 	Began uint64 `json:",omitempty"`
 
+	Update  *Update  `json:",omitempty"` // the pending one
+	Updated *Updated `json:",omitempty"` // nil until one has taken effect
+
 	parsed *parsedSpec // of Spec; see read
 }
 

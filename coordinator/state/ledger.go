@@ -25,10 +25,7 @@ func Prices(spec *choirv1.JobSpec) (*choirv1.Prices, error) {
 
 // recordTerms records the terms of a new job, which opens its account if it is private.
 func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
-	terms := j.Stated()
-	terms.By, terms.Budget = c.By, c.Prices.GetBudget()
-	terms.Scope = scopeOf(c, j.Declared())
-	terms.EntryPrice, terms.RoundPrice = c.Prices.GetEntry(), c.Prices.GetRound()
+	terms := j.termsBy(c)
 	if err := terms.Check(); err != nil {
 		return fmt.Errorf("job %s: %w", j.Name, err)
 	}
@@ -40,6 +37,15 @@ func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
 		t.record(terms)
 	}
 	return nil
+}
+
+// termsBy returns the terms of a job that has a command's specification.
+func (j *Job) termsBy(c *choirv1.SubmitJob) *audit.JobTerms {
+	terms := j.Stated()
+	terms.By, terms.Budget = c.By, c.Prices.GetBudget()
+	terms.Scope = scopeOf(c, j.Declared())
+	terms.EntryPrice, terms.RoundPrice = c.Prices.GetEntry(), c.Prices.GetRound()
+	return terms
 }
 
 // Stated returns the part of a job's terms that its specification states.
@@ -78,6 +84,11 @@ func (s *State) Epsilons(j *Job) (epsilon, honestPeers float64) {
 	return a.Epsilon(a.Entry, a.Round, p.Delta), honestPeers
 }
 
+// Refuses says which cap a node would pass with a round of the job's present run, empty if none.
+func (j *Job) Refuses(l audit.Ledger, node string, round uint64) string {
+	return l.RefusesKind(j.Name, node, round, round == j.Began)
+}
+
 // BudgetSpent says why the ledger lets a job open no further round, empty if it does.
 func (s *State) BudgetSpent(j *Job) string {
 	if s.Ledger.Accounts[j.Name] == nil {
@@ -90,7 +101,7 @@ func (s *State) BudgetSpent(j *Job) string {
 	}
 	eligible, refused, limit := s.Eligible(spec), 0, ""
 	for _, node := range eligible {
-		if why := s.Ledger.Refuses(j.Name, node, key.Round); why != "" {
+		if why := j.Refuses(s.Ledger, node, key.Round); why != "" {
 			refused, limit = refused+1, why
 		}
 	}

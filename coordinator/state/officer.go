@@ -74,7 +74,8 @@ func (t *transition) decide(c *choirv1.Decide) error {
 		}
 	}
 	officer, known := t.Officers[Digest(sha256.Sum256(d.Key)).String()]
-	if err := d.Check(t.Cluster, t.NextDecision(), j.Terms, known && !officer.Replaced); err != nil {
+	err = d.Check(t.Cluster, t.NextDecision(), j.termsNamed(d), known && !officer.Replaced)
+	if err != nil {
 		return fmt.Errorf("decision refused: %w", err)
 	}
 	if d.Limits != (audit.Limits{}) {

@@ -224,7 +224,7 @@ func (t *transition) cohort(
 		}
 		eligible++
 		some, unreserved := n.Budget(spec, kind)
-		if !some || ledger.Refuses(spec.Name, name, c.Key.Round) != "" {
+		if !some || j.Refuses(ledger, name, c.Key.Round) != "" {
 			continue
 		}
 		left++

@@ -55,9 +55,15 @@ func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 	}
 	spec := j.MustSpec()
 	j.Runs.MayTry = false
-	if why, err := t.whyHeld(j, spec, c.Baseline); err != nil {
+	t.replaceIncomparable(j, spec, c.Baseline)
+	why, err := t.whyHeld(j, spec, c.Baseline)
+	if err != nil {
 		return err
-	} else if why != "" {
+	}
+	if why == "" && !j.Ending.Resumes {
+		why = j.planUpdated(spec, c.Baseline, &plan)
+	}
+	if why != "" {
 		if j.Reason = why; !plan.Trial {
 			j.Wakes = c.TimeMs + int64(spec.EveryMs)
 		}
@@ -83,7 +89,7 @@ func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 	if err := j.storeRounds(spec); err != nil {
 		return err
 	}
-	action := t.chooseStart(j, spec)
+	action := t.chooseStart(j, spec, c.Baseline)
 	j.Wakes, j.Reason, j.Early, j.Best = 0, "", 0, Best{}
 	j.restartCurve(spec)
 	t.record(&audit.JobControlled{Job: j.Name, Action: action, Rounds: spec.EveryRounds,
@@ -98,7 +104,10 @@ func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 // chooseStart gives a run its first model, and returns the action that the audit log records. That
 // model is usually the newest release's. The strategy's state belongs to the last round's model. If
 // the release has another model, the strategy starts without state.
-func (t *transition) chooseStart(j *Job, spec *choirv1.JobSpec) string {
+func (t *transition) chooseStart(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) string {
+	if j.startsAlone(b) {
+		return j.startAlone()
+	}
 	j.Served = t.servedModel(j, spec)
 	if !j.Served.IsZero() && j.Served != j.Model {
 		if t.goesOnward(j, spec) {
@@ -117,7 +126,7 @@ func (t *transition) chooseStart(j *Job, spec *choirv1.JobSpec) string {
 // spoilt model does not last. A rollback is a newer release, so it makes the job start over, too.
 func (s *State) goesOnward(j *Job, spec *choirv1.JobSpec) bool {
 	r, ok := s.Baseline(spec)
-	if !ok || r.Version != j.Release || j.Declared().Privacy.Window == 0 ||
+	if !ok || r.Version != j.Release || j.Declared().Privacy.Window == 0 || j.Statistics.IsZero() ||
 		j.Ending.Outcome == RunFailed {
 		return false
 	}

@@ -112,6 +112,11 @@ func (s *State) checkJob(name string, j *Job) error {
 		return err
 	}
 	j.parsed = parseSpec(spec)
+	if j.Update != nil {
+		if _, err := (&Job{Name: name, Spec: j.Update.Spec}).JobSpec(); err != nil {
+			return fmt.Errorf("its update: %w", err)
+		}
+	}
 	if j.Stopping && j.Active() == nil {
 		return errors.New("it is to stop when its open round ends, and has none")
 	}

@@ -27,7 +27,7 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	if err := d.CheckJudged(c.Spec, len(c.Spec.Validation) > 0); err != nil {
 		return fmt.Errorf("job %s: %w", c.Spec.Name, err)
 	}
-	if _, ok := t.Jobs[c.Spec.Name]; ok {
+	if _, ok := t.Jobs[c.Spec.Name]; ok && !c.Update {
 		return fmt.Errorf("job %s %w", c.Spec.Name, ErrExists)
 	}
 	if t.Deleted[c.Spec.Name] {
@@ -36,6 +36,9 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	if p := c.Spec.Protocol; p > t.Speaks() {
 		return fmt.Errorf("job %s: %w: it needs protocol %d, and the coordinators have agreed on %d",
 			c.Spec.Name, ErrProtocol, p, t.Speaks())
+	}
+	if c.Update {
+		return t.updateJob(c, parsed)
 	}
 	spec, err := proto.MarshalOptions{Deterministic: true}.Marshal(c.Spec)
 	if err != nil {

@@ -83,6 +83,8 @@ func awaiting(r *http.Request, s *state.State, now time.Time) ([]awaitingRow, pa
 		if j := s.Jobs[name]; !j.Ended() {
 			if why := s.WhyUnapproved(j, now); why != "" {
 				all = append(all, awaitingRow{Job: name, Why: why})
+			} else if s.UpdateAwaitsApproval(j) {
+				all = append(all, awaitingRow{Job: name, Why: "has an update beyond its approved terms"})
 			}
 		}
 	}

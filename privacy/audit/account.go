@@ -21,6 +21,7 @@ type Account struct {
 	// Window is the number of days that a round reads, up to its own; 0 if it reads all rows.
 	Window int              `json:",omitempty"`
 	Days   map[string]*Days `json:",omitempty"` // with a window: for each node in Paid
+	Renews bool             `json:",omitempty"` // an update may have gathered statistics again
 }
 
 // Paid counts a node's charges in one job.
@@ -125,17 +126,27 @@ func (a *Account) window(day dp.Day) dp.Window {
 	return dp.Window{From: max(day+1-dp.Day(a.Window), 0), To: day + 1}
 }
 
-// attempt returns the bill for an attempt at a round. Round 0 gathers statistics. A node sends the
-// same bytes in each attempt, unless the noise is shared or the window has moved.
-func (a *Account) attempt(s standing, round uint64, day dp.Day) bill {
+// A pricedRound is what the price of a round depends on.
+type pricedRound struct {
+	number     uint64
+	statistics bool // round 0 gathers them, and after an update a later one may
+}
+
+func (r *RoundOpened) priced() pricedRound {
+	return pricedRound{r.Round, r.Round == 0 || r.RoundKind == roundStatistics}
+}
+
+// attempt returns the bill for an attempt at a round. A node sends the same bytes in each attempt,
+// unless the noise is shared or the window has moved.
+func (a *Account) attempt(s standing, round pricedRound, day dp.Day) bill {
 	b := bill{window: a.window(day), entry: !s.entered}
-	again := s.entered && round == s.Last
+	again := s.entered && round.number == s.Last
 	if a.Window > 0 {
 		again = again && s.days.Last == day
-		b.entry = round == 0 && !again
+		b.entry = round.statistics && !again
 	}
 	switch {
-	case round > 0 && (!again || a.Shared):
+	case !round.statistics && (!again || a.Shared):
 		b.rounds = 1
 	case b.entry && s.days != nil && s.days.Entry.Most(b.window) > 0:
 		b.rounds = a.entryInRounds()
@@ -215,7 +226,8 @@ func (a *Account) lost(s standing, r *WrittenOff, days dp.Window) (bills []bill)
 	if a.Window == 0 {
 		return []bill{{entry: !s.entered, rounds: rest}}
 	}
-	entry, daily := r.After == 0 && s.Last == 0, int64(1) // each new day may have cost an attempt
+	// each new day may have cost an attempt
+	entry, daily := a.Renews || r.After == 0 && s.Last == 0, int64(1)
 	if entry {
 		daily = a.entryInRounds()
 	}

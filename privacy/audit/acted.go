@@ -38,8 +38,10 @@ func IsAct(before, record Record) bool {
 	switch r := record.(type) {
 	case *TokenCreated, *TokenRevoked, *NodeRevoked, *PersonRevoked, *OfficerAdmitted,
 		*CoordinatorApproved, *CoordinatorRemoved, *CoordinatorRenewed, *RootRotated,
-		*JobSubmitted, *ReleaseDeleted, *Decision, *Order:
+		*JobSubmitted, *JobUpdated, *ReleaseDeleted, *Decision, *Order:
 		return true
+	case *UpdateSettled:
+		return r.Withdrawn
 	case *RolledOut:
 		return r.By != ""
 	case *JobControlled:
@@ -71,6 +73,8 @@ func (r *Acted) Check(act Record) error {
 		}
 	case *Order:
 		named = x.By
+	case *JobUpdated:
+		named = x.Terms.By
 	case *RolledOut:
 		named = x.By
 	}

@@ -193,7 +193,7 @@ func (h *history) decide(r *Decision) error {
 	var terms [32]byte
 	added := uint64(0)
 	if j != nil {
-		terms, added = j.terms.Digest(), j.added
+		terms, added = j.termsNamed(r), j.added
 	}
 	err := r.Check(h.genesis.Cluster, NextDecision(h.decided, h.restored), terms,
 		h.officers[seal.KeyFingerprint(r.Key)])
@@ -215,6 +215,7 @@ func (h *history) decide(r *Decision) error {
 	} else {
 		j.approved, j.halted = r.Action == DecideApprove, r.Action == DecideHalt
 		j.limits = r.Limits
+		j.judgeUpdate(r)
 	}
 	return nil
 }

@@ -113,6 +113,9 @@ var kinds = [...]recordKind{
 	KindOrder:           kindOf("order given", (*history).order),
 	KindOrdersConfirmed: kindOf("orders confirmed", (*history).confirmOrders),
 
+	KindJobUpdated:    kindOf("job updated", (*history).update),
+	KindUpdateSettled: kindOf("update settled", (*history).settleUpdate),
+
 	KindWithdrawn: kindOf("node withdrawn", (*history).withdraw),
 }
 

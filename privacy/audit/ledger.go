@@ -139,11 +139,16 @@ func (l Ledger) Spent(node string) dp.Price { return l.total(node).Most() }
 // Refuses says which cap a node would pass with a round of a job, empty if none. Round 0 gathers
 // statistics.
 func (l Ledger) Refuses(job, node string, round uint64) string {
+	return l.RefusesKind(job, node, round, round == 0)
+}
+
+// RefusesKind is Refuses for a round of any number that gathers statistics, or does not.
+func (l Ledger) RefusesKind(job, node string, round uint64, statistics bool) string {
 	a := l.Accounts[job]
 	if a == nil {
 		return ""
 	}
-	return l.refuses(a, l.payer(a, node), round, l.filter())
+	return l.refuses(a, l.payer(a, node), pricedRound{round, statistics}, l.filter())
 }
 
 // filter returns that of the cap, if there is one.
@@ -162,7 +167,7 @@ func (l *Ledger) refusesAny(r *RoundOpened) (node, limit string) {
 	}
 	for _, node := range r.Cohort {
 		if p := l.payer(a, node); !allowed[p] {
-			if limit := l.refuses(a, p, r.Round, filter); limit != "" {
+			if limit := l.refuses(a, p, r.priced(), filter); limit != "" {
 				return node, limit
 			}
 			if !p.total.sole {
@@ -189,12 +194,12 @@ func (l *Ledger) begins(p payer) bool {
 	return l.Filter && only && p.total.First == dp.Price{}
 }
 
-func (l *Ledger) refuses(a *Account, p payer, round uint64, filter dp.Filter) string {
+func (l *Ledger) refuses(a *Account, p payer, round pricedRound, filter dp.Filter) string {
 	b := a.attempt(p.standing, round, l.day)
 	switch {
 	case a.Window > 0 && (l.day < 1 || l.day == math.MaxInt32):
 		return "any budget, because the log gives its window no date"
-	case a.refuses(p.standing, b, round):
+	case a.refuses(p.standing, b, round.number):
 		return "the job's epsilon"
 	case len(l.Cap) == 0 || !b.entry && b.rounds == 0:
 		return ""
@@ -225,6 +230,10 @@ func (l Ledger) After(r Record) Ledger {
 		job = r.Job
 	case *WrittenOff:
 		job = r.Job
+	case *JobUpdated:
+		job = r.Terms.Job
+	case *UpdateSettled:
+		job = r.Job
 	}
 	if old := l.Accounts[job]; old != nil {
 		a := *old
@@ -251,6 +260,10 @@ func (l *Ledger) read(r Record, inPlace bool) {
 		l.charge(r, inPlace)
 	case *WrittenOff:
 		l.writeOff(r, inPlace)
+	case *JobUpdated:
+		l.update(r)
+	case *UpdateSettled:
+		l.settle(r, inPlace)
 	case *Succeeded:
 		l.inherit(r.Succession)
 	case *Decision:
@@ -271,7 +284,7 @@ func (l *Ledger) read(r Record, inPlace bool) {
 // sent, whether it counts or not.
 func (l *Ledger) charge(r *RoundOpened, inPlace bool) {
 	l.edit(r.Job, r.Cohort, inPlace, func(a *Account, s standing, paid *dp.Account) standing {
-		s = a.pay(s, paid, a.attempt(s, r.Round, l.day))
+		s = a.pay(s, paid, a.attempt(s, r.priced(), l.day))
 		if r.Round > 0 {
 			s.Last = r.Round
 		}

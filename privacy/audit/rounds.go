@@ -51,11 +51,12 @@ type jobHistory struct {
 
 	spared map[string]*Enrolled // nodes that a write-off has left out, as they were enrolled then
 
-	terms            *JobTerms // nil in older logs
-	approved, halted bool      // by an officer
-	limits           Limits    // of that approval
-	// training rounds: added by operators, added by recurrence, and closed
-	added, recurred, trainings uint64
+	terms            *JobTerms      // nil in older logs
+	update           *pendingUpdate // nil if there is none
+	approved, halted bool           // by an officer
+	limits           Limits         // of that approval
+	// training rounds: submitted, added by operators, added by recurrence, and closed
+	submitted, added, recurred, trainings uint64
 
 	used  bool                // whether nodes may have unmasked round next
 	fixed map[string][]string // by node: its fixed set
@@ -240,7 +241,7 @@ func (h *history) cohort(j *jobHistory, r *RoundOpened) error {
 		return fmt.Errorf("its goal is %d of a cohort of %d, the minimum is %d",
 			r.Goal, len(r.Cohort), r.MinimumCohort)
 	}
-	if j.last != nil && r.MinimumCohort != j.last.MinimumCohort {
+	if j.terms == nil && j.last != nil && r.MinimumCohort != j.last.MinimumCohort {
 		return fmt.Errorf("its minimum cohort is %d, that of the round before %d",
 			r.MinimumCohort, j.last.MinimumCohort)
 	}

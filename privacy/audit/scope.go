@@ -122,7 +122,7 @@ func (j *jobHistory) checkScope(r *RoundOpened) error {
 	if j.terms == nil || j.terms.Scope.IsZero() {
 		return nil
 	}
-	most := j.terms.Rounds + j.added + j.recurred
+	most := j.submitted + j.added + j.recurred
 	switch goal := j.terms.Scope.Goal; {
 	case goal > 0 && r.Goal > goal:
 		return errors.New("its goal is above that of the job's terms")

@@ -238,7 +238,7 @@ func (h *history) setTerms(r *JobTerms) error {
 	if err := r.checkPrices(); err != nil {
 		return fmt.Errorf("terms of job %s: %w", r.Job, err)
 	}
-	j.terms = r
+	j.terms, j.submitted = r, r.Rounds
 	return nil
 }
 

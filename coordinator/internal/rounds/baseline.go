@@ -20,7 +20,7 @@ func (rs *Rounds) FirstBaseline(
 	if err != nil {
 		return nil, err
 	}
-	b, err := rs.baseline(ctx, p)
+	b, err := rs.baseline(ctx, p, false)
 	if err == nil && len(b.GetStatistics()) > 0 && len(spec.StartModel) == 0 {
 		spec.Start = &choirv1.ReleaseRef{Model: spec.Model, Version: b.Version}
 		spec.StartModel, spec.StartStatistics = b.Start, b.Statistics
@@ -29,8 +29,11 @@ func (rs *Rounds) FirstBaseline(
 }
 
 // baseline says how the served release fits a recurring job, nil if there is none. If the job can
-// start from it, it stores the release's parameters and statistics as a model of the job.
-func (rs *Rounds) baseline(ctx context.Context, p *ParsedJob) (*choirv1.Baseline, error) {
+// start from it, it stores the release's parameters and statistics as a model of the job. Only an
+// updated job is compared with a release of an older schema.
+func (rs *Rounds) baseline(
+	ctx context.Context, p *ParsedJob, updated bool,
+) (*choirv1.Baseline, error) {
 	r, ok := rs.Replica.State().Baseline(p.spec)
 	if !ok {
 		return nil, nil
@@ -48,7 +51,7 @@ func (rs *Rounds) baseline(ctx context.Context, p *ParsedJob) (*choirv1.Baseline
 	// a trainer runs only its own architecture
 	native := capability.Check(capability.Part{Needs: capability.Native},
 		family.Part(p.Network.Family()), family.Part(m.Network.Family())) == nil
-	b.Comparable = sameSchema && (sameNetwork || native)
+	b.Comparable = (sameSchema || updated && p.hasOutgrown(m)) && (sameNetwork || native)
 	if p.Network.Repeats() != m.Network.Repeats() { // they are measured on different purchases
 		b.Comparable = false
 	}

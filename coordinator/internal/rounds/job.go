@@ -29,6 +29,8 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 		var err error
 		tooLarge := rs.Memory.Fits(j)
 		switch _, _, more := j.Next(spec); {
+		case rs.updateIsDue(ctx, rs.Replica.State(), j):
+			err = rs.ProposeAsLeader(ctx, state.BeginUpdate(job, rs.Config.Now().UnixMilli(), term))
 		case j.Wakes > 0:
 			err = rs.rest(ctx, term, j)
 		case tooLarge != nil && (more || j.Active() != nil || jobspec.Publishes(spec)):

@@ -28,7 +28,7 @@ func (rs *Rounds) plan(
 		}
 		job := j.MustSpec()
 		key, kind, ok := j.Next(job)
-		if !ok {
+		if !ok || rs.updateIsDue(ctx, s, j) {
 			return nil, fmt.Errorf("plan job %s: %w", name, state.ErrStale)
 		}
 		if why := s.BudgetSpent(j); why != "" {
@@ -114,7 +114,7 @@ func (rs *Rounds) eligible(
 	s *state.State, job *choirv1.JobSpec, key *choirv1.RoundKey,
 ) []string {
 	names := slices.DeleteFunc(s.Eligible(job),
-		func(name string) bool { return s.Ledger.Refuses(key.Job, name, key.Round) != "" })
+		func(name string) bool { return s.Jobs[key.Job].Refuses(s.Ledger, name, key.Round) != "" })
 	if there := rs.Config.Available; there != nil {
 		names = slices.DeleteFunc(names,
 			func(name string) bool { return !there(key.Job, key.Round, name) })

@@ -27,7 +27,7 @@ func (rs *Rounds) rest(ctx context.Context, term uint64, j *state.Job) error {
 	} else if !ok {
 		return rs.Replica.Pause(ctx, restingAgain)
 	}
-	if rs.WhyTooFew(ctx, s, j) != "" {
+	if rs.updateBegins(ctx, s, j) > 0 || rs.WhyTooFew(ctx, s, j) != "" {
 		return rs.Replica.Pause(ctx, restingAgain)
 	}
 	p, err := rs.ParsedJob(j)
@@ -37,7 +37,7 @@ func (rs *Rounds) rest(ctx context.Context, term uint64, j *state.Job) error {
 	cmd := state.Again(j.Name, now, term)
 	again := cmd.GetControlJob()
 	again.Plan = plan.Message()
-	if again.Baseline, err = rs.baseline(ctx, p); err != nil {
+	if again.Baseline, err = rs.baseline(ctx, p, j.Updated != nil); err != nil {
 		return err
 	}
 	return rs.ProposeAsLeader(ctx, cmd)
@@ -119,7 +119,7 @@ func WhyUnplanned(s *state.State, j *state.Job, all presence.Statuses) []string 
 	}
 	if !s.PastOf(j).Renews {
 		return []string{"its terms allow no new statistics, so it keeps its first ones; " +
-			"allow them with choir job update " + j.Name + " FILE"}
+			"allow them with choir job update " + j.Name + " FILE --renew-statistics"}
 	}
 	return nil
 }

@@ -219,9 +219,9 @@ func sameParameters(a, b *model.Network) bool {
 	return shape(a) == shape(b)
 }
 
-// architectureOf names the architecture that a job trained, empty if the job is deleted.
+// architectureOf names the architecture that a job trained, empty if it is deleted or updated.
 func architectureOf(j *state.Job) string {
-	if j == nil {
+	if j == nil || j.Updated != nil {
 		return ""
 	}
 	s, err := jobspec.Settings(j.MustSpec())

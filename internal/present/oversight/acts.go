@@ -104,6 +104,10 @@ func describe(record, after audit.Record, holders map[[32]byte]string) string {
 		return "restored the federation from a backup"
 	case *audit.JobSubmitted:
 		return "submitted job " + r.Job
+	case *audit.JobUpdated:
+		return "updated job " + r.Terms.Job
+	case *audit.UpdateSettled:
+		return "withdrew the update of job " + r.Job
 	case *audit.JobControlled:
 		return describeControl(r)
 	case *audit.ReleaseDeleted:

@@ -3,6 +3,7 @@ package oversight
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,8 +19,23 @@ type Line struct{ Name, Text string }
 
 const unrecorded = "not recorded: the job is older than protocol 3"
 
-// Lines words the terms.
+// Lines words the terms, and what a pending update changes in them.
 func (t *Terms) Lines() []Line {
+	lines := t.own()
+	if t.Update == nil {
+		return lines
+	}
+	next := *t
+	next.state(t.Update.record)
+	for _, l := range next.own() {
+		if l.Name != "Rounds" && !slices.Contains(lines, l) { // Recurrence has those of a run
+			lines = append(lines, Line{"Update", l.Name + " from the next run: " + l.Text})
+		}
+	}
+	return lines
+}
+
+func (t *Terms) own() []Line {
 	scoped := func(text string) string {
 		if !t.Complete {
 			return unrecorded
@@ -35,6 +51,9 @@ func (t *Terms) Lines() []Line {
 		{"Recurrence", scoped(t.recurrence())},
 		{"Protection", t.protection()},
 		{"End date", t.end()},
+	}
+	if t.Renews {
+		lines = append(lines, Line{"Statistics", t.renewal()})
 	}
 	if t.Trainer != "" {
 		lines = append(lines, Line{"Trainer", t.trainer()})
@@ -136,6 +155,14 @@ func (t *Terms) protection() string {
 		text += fmt.Sprintf(", over all runs; each run reads a window of %dd", t.WindowDays)
 	}
 	return text + "; " + audit.Masks{HideAmong: t.HideAmong, Colluders: t.Colluders}.String()
+}
+
+func (t *Terms) renewal() string {
+	if t.Epsilon > 0 {
+		return "gathered again when an update needs them, within the same epsilon"
+	}
+	return "may be gathered again, over the same sets; if only one member's rows have changed, " +
+		"the difference is that member's"
 }
 
 func (t *Terms) trainer() string {

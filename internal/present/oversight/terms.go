@@ -50,11 +50,16 @@ type Terms struct {
 	// if trainers do the job: its settings for them, as JSON
 	Trainer string `json:"trainer,omitempty"`
 
+	// whether a masked or private job may gather its statistics again
+	Renews bool `json:"renews_statistics,omitempty"`
+
 	Start string `json:"start,omitempty"` // where its first model comes from, if it is not new
 
 	Until string `json:"until,omitempty"` // last day of the latest approval; absent without an end
 	// whether that approval also covers rounds that are added later, as before protocol 3
 	Unlimited bool `json:"unlimited,omitempty"`
+
+	Update *Terms `json:"update,omitempty"` // those of a pending update
 
 	record   *audit.JobTerms // nil in logs of protocol 1
 	privacy  mechanism.Privacy
@@ -86,6 +91,19 @@ func (jobs Jobs) Read(record audit.Record) {
 		jobs[r.Job] = &Terms{}
 	case *audit.JobTerms:
 		of(r.Job).state(r)
+	case *audit.JobUpdated:
+		t := of(r.Terms.Job)
+		t.Update = &Terms{}
+		t.Update.state(&r.Terms)
+	case *audit.UpdateSettled:
+		t := of(r.Job)
+		if u := t.Update; u != nil && !r.Withdrawn {
+			t.state(u.record)
+		}
+		t.Update = nil
+		if r.EndsApproval {
+			t.Decide(&audit.Decision{})
+		}
 	case *audit.StartModel:
 		t := of(r.Job)
 		t.Start = startText(r, t.privacy)
@@ -112,7 +130,7 @@ func (t *Terms) state(r *audit.JobTerms) {
 	t.Columns, t.MoreColumns, t.Trainer = s.Columns, s.MoreColumns, s.Trainer
 	t.Where, t.Goal, t.MinimumCohort = s.Where, s.Goal, r.MinimumCohort
 	t.Rounds, t.EverySeconds, t.EveryRounds = r.Rounds, s.EveryMS/1000, s.EveryRounds
-	t.HideAmong, t.Colluders = r.Masks.HideAmong, r.Masks.Colluders
+	t.HideAmong, t.Colluders, t.Renews = r.Masks.HideAmong, r.Masks.Colluders, s.Renews
 	p, err := r.Mechanism()
 	if err != nil || !p.Protects() {
 		return

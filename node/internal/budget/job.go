@@ -91,6 +91,12 @@ func (l *Ledger) Enter(
 		if err := l.affords(c, j.Policy); err != nil {
 			return a.Entry, false, err
 		}
+		entries, rounds := l.current().paidIn(j, c.days)
+		if entries > 0 && !j.within(entries+1, rounds) {
+			text := "new statistics would pass the job's epsilon; " + untilDaysLeave
+			return a.Entry, false, refusal.New(text, text)
+		}
+		a.Entered = a.Entered.Add(c.days, 1)
 	}
 	a.Model, a.User = j.Spec.Model, j.Privacy.User
 	if a.Entry, err = draw(); err != nil {
@@ -99,6 +105,8 @@ func (l *Ledger) Enter(
 	err = l.pay(c, key, a)
 	return a.Entry, err == nil, err
 }
+
+const untilDaysLeave = "it goes on when those days have left the window"
 
 // CheckRound refuses a further round on a day, if it would pass the owner's epsilon or the job's. A
 // job without a window that the node has not begun is left to Admit.
@@ -112,12 +120,12 @@ func (l *Ledger) CheckRound(j Job, day dp.Day) error {
 	if err := l.affords(c, j.Policy); err != nil {
 		return err
 	}
-	paid, cure := a.Rounds, "a new job needs a new name"
+	entries, paid, cure := int64(1), a.Rounds, "a new job needs a new name"
 	if p.Window > 0 {
-		paid, cure = a.Days.Most(c.days), "it goes on when those days have left the window"
+		entries, paid = l.current().paidIn(j, c.days)
+		cure = untilDaysLeave
 	}
-	entry, round := dp.Prices(p)
-	if !entry.Add(round.Times(paid + 1)).Within(dp.Budget(p.Epsilon, p.Delta)) {
+	if !j.within(max(entries, 1), paid+1) {
 		text := fmt.Sprintf("it has paid for %d rounds, and another would pass the job's epsilon; %s",
 			paid, cure)
 		return refusal.New(text, text)

@@ -29,7 +29,8 @@ type JobAccount struct {
 	User   string `json:"user,omitempty"`   // the job's unit; empty for rows, and before protocol 3
 	Rounds int64  `json:"rounds,omitempty"` // trainings that were paid
 	// of a job with a window: the trainings that the rows of each day have paid
-	Days dp.Counts `json:"days,omitzero"`
+	Days    dp.Counts `json:"days,omitzero"`
+	Entered dp.Counts `json:"entered,omitzero"` // the same for its statistics
 }
 
 // Estate is the part of a ledger that is about restores and retirement.
@@ -131,6 +132,7 @@ func (b *Portable) raise(to Portable) {
 		}
 		j.Model, j.User = cmp.Or(j.Model, theirs.Model), cmp.Or(j.User, theirs.User)
 		j.Rounds, j.Days = max(j.Rounds, theirs.Rounds), j.Days.Max(theirs.Days)
+		j.Entered = j.Entered.Max(theirs.Entered)
 		jobs[key] = j
 	}
 	b.Jobs, b.Unprotected = jobs, union(b.Unprotected, to.Unprotected)

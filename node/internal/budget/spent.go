@@ -73,12 +73,12 @@ func (l *Ledger) Spent(p policy.Rules) *Spent {
 
 // countJobs includes the jobs that only the log knows of.
 func (b ledgerState) countJobs() int {
-	onlyLogged := b.Estate.Entered
+	names := slices.Clone(b.Estate.Entered)
 	for key := range b.Jobs {
 		name, _, _ := strings.Cut(key, " ") // see AccountKey
-		onlyLogged = slices.DeleteFunc(slices.Clone(onlyLogged), func(j string) bool { return j == name })
+		names = append(names, name)
 	}
-	return len(b.Jobs) + len(onlyLogged)
+	return len(union(names, nil))
 }
 
 // unprotected returns the jobs to which the node has sent updates without noise.

@@ -22,6 +22,9 @@ type Masking struct {
 // Maskings has the latest attempt of each masked job. An attempt goes on changing until it is over.
 type Maskings map[string]*Masking
 
+// pending begins the key that says whether a job's pending update has masks. No name has a space.
+const pending = "update of "
+
 // Read takes the next record of a verified log.
 func (all Maskings) Read(record audit.Record) {
 	switch r := record.(type) {
@@ -29,6 +32,17 @@ func (all Maskings) Read(record audit.Record) {
 		if _, masked := r.Masking(); masked {
 			all[r.Job] = &Masking{}
 		}
+	case *audit.JobUpdated:
+		_, masked := r.Terms.Masking()
+		all[pending+r.Terms.Job] = nil
+		if masked {
+			all[pending+r.Terms.Job] = &Masking{}
+		}
+	case *audit.UpdateSettled:
+		if !r.Withdrawn && all[r.Job] == nil {
+			all[r.Job] = all[pending+r.Job]
+		}
+		delete(all, pending+r.Job)
 	case *audit.RoundOpened:
 		if all[r.Job] != nil {
 			all[r.Job] = &Masking{Attempt: groups.Attempt{Step: "keys", Groups: []groups.Group{}},

@@ -258,6 +258,10 @@ func (r *reader) readJob(record audit.Record) {
 		}
 		r.add(&j.Events, "submitted by %s; rounds: %d, minimum cohort: %d",
 			x.By, x.Rounds, x.MinimumCohort)
+	case *audit.JobUpdated:
+		r.add(&r.job(x.Terms.Job).Events, "updated by %s, from its next run", x.Terms.By)
+	case *audit.UpdateSettled:
+		r.settle(r.job(x.Job), x)
 	case *audit.StartModel:
 		r.add(&r.job(x.Job).Events, audit.UncoveredStart)
 	case *audit.Baseline:

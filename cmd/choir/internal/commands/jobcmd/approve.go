@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // approveCommand is `choir job approve`.
@@ -22,14 +23,17 @@ type approveCommand struct {
 	jobDecision
 	Until string `help:"The approval's last day in UTC, such as 2027-03-31, or never. Default: a year from today for a recurring job, otherwise the end date that the job has." placeholder:"DAY"`
 	Yes   bool   `help:"Do not ask before signing. Without a terminal the command never asks."`
+
+	WithoutUpdate bool `help:"Approve only the job's present terms, and not its pending update."`
 }
 
 // Help is the text of --help.
 func (approveCommand) Help() string {
 	return `Verifies the audit log, prints the job's terms from it, and signs them with your key: purpose,
 columns, label, nodes, rounds, recurrence, protection and end date. choir job show prints the same
-terms. Other settings are another job. If operators add rounds, or the end date passes, the job
-waits for a new approval. Approving a halted job lets operators continue it.
+terms. If operators add rounds, or the end date passes, the job waits for a new approval. Approving
+a halted job lets operators continue it. If an update is pending, the command prints what it
+changes, and the approval covers it.
 
 Example: choir job approve purchase --until 2027-03-31 --context olga`
 }
@@ -50,11 +54,24 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	d := &audit.Decision{Action: audit.DecideApprove, Job: c.Name, Terms: terms.Digest(),
 		Reason: c.Reason}
+	if c.WithoutUpdate {
+		terms.Update = nil
+	} else if terms.Update != nil {
+		d.Terms = terms.Update.Digest()
+	}
 	if d.Limits, err = c.limits(terms, o.Policy.Protocol, clock.Now()); err != nil {
 		return err
 	}
 	terms.Decide(d)
 	fmt.Fprintf(t.Err, "the terms of job %s, from the verified audit log:\n%s", c.Name, terms)
+	if terms.Update != nil {
+		status, err := o.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: c.Name, Last: 1})
+		if err != nil {
+			return client.JobError(c.Name, err)
+		}
+		fmt.Fprintf(t.Err, "all that its pending update changes, as the coordinator tells:\n")
+		newUpdateView(status.Update).printChanges(t.Err)
+	}
 	view.WarnIfWeak(t.Err, terms.Epsilon, terms.Delta)
 	// scripts from before this question give no --yes
 	if err := cli.Confirm(t, c.Yes || !cli.IsTerminal(os.Stdin), "sign these terms?"); err != nil {

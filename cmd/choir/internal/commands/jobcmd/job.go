@@ -5,6 +5,7 @@ package jobcmd
 // Command is `choir job`.
 type Command struct {
 	Submit   submitCommand   `cmd:"" help:"Submit a job from a file."`
+	Update   updateCommand   `cmd:"" help:"Give a recurring job a grown schema or other settings."`
 	List     listCommand     `cmd:"" help:"List jobs."`
 	Show     showCommand     `cmd:"" help:"Show a job and its rounds."`
 	Watch    WatchCommand    `cmd:"" help:"Follow a job until it ends."`

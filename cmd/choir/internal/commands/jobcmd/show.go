@@ -58,6 +58,9 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if v.Terms, err = termsOf(s); err != nil {
 		return err
 	}
+	if s.Update != nil {
+		v.Update = newUpdateView(s.Update)
+	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, v)
 	}
@@ -70,6 +73,10 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if v.ApprovedBy != "" {
 		fmt.Fprintln(t.Out, "approved by officer", v.ApprovedBy)
+	}
+	if v.Update != nil {
+		fmt.Fprintln(t.Out, "an update is pending:")
+		v.Update.print(t.Out)
 	}
 	if v.Epsilon > 0 {
 		fmt.Fprintln(t.Out, v.spentText())

@@ -40,8 +40,9 @@ type jobView struct {
 	// with shared noise, the epsilon if peers were honest
 	HonestPeers float64 `json:"epsilon_honest_peers,omitempty"`
 
-	Plan  *planView `json:"plan,omitempty"`  // older coordinators do not send it
-	Notes []string  `json:"notes,omitempty"` // how the training ended, and what to do about it
+	Plan   *planView   `json:"plan,omitempty"`   // older coordinators do not send it
+	Update *updateView `json:"update,omitempty"` // only if one is pending
+	Notes  []string    `json:"notes,omitempty"`  // how the training ended, and what to do about it
 
 	Run *runView `json:"run,omitempty"` // of a recurring job
 	Fit *fit.Job `json:"fit,omitempty"` // absent if all rows fit; the notes word it

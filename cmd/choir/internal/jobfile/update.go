@@ -1,0 +1,57 @@
+package jobfile
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"choir.example/internal/job"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// FitUpdate is Fit for a file that updates a job. The job keeps the defaults that it was submitted
+// with: of the defaults of all protocol versions, the file gets those that change least.
+func (s *Submission) FitUpdate(
+	ctx context.Context, to Federation, present *choirv1.JobSpec, talk io.Writer,
+) (err error) {
+	if s.Spec.Start != nil { // the job has inherited from that release, which may be gone
+		if s.start, err = jobspec.Settings(present); err != nil {
+			return err
+		}
+	}
+	s.imported = s.imported && present.Imported || s.Spec.Start != nil && present.Imported
+	fewest := -1
+	for version := uint32(protocol.Current); version >= protocol.V2; version-- {
+		spec, err := s.resolveFor(version)
+		if err != nil && fewest < 0 {
+			return err
+		} else if err != nil { // the file needs newer defaults
+			continue
+		}
+		changes, err := job.SettingsChanges(present, spec)
+		if err != nil {
+			return err
+		}
+		if fewest < 0 || len(changes) < fewest {
+			s.Spec, fewest = spec, len(changes)
+		}
+	}
+	return s.warnOfOlder(ctx, to, protocol.Of(present.Protocol), talk)
+}
+
+// warnOfOlder says so if an update raises the job's protocol while there are older nodes.
+func (s *Submission) warnOfOlder(
+	ctx context.Context, to Federation, before uint32, talk io.Writer,
+) error {
+	if s.Spec.Protocol <= before {
+		return nil
+	}
+	fleet, err := to.Older(ctx)
+	if fleet.GetOlderCount() > 0 {
+		fmt.Fprintf(talk, "choir: the update needs protocol %d, and %d nodes were last seen with an "+
+			"older program; choir cluster nodes shows them\n", s.Spec.Protocol, fleet.OlderCount)
+	}
+	return err
+}

@@ -1,0 +1,208 @@
+package rounds
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/capability"
+	"choir.example/internal/job"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/review"
+	"choir.example/model"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// PrepareUpdate compares an update with its job. It writes into the command what follows, and into
+// its specification what the job was given at its submission. renew asks for terms that allow new
+// statistics.
+func (rs *Rounds) PrepareUpdate(
+	ctx context.Context, j *state.Job, cmd *choirv1.SubmitJob, renew bool,
+) error {
+	was, err := rs.ParsedJob(j)
+	if err != nil {
+		return err
+	}
+	now, err := ParseJob(cmd.Spec, &rs.Config)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(was.checkSubject(now), was.checkShape(now)); err != nil {
+		return err
+	}
+	if err := now.keepStart(was); err != nil {
+		return err
+	}
+	cmd.Update, cmd.Terms, cmd.Reshapes = true, j.Terms[:], was.reshapedBy(now)
+	b, err := rs.baseline(ctx, now, true)
+	if err != nil {
+		return err
+	}
+	s := rs.Replica.State()
+	served, ok := s.Baseline(cmd.Spec)
+	mustRenew := ok && s.IsRecalled(served) ||
+		cmd.Reshapes && (len(b.GetStart()) == 0 || !b.Comparable)
+	cmd.Renews = now.Declared.Guarded() && now.Schema != nil && (j.MayRenew() || renew || mustRenew)
+	return nil
+}
+
+const submitAnother = "submit a job of another name"
+
+// checkSubject refuses an update that asks another question, or of other rows.
+func (p *ParsedJob) checkSubject(next *ParsedJob) error {
+	was, now := p.Schema, next.Schema
+	switch {
+	case was == nil && now == nil:
+	case was == nil || now == nil:
+		return errors.New("a job cannot gain or lose its schema; " + submitAnother)
+	case was.Name != now.Name:
+		return fmt.Errorf("its table is %s, and the schema's name is %s; write name: %s in the "+
+			"schema, or %s", was.Name, now.Name, was.Name, submitAnother)
+	case was.Label != now.Label || was.LabelColumn().Kind != now.LabelColumn().Kind:
+		return fmt.Errorf("its label is %s (%s) and not %s (%s); for another label, %s", was.Label,
+			was.LabelColumn().Kind, now.Label, now.LabelColumn().Kind, submitAnother)
+	case was.Unit != now.Unit:
+		return fmt.Errorf("its schema's unit is %s and not %s; keep it, or %s", was.Unit, now.Unit,
+			submitAnother)
+	}
+	return nil
+}
+
+// checkShape refuses models that no update can give a job.
+func (p *ParsedJob) checkShape(next *ParsedJob) error {
+	trainer := p.Declared.Family.Has(capability.Trainer) ||
+		next.Declared.Family.Has(capability.Trainer)
+	was, now := p.Network.Architecture().LeafRows, next.Network.Architecture().LeafRows
+	switch {
+	case trainer && encoded(p.Network.Spec()) != encoded(next.Network.Spec()):
+		return errors.New("a trainer's model keeps its tensors, its inputs and its classes, because " +
+			"only a new job can start from a file; " + submitAnother + ", with the same model")
+	case p.Declared.FixedGroups && next.Declared.FixedGroups && now < was:
+		return fmt.Errorf("architecture.leaf_rows %d would let masks hide fewer rows than %d; "+
+			"keep it, or %s", now, was, submitAnother)
+	}
+	return nil
+}
+
+// keepStart gives an update the start of its job. It names the first weights only while they fit.
+func (p *ParsedJob) keepStart(was *ParsedJob) error {
+	named, own := p.spec.Start, was.spec.Start
+	if named != nil && (named.Model != own.GetModel() ||
+		named.Version != 0 && named.Version != own.GetVersion()) {
+		return errors.New("start is only for a job's first run, and later ones go on from the served " +
+			"release; leave it out, and choose that release with choir model rollback")
+	}
+	p.spec.Start, p.spec.StartModel, p.spec.StartStatistics = own, nil, nil
+	if sameParameters(p.Network, was.Network) {
+		p.spec.StartModel, p.spec.StartStatistics = was.spec.StartModel, was.spec.StartStatistics
+	}
+	return nil
+}
+
+// reshapedBy reports whether the job's model files would differ in more than their weights.
+func (p *ParsedJob) reshapedBy(next *ParsedJob) bool {
+	was, now := p.spec, next.spec
+	return p.Schema != nil && (otherSchema(p.Schema, next.Schema) != "" ||
+		p.Schema.Inputs() != next.Schema.Inputs() ||
+		encoded(p.Network.Spec()) != encoded(next.Network.Spec()) ||
+		was.Unseen != now.Unseen || was.Alert != now.Alert || was.Unsure != now.Unsure)
+}
+
+// hasOutgrown reports whether the job can be compared with a model of an older schema.
+func (p *ParsedJob) hasOutgrown(m *model.Model) bool {
+	return p.Schema != nil && m.Schema != nil && review.Comparable(p.Schema, m.Schema)
+}
+
+// updateBegins returns when a job's pending update takes effect, in Unix milliseconds. It is 0 if
+// there is none, if it waits for something, or while a run is under way.
+func (rs *Rounds) updateBegins(ctx context.Context, s *state.State, j *state.Job) int64 {
+	if j.Update == nil || !j.BetweenRuns() || rs.whyUpdateWaits(ctx, s, j) != "" {
+		return 0
+	}
+	now := rs.Config.Now().UnixMilli()
+	_, trial := trialOf(s, j, now)
+	switch {
+	case j.Wakes == 0:
+		return now
+	case j.Declared().Privacy.Protects():
+		return j.Wakes
+	case trial, j.Ending.Failed+j.Ending.Held > 0, strings.HasPrefix(j.Reason, "on hold"):
+		// the update may be the cure
+		return now
+	}
+	return max(j.Wakes-int64(j.MustSpec().EveryMs)+int64(j.Update.MustSpec().EveryMs), 1)
+}
+
+// updateIsDue reports whether a job's update takes effect now.
+func (rs *Rounds) updateIsDue(ctx context.Context, s *state.State, j *state.Job) bool {
+	at := rs.updateBegins(ctx, s, j)
+	return at > 0 && at <= rs.Config.Now().UnixMilli()
+}
+
+// whyUpdateWaits is State.WhyUpdateWaits with what only the leader knows. A job goes on as before
+// if too few of its nodes could do the update's first run.
+func (rs *Rounds) whyUpdateWaits(ctx context.Context, s *state.State, j *state.Job) string {
+	if why := s.WhyUpdateWaits(j); why != "" || !j.BetweenRuns() || !j.UpdateNeedsPlan() {
+		return why
+	}
+	spec := j.Update.MustSpec()
+	older := olderNodes(s, spec, rs.presence.Survey(ctx, s, j.Name, SeenWindow(spec)))
+	newer := len(s.Eligible(spec)) - len(older)
+	if len(older) == 0 || newer >= max(len(older), int(spec.MinimumCohort)) {
+		return ""
+	}
+	return "for nodes that can do its first run, while the job goes on as before; upgrade " +
+		some(older)
+}
+
+// DescribeUpdate says what a job's pending update changes, and when. It is empty if there is none.
+func (rs *Rounds) DescribeUpdate(
+	ctx context.Context, s *state.State, j *state.Job,
+) (*choirv1.JobUpdate, error) {
+	out := &choirv1.JobUpdate{}
+	if j.Update == nil {
+		return out, nil
+	}
+	specs := j.Specs()
+	for _, spec := range specs {
+		if !jobspec.IsOutline(spec) {
+			continue
+		}
+		schema, err := rs.blobs.Get(ctx, state.Digest(spec.SchemaBlob))
+		if err != nil {
+			return nil, fmt.Errorf("read the schema of job %s: %w", j.Name, err)
+		}
+		jobspec.Fill(spec, schema)
+	}
+	var err error
+	if out.Changes, err = job.Changes(specs[0], specs[1]); err != nil {
+		return nil, err
+	}
+	if j.Update.Renews && !j.MayRenew() {
+		out.Changes = append(out.Changes,
+			&choirv1.JobChange{Key: "terms", How: "the job may gather its statistics again"})
+	}
+	out.Waits, out.BeginsMs = rs.whyUpdateWaits(ctx, s, j), rs.updateBegins(ctx, s, j)
+	return out, nil
+}
+
+// ForeseeUpdate adds to a description how the update's first run will begin, as things stand. It
+// reads the served model.
+func (rs *Rounds) ForeseeUpdate(
+	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobUpdate,
+) error {
+	p, err := rs.jobs.parseWhole(j.Update.MustSpec())
+	if err != nil {
+		return err
+	}
+	b, err := rs.baseline(ctx, p, true)
+	served, ok := s.Baseline(p.spec)
+	recalled := ok && s.IsRecalled(served)
+	out.Replaces = ok && (recalled || !b.GetComparable())
+	out.Anew = p.Schema != nil && (out.Replaces || len(b.GetStart()) == 0) &&
+		(recalled || j.Update.Reshapes || ok && j.PrefersAnew())
+	return err
+}

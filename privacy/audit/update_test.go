@@ -1,0 +1,118 @@
+package audit
+
+import (
+	"strings"
+	"testing"
+)
+
+func recurringTerms() *JobTerms {
+	return &JobTerms{Job: "j", Spec: dig(1), Purpose: "returns", Rounds: 3, MinimumCohort: 3,
+		Privacy: Unprotected, Masks: Masks{3, 1}, Scope: Scope{Model: "m", Table: "t", Label: "y",
+			Columns: []string{"a", "b"}, Goal: 10, EveryMS: dayMS, EveryRounds: 3}}
+}
+
+func TestWhatAnUpdateMayChange(t *testing.T) {
+	const covered, beyond = "covered", "beyond"
+	for name, c := range map[string]struct {
+		change func(*JobTerms)
+		want   string
+	}{
+		"other settings":  {func(n *JobTerms) { n.Spec = dig(2) }, covered},
+		"fewer columns":   {func(n *JobTerms) { n.Scope.Columns = []string{"b"} }, covered},
+		"less often":      {func(n *JobTerms) { n.Scope.EveryMS *= 2 }, covered},
+		"stronger masks":  {func(n *JobTerms) { n.Masks.HideAmong, n.MinimumCohort = 5, 6 }, covered},
+		"a column":        {func(n *JobTerms) { n.Scope.Columns = []string{"a", "c"} }, beyond},
+		"unnamed columns": {func(n *JobTerms) { n.Scope.MoreColumns = 1 }, beyond},
+		"more often":      {func(n *JobTerms) { n.Scope.EveryMS /= 2 }, beyond},
+		"more rounds":     {func(n *JobTerms) { n.Scope.EveryRounds++ }, beyond},
+		"all nodes":       {func(n *JobTerms) { n.Scope.Goal = 0 }, beyond},
+		"other nodes":     {func(n *JobTerms) { n.Scope.Where = []Condition{{"r", []string{"1"}}} }, beyond},
+		"a purpose":       {func(n *JobTerms) { n.Purpose = "prices" }, beyond},
+		"statistics":      {func(n *JobTerms) { n.Scope.Renews = true }, beyond},
+		"trees":           {func(n *JobTerms) { n.FixedGroups = true }, beyond},
+		"for the trainer": {func(n *JobTerms) { n.Scope.Trainer = "{}" }, beyond},
+		"no masks":        {func(n *JobTerms) { n.Masks = Masks{} }, "would protect less"},
+		"fewer colluders": {func(n *JobTerms) { n.Masks = Masks{4, 0} }, "would protect less"},
+		"a lower cohort":  {func(n *JobTerms) { n.MinimumCohort-- }, "would protect less"},
+		"privacy":         {func(n *JobTerms) { n.Privacy = "{}" }, "without differential privacy"},
+		"a label":         {func(n *JobTerms) { n.Scope.Label = "z" }, "its label is y"},
+		"a table":         {func(n *JobTerms) { n.Scope.Table = "u" }, "its table is t"},
+		"a model":         {func(n *JobTerms) { n.Scope.Model = "n" }, "its model is m"},
+		"no recurrence":   {func(n *JobTerms) { n.Scope.EveryMS = 0 }, "choir job stop"},
+	} {
+		was, next, got := recurringTerms(), recurringTerms(), beyond
+		c.change(next)
+		if err := was.CheckUpdate(next); err != nil {
+			got = err.Error()
+		} else if was.Covers(next) {
+			got = covered
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%s: %s, want %s", name, got, c.want)
+		}
+	}
+	was, next := flatTerms("j", 3, 9), flatTerms("j", 3, 9)
+	was.Scope, next.Scope = recurringTerms().Scope, recurringTerms().Scope
+	next.Scope.EveryMS *= 2
+	if was.CheckUpdate(was) != nil || was.CheckUpdate(next) == nil {
+		t.Error("a private job must keep its calendar")
+	}
+}
+
+func TestVerifyFollowsUpdates(t *testing.T) {
+	f, _, approve := overseen(t)
+	terms, wider, weaker := recurringTerms(), recurringTerms(), recurringTerms()
+	wider.Scope.Columns, weaker.MinimumCohort = []string{"c"}, 2
+	update, limits := &JobUpdated{*wider}, Limits{Set: true}
+	approved, unapproved := &UpdateSettled{"j", false, dig(2), false}, &UpdateSettled{"j", false, dig(2), true}
+	for name, c := range map[string]struct {
+		records []Record
+		want    string
+	}{
+		"approved":        {[]Record{update, approve(2, limits, wider), approved}, ""},
+		"not approved":    {[]Record{update, unapproved}, ""},
+		"withdrawn":       {[]Record{update, &UpdateSettled{"j", true, dig(1), false}}, ""},
+		"said to be":      {[]Record{update, approved}, "misstates"},
+		"the old terms":   {[]Record{update, approve(2, limits, terms), approved}, "misstates"},
+		"replaced since":  {[]Record{update, approve(2, limits, wider), update, approved}, "misstates"},
+		"before its time": {[]Record{approve(2, limits, wider)}, "other terms"},
+		"weaker":          {[]Record{&JobUpdated{*weaker}}, "would protect less"},
+		"from nowhere":    {[]Record{approved}, "no pending update"},
+	} {
+		s := &tale{[]Record{f.genesis, &JobSubmitted{"j", dig(1)}, terms, &ProtocolAdopted{4},
+			&OfficerRequired{"a"}, approve(1, limits, terms)}}
+		s.add(c.records...)
+		f.judge(t, name, s, c.want)
+		if h, err := replay(encoded(s.records)); err == nil && (h.allowed("j") != nil) != (name == "not approved") {
+			t.Errorf("%s: %v", name, h.allowed("j"))
+		}
+	}
+}
+
+func TestLedgerChargesStatisticsAfterAnUpdate(t *testing.T) {
+	l := ledgerOf(flatTerms("j", 3, 9), dated(firstDay))
+	gather := &RoundOpened{Job: "j", Round: 5, RoundKind: roundStatistics, Cohort: []string{"a"}}
+	l.run("j", 0)
+	for i, c := range []struct {
+		record Record
+		want   int64 // for the latest day
+	}{
+		{gather, 55},                   // three rounds pay for the statistics again
+		{gather, 55},                   // the node sends the same bytes
+		{&UpdateSettled{Job: "j"}, 55}, // but not under other settings
+		{gather, 85},
+		{dated(firstDay + 3), 0},
+		{gather, 25}, // days that have paid for none
+	} {
+		before := jsonOf(l)
+		next := l.After(c.record)
+		if got := next.Of("a").On(next.day); got != flat(c.want) || jsonOf(l) != before {
+			t.Fatalf("after record %d the day has paid %d, want %d", i, got[0], c.want)
+		}
+		l = next
+	}
+	l = ledgerOf(flatTerms("j", 3, 2), dated(firstDay))
+	if l.run("j", 0); l.RefusesKind("j", "a", 1, true) == "" || l.Refuses("j", "a", 1) != "" {
+		t.Error("a budget of two rounds allows a round, and no second statistics")
+	}
+}
