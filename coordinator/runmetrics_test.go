@@ -24,7 +24,7 @@ func TestMetricsOfRecurringJobs(t *testing.T) {
 		"new":     {Spec: daily, State: state.JobRunning},
 		"once":    {State: state.JobRunning},
 		"paused":  {Spec: daily, State: state.JobPaused, Ending: late},
-		"rests":   {Spec: daily, State: state.JobRunning, Wakes: 900e3, Ending: state.Ending{Owed: 900e3}},
+		"rests":   {Spec: daily, State: state.JobRunning, Wakes: 900e3},
 		"stopped": {Spec: daily, State: state.JobStopped, Ending: late},
 	}
 	s.Releases["m"] = []state.Release{{Time: 10e3, Variants: []state.Variant{{Published: true}}}}

@@ -124,7 +124,8 @@ func (j *Job) judges(spec *choirv1.JobSpec, measured int64) (nodes map[string]bo
 	if r.Count >= spec.Goal { // the round did not wait for the rest
 		others = slices.Concat(others, r.Cohort)
 	}
-	if maps.Copy(nodes, j.inWholeSets(others)); len(nodes) == own {
+	maps.Copy(nodes, j.inWholeSets(others))
+	if len(nodes) == own {
 		return nodes, measured
 	}
 	return nodes, int64(len(nodes))

@@ -51,11 +51,12 @@ func (d *recurring) wake() {
 	}
 	baseline := ""
 	if r, ok := d.before.Newest("m"); ok {
-		baseline = fmt.Sprintf("baseline { version: %d comparable: true start: %s statistics: @statistics }",
-			r.Version, quoted(r.Variants[0].Blob[:]))
+		baseline = fmt.Sprintf(`baseline { version: %d comparable: true start: %s
+			statistics: @statistics }`, r.Version, quoted(r.Variants[0].Blob[:]))
 	}
 	d.now = max(d.now, d.job().Wakes)
-	d.tell(`control_job { job: "j" action: "again" time_ms: %d term: 1 %s %s }`, d.now, baseline, d.plan)
+	d.tell(`control_job { job: "j" action: "again" time_ms: %d term: 1 %s %s }`, d.now, baseline,
+		d.plan)
 }
 
 // begin opens the next round for the available nodes.

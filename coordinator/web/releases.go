@@ -87,7 +87,8 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 	for _, v := range rel.Variants {
 		body.Rows = append(body.Rows, variantRow{v, figures(rel.Task(), v.Evaluation)})
 	}
-	if e := rel.Variants[0].Evaluation; !rel.MadeUp {
+	if !rel.MadeUp {
+		e := rel.Variants[0].Evaluation
 		body.Basis = rollout.Basis(e.Nodes, e.Examples, !rel.Judge.All())
 	}
 	nodes := c.statuses(r.Context(), s)
