@@ -97,7 +97,8 @@ func TestWhatAnOlderModelCannotSayCountsAgainstIt(t *testing.T) {
 	rows := []data.Row{{1, 0}, {1, 1}, {1, 2}}
 	old = modelOf(labelled(`"kind":"category","categories":["b","a"]`), 2, rows[:2]...)
 	job = modelOf(labelled(`"kind":"category","categories":["a","new","b"]`), 3, rows...)
-	e, loss = model.Evaluation{}, must(NewLossAs(old, constant{float32(math.Log(3)), 0}, job.Statistics))
+	e = model.Evaluation{}
+	loss = must(NewLossAs(old, constant{float32(math.Log(3)), 0}, job.Statistics))
 	wantLosses(t, loss.Evaluate(nil, rows, nil, &e), math.Log(4), maxEntropy, math.Log(4./3))
 	if e.Examples != 3 || e.Correct != 1 {
 		t.Errorf("%d of %d right", e.Correct, e.Examples)

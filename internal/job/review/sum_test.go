@@ -117,7 +117,8 @@ func TestTheLargestFleetDoesNotOverflow(t *testing.T) {
 
 func TestNothingIsPublishedOfTooFewNodesOrRows(t *testing.T) {
 	repeat := func(band, n int) []int { return slices.Repeat([]int{band}, n) }
-	large := ownOf(inBands(slices.Concat(repeat(3, 1), repeat(8, 20), repeat(20, 3), repeat(24, 30))...)...)
+	bands := slices.Concat(repeat(3, 1), repeat(8, 20), repeat(20, 3), repeat(24, 30))
+	large := ownOf(inBands(bands...)...)
 	small, empty := ownOf(inBands(15, 24)...), ownOf()
 	if r := summed(t, 2, large.Scalars(false), empty.Scalars(false)); r != nil {
 		t.Errorf("a review of one node: %+v", r)
@@ -210,7 +211,7 @@ func TestWhatPassesAddsUp(t *testing.T) {
 
 func TestImpossibleReviewsOfALeaderAreRefused(t *testing.T) {
 	node := ownOf(inBands(slices.Repeat([]int{24}, 10)...)...).Scalars(false)
-	honest := summed(t, 2, node, node, node).Message()
+	honest, long := summed(t, 2, node, node, node).Message(), string(make([]byte, maxName+1))
 	for name, lie := range map[string]func(*Review){
 		"too few nodes":       func(r *Review) { r.Nodes = 1 },
 		"too many nodes":      func(r *Review) { r.Nodes = 4 },
@@ -220,7 +221,7 @@ func TestImpossibleReviewsOfALeaderAreRefused(t *testing.T) {
 		"negative rows":       func(r *Review) { r.NewRows = -1 },
 		"a wild unit":         func(r *Review) { r.Exponent = 2000 },
 		"many columns":        func(r *Review) { r.Columns = make([]Column, MaxColumns+1) },
-		"a long name":         func(r *Review) { r.Columns = []Column{{Name: string(make([]byte, 999))}} },
+		"a long name":         func(r *Review) { r.Columns = []Column{{Name: long}} },
 		"squares that wrap":   func(r *Review) { r.Models[0].Ages[24].Squares = math.MaxInt64 },
 		"a sum that wraps":    func(r *Review) { r.Models[0].Gain.Sum = math.MinInt64 },
 		"one node's gain":     func(r *Review) { r.Models[0].Nodes = 1 },

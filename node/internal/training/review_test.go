@@ -25,7 +25,8 @@ func (b *testTrainer) reviewing(served *model.Model) *choirv1.Task {
 
 func (b *testTrainer) read(u *fedavg.Update) *review.Review {
 	b.t.Helper()
-	r, err := review.Layout{Schema: nodetest.Schema(b.t), Models: 2, Served: true}.Read(u.Scalars, 1, 1)
+	layout := review.Layout{Schema: nodetest.Schema(b.t), Models: 2, Served: true}
+	r, err := layout.Read(u.Scalars, 1, 1)
 	if err != nil || r == nil {
 		b.t.Fatalf("review %v: %v", r, err)
 	}
