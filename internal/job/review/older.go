@@ -40,7 +40,8 @@ func NewLossAs(m *model.Model, p task.Predictor, unit *data.Statistics) (*Loss, 
 	if err != nil {
 		return nil, err
 	}
-	if l.older = o; o.places != nil {
+	l.older = o
+	if o.places != nil {
 		l.outputs = len(o.places)
 	}
 	return l, nil
