@@ -40,7 +40,8 @@ func (s *stretch) add(o stretch) {
 
 // extend is add for a stretch that begins anew when it has lost its lead.
 func (s *stretch) extend(o stretch) {
-	if s.add(o); s.lead <= 0 {
+	s.add(o)
+	if s.lead <= 0 {
 		*s = stretch{}
 	}
 }
@@ -48,7 +49,8 @@ func (s *stretch) extend(o stretch) {
 // Number takes a value; NaN is a missing one.
 func (a *Apart) Number(x float64) {
 	const factor = 1 << (leap / 2)
-	if x = math.Abs(x); !(x > 0) {
+	x = math.Abs(x)
+	if !(x > 0) {
 		return
 	}
 	one := stretch{n: 1, steps: stepOf(x), rises: count(x > a.last), falls: count(x < a.last)}
@@ -72,7 +74,8 @@ func (s *side) see(one stretch, odd bool) {
 func (a *Apart) Import() {
 	for _, s := range []*side{&a.up, &a.down} {
 		s.all.add(s.present)
-		if s.imports.extend(s.present); s.imports.lead > s.best.lead {
+		s.imports.extend(s.present)
+		if s.imports.lead > s.best.lead {
 			s.best = s.imports
 		}
 		s.present = stretch{}

@@ -76,9 +76,9 @@ func (j *Job) Lines(name string, recurs bool) (lines []string) {
 			"another unit, such as cents, have their owner import them converted; then "+learn)
 	}
 	if left := LeftOut(j.LeftOutRows, j.Columns); left != "" {
-		lines = append(lines, fmt.Sprintf("the job's schema does not cover the nodes' rows: %s; if they "+
-			"are right, give it the ranges and categories that choir data schema prints on the nodes, and %s",
-			left, widen))
+		lines = append(lines, fmt.Sprintf("the job's schema does not cover the nodes' rows: %s; "+
+			"if they are right, give it the ranges and categories that choir data schema prints on the "+
+			"nodes, and %s", left, widen))
 	}
 	return lines
 }

@@ -159,7 +159,8 @@ func TestChangesMisfit(t *testing.T) {
 		{"a constant that varies", x(oneOf(19)), x(oneOf(19, 7)), false, allInputs},
 		{"a column that begins", x(missing), x(uniform(1, 9)), false, allInputs},
 		{"a column that ends", x(uniform(1, 9)), x(missing), false, allInputs[1:2]},
-		{"a category", category("x", 3, oneOf(0, 1)), category("x", 3, oneOf(0, 1, 2)), false, allInputs},
+		{"a category", category("x", 3, oneOf(0, 1)), category("x", 3, oneOf(0, 1, 2)), false,
+			allInputs},
 		{"a class", category("x", 3, oneOf(0, 1)), category("x", 3, oneOf(0, 1, 2)), true, cut},
 	} {
 		for _, inputs := range tt.inputs {
@@ -169,7 +170,8 @@ func TestChangesMisfit(t *testing.T) {
 				if tt.label {
 					before, now = world{other, tt.before}, world{other, tt.now}
 				}
-				got := reviewOf(statisticsOf(before.schema(inputs), before.rows(r, past)), now.rows(r, 2000), 5)
+				stats := statisticsOf(before.schema(inputs), before.rows(r, past))
+				got := reviewOf(stats, now.rows(r, 2000), 5)
 				if column, _ := got.Misfit(); column != "x" {
 					t.Errorf("%s, %s, statistics of %d rows: %+v", tt.name, inputs, past, got.Columns)
 				}

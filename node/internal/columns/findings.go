@@ -36,8 +36,8 @@ func (f Findings) Lines() (lines []string) {
 	}
 	if len(f.LeftOut) > 0 {
 		lines = append(lines, fmt.Sprintf("the schema of job %s does not cover this node's %d rows: %s; "+
-			"if they are right, send the job's operator what choir data schema prints", f.Job, f.Rows,
-			fit.LeftOut(f.LeftOutRows, f.LeftOut)))
+			"if they are right, send the job's operator what choir data schema prints", f.Job,
+			f.Rows, fit.LeftOut(f.LeftOutRows, f.LeftOut)))
 	}
 	return lines
 }
@@ -73,7 +73,8 @@ func (j *followed) inspect(ctx context.Context, rows *store.Snapshot) (Findings,
 			}
 			n.Number(row[n.place]) // as stored: the job's range may cut it
 		}
-		if arrived = m.Arrived; m.Part != store.Held {
+		arrived = m.Arrived
+		if m.Part != store.Held {
 			left.see(row)
 		}
 		if seen++; seen%1024 == 0 {

@@ -67,7 +67,7 @@ type followed struct {
 
 const (
 	file = "columns"
-	// versions is how many statistics of a model are kept: after a lost trial the earlier ones return.
+	// versions is how many statistics of a model are kept: after a lost trial earlier ones return.
 	versions = 3
 	mostJobs = 64
 	mostTold = 16

@@ -82,7 +82,8 @@ func TestWhoIsNamed(t *testing.T) {
 			number("often 0", 0, 1e5, sometimes(.6, 0, uniform(8, 80))),
 		} {
 			for _, inputs := range allInputs {
-				if got := named(rand.New(rand.NewPCG(3, 3)), c, inputs, tt.shops); !slices.Equal(got, tt.odd) {
+				got := named(rand.New(rand.NewPCG(3, 3)), c, inputs, tt.shops)
+				if !slices.Equal(got, tt.odd) {
 					t.Errorf("%s, %s, %s: shops %v, want %v", tt.name, c.Name, inputs, got, tt.odd)
 				}
 			}
@@ -206,8 +207,10 @@ func TestAShopInCents(t *testing.T) {
 		w.Follow(t.Context(), job, stats)
 		const how = "its numbers are about 100 times larger than in most of the federation's rows"
 		want := []Findings{{Job: "daily", Table: "baskets", Rows: 60, Told: true,
-			LeftOut: []fit.Column{{Name: "total", Values: 60}}, Odd: []fit.Odd{{Column: "total", How: how}}}}
-		if told := w.Told(); len(told) != 1 || told[0].How != how || strings.Count(log.String(), how) != 1 {
+			LeftOut: []fit.Column{{Name: "total", Values: 60}},
+			Odd:     []fit.Odd{{Column: "total", How: how}}}}
+		told := w.Told()
+		if len(told) != 1 || told[0].How != how || strings.Count(log.String(), how) != 1 {
 			t.Errorf("it tells %v, and logs %s", told, &log)
 		}
 		w = open()
