@@ -128,10 +128,11 @@ func (u *upkeep) sweepBlobs(now time.Time) (hoarder string, err error) {
 	}
 	ahead := time.Until(u.now()) // of the clock that dates files, in a simulation
 	err = u.blobs.Each(func(id state.Digest, written time.Time) error {
-		switch {
+		// A run anew may make the bytes of a past round again, before any entry names them.
+		switch recent := u.blobs.Recent(id, pastAfter); {
 		case needed[id]:
 			u.past.forget(id)
-		case u.past.isHeld(id):
+		case recent, u.past.isHeld(id):
 		case u.past.is(id, now), now.Sub(written)-ahead > strayAfter:
 			return u.blobs.Remove(id)
 		}

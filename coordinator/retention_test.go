@@ -50,9 +50,14 @@ func TestPastBlobsAreDeleted(t *testing.T) {
 		if now := count(); now != before {
 			t.Errorf("%d of %d blobs are left at once, before anybody could name them again", now, before)
 		}
-		sweep(pastAfter + time.Second)
 		s := m.replica.State()
 		j := s.Jobs["job"]
+		first, err := m.blobs.Local(j.Closed(1).Next)
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(pastAfter + time.Second)
+		sweep(0)
 		for number, want := range map[uint64]bool{1: false, 2: false, 3: true} {
 			if has := m.blobs.Has(j.Closed(number).Next); has != want {
 				t.Errorf("the model of round %d is there: %v, want %v", number, has, want)
@@ -65,6 +70,10 @@ func TestPastBlobsAreDeleted(t *testing.T) {
 		}
 		if now := count(); now >= before {
 			t.Errorf("%d blobs, there were %d", now, before)
+		}
+		again, err := m.blobs.Put(first)
+		if sweep(100 * 365 * 24 * time.Hour); err != nil || !m.blobs.Has(again) {
+			t.Errorf("a model that was just made again is gone after the clock jumped; error %v", err)
 		}
 		deleted := slices.IndexFunc(f.jobStatus("job").Rounds,
 			func(r *choirv1.RoundStatus) bool { return r.Deleted })

@@ -61,6 +61,19 @@ func (s *Store) Each(f func(id state.Digest, written time.Time) error) error {
 	})
 }
 
+// Recent reports whether a blob was stored within a time, even if its file is older. It does not
+// depend on the wall clock.
+func (s *Store) Recent(id state.Digest, within time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	at, ok := s.kept[id]
+	if ok && time.Since(at) < within {
+		return true
+	}
+	delete(s.kept, id)
+	return false
+}
+
 // Remove deletes a blob.
 func (s *Store) Remove(id state.Digest) error {
 	return s.Write(func() error {

@@ -59,6 +59,7 @@ type Store struct {
 	lanes   map[string]chan struct{}   // by peer
 	reading map[[32]byte]chan struct{} // closed when the reader is done
 	memory  blobMemory
+	kept    map[[32]byte]time.Time // see Recent
 }
 
 // Peer is another voter that stores blobs.
@@ -102,6 +103,12 @@ func (s *Store) Keep(id [32]byte, body []byte) error {
 	if len(body) > MaxBytes {
 		return tooLarge(len(body))
 	}
+	s.mu.Lock()
+	if s.kept == nil {
+		s.kept = map[[32]byte]time.Time{}
+	}
+	s.kept[id] = time.Now()
+	s.mu.Unlock()
 	if s.verify(id) == nil {
 		return s.Check()
 	}

@@ -2729,7 +2729,7 @@ type Task struct {
 	Regrouping  []byte     `protobuf:"bytes,41,opt,name=regrouping,proto3" json:"regrouping,omitempty"`
 	TrainWindow *RowWindow `protobuf:"bytes,80,opt,name=train_window,json=trainWindow,proto3" json:"train_window,omitempty"` // the training rows to read; absent: all
 	JudgeWindow *RowWindow `protobuf:"bytes,81,opt,name=judge_window,json=judgeWindow,proto3" json:"judge_window,omitempty"` // the validation rows to read; absent: all
-	// number of the statistics round with which the job last began a model anew; 0: its first round
+	// the training rounds of a recurring job's run count from this number; 0: from the first round
 	Began uint64 `protobuf:"varint,82,opt,name=began,proto3" json:"began,omitempty"`
 	// evaluate: indexes of the candidates that the update's review covers; empty: it has no review
 	Reviewed      []uint32 `protobuf:"varint,83,rep,packed,name=reviewed,proto3" json:"reviewed,omitempty"`
