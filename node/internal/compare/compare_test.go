@@ -37,7 +37,8 @@ func answers(rng *rand.Rand, judge task.Task, outputs, n int, right float64) mea
 		}
 		r.losses = append(r.losses, float32(model.CrossEntropy(out[row*outputs:][:outputs], y[row])))
 	}
-	if sums := judge.Measure(out, y); n > 0 {
+	if n > 0 {
+		sums := judge.Measure(out, y)
 		r.value = value(task.Values(judge, &sums)[0])
 	}
 	return r
@@ -125,7 +126,8 @@ func TestRatesOfRefusal(t *testing.T) {
 func TestABetterFigureIsNotRefused(t *testing.T) {
 	rng, judge := rand.New(rand.NewPCG(1, 2)), task.ForClasses(1)
 	before, now := answers(rng, judge, 1, 400, .9), answers(rng, judge, 1, 400, .5)
-	if now.value, before.value = before.value, now.value; refuses(now, before) {
+	now.value, before.value = before.value, now.value
+	if refuses(now, before) {
 		t.Errorf("AUC %v is refused for %v", *now.value, *before.value)
 	}
 }

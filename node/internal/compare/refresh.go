@@ -129,7 +129,8 @@ func (e *Evaluator) measureServed(name string) (version uint64, judged int, _ er
 		w.Metric, w.Release, w.Federated = served.figure.Title, version, served.value
 	}
 	was := known.String()
-	if note(&known); known.String() != was { // most new rows change no digit, and cost no write
+	note(&known)
+	if known.String() != was { // most new rows change no digit, and cost no write
 		e.change(name, note)
 	}
 	judged, err = rows.Count(store.Validation)

@@ -103,7 +103,8 @@ func (o *order) stampOf(block int, rows *store.Batch, i int) stamp {
 	if m.FirstSeen > day { // else a restore has lost it
 		s.arrived = min(m.FirstSeen, m.Arrived)
 	}
-	if s.time = s.arrived; o.column == "" {
+	s.time = s.arrived
+	if o.column == "" {
 		return s
 	}
 	t := data.TimeOf(rows.Row(i)[o.place])

@@ -73,7 +73,8 @@ func (d *diary) put(label int, rows []int) {
 			if n%5/4 != i {
 				continue
 			}
-			if csv = fmt.Appendf(csv, "%d,", n); d.dated {
+			csv = fmt.Appendf(csv, "%d,", n)
+			if d.dated {
 				csv = fmt.Appendf(csv, "%d,", year1996+60*n)
 			} else if d.table.Schema().Keyed() {
 				csv = fmt.Appendf(csv, "%d,", n)
@@ -115,7 +116,8 @@ func (d *diary) want(w review.Window, want []int) {
 	for _, d := range []*diary{d, {d.t, d.table, NewPool(d.pool.budget), d.dated}} {
 		r := d.reader(w, w)
 		got := slices.Concat(d.read(r, store.Train), d.read(r, store.Validation))
-		if slices.Sort(got); !slices.Equal(got, want) {
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
 			d.t.Errorf("the window has %d rows from %d to %d, want %d from %d to %d", len(got), got[0],
 				got[len(got)-1], len(want), want[0], want[len(want)-1])
 		}
@@ -277,7 +279,8 @@ func TestRowsByAge(t *testing.T) {
 		check(t, r.ByAge(func(band int, judged bool, c Chunk) error {
 			for _, row := range c.Rows {
 				newer := 4096 - int(row[0])
-				if seen++; judged != (row[0] >= 3600) || newer > shareOf(4096, review.BandEnd(band)) ||
+				seen++
+				if judged != (row[0] >= 3600) || newer > shareOf(4096, review.BandEnd(band)) ||
 					band > 0 && newer <= shareOf(4096, review.BandEnd(band-1)) {
 					t.Errorf("row %v is in band %d, judged: %v", row[0], band, judged)
 				}

@@ -71,7 +71,7 @@ func WantCount(t testing.TB, s *store.Store, part store.Part, want int) {
 	}
 }
 
-// Rows returns the rows of all parts in their order, in terms of a schema; nil is the store's own.
+// Rows returns the rows of all parts in their order, in a schema; nil is the store's own.
 // Tests of feedback need it, because the random id of a prediction decides its part.
 func Rows(s *store.Store, schema *data.Schema) (rows []data.Row, err error) {
 	sn := s.Snapshot()
