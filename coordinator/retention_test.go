@@ -72,7 +72,8 @@ func TestPastBlobsAreDeleted(t *testing.T) {
 			t.Errorf("%d blobs, there were %d", now, before)
 		}
 		again, err := m.blobs.Put(first)
-		if sweep(100 * 365 * 24 * time.Hour); err != nil || !m.blobs.Has(again) {
+		sweep(100 * 365 * 24 * time.Hour)
+		if err != nil || !m.blobs.Has(again) {
 			t.Errorf("a model that was just made again is gone after the clock jumped; error %v", err)
 		}
 		deleted := slices.IndexFunc(f.jobStatus("job").Rounds,

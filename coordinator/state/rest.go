@@ -64,7 +64,8 @@ func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 		why = j.planUpdated(spec, c.Baseline, &plan)
 	}
 	if why != "" {
-		if j.Reason = why; !plan.Trial {
+		j.Reason = why
+		if !plan.Trial {
 			j.Wakes = c.TimeMs + int64(spec.EveryMs)
 		}
 		return nil

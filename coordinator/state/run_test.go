@@ -55,11 +55,13 @@ func TestRandomPlans(t *testing.T) {
 			}
 			next, refused := entry{i, l.term, data}.apply(l.s)
 			if plan := c.GetControlJob().GetPlan(); refused == nil && plan != nil {
-				if planned++; plan.Anew {
+				planned++
+				if plan.Anew {
 					anew++
 				}
 			}
-			if l.s = next; l.IntN(200) == 0 {
+			l.s = next
+			if l.IntN(200) == 0 {
 				l.s = restore(t, snap(t, next))
 			}
 		}
@@ -67,7 +69,8 @@ func TestRandomPlans(t *testing.T) {
 			t.Errorf("seed %d: the records are no lawful history: %v", seed, err)
 		}
 	}
-	if t.Logf("%d planned runs, %d anew", planned, anew); anew < 10 {
+	t.Logf("%d planned runs, %d anew", planned, anew)
+	if anew < 10 {
 		t.Error("these lives see too little")
 	}
 }

@@ -80,7 +80,8 @@ func (h *history) planRun(r *RunPlanned) error {
 		return fmt.Errorf("plan of job %s: %w", r.Job, err)
 	}
 	j.unplanned, j.run, j.strategy = false, *r, [32]byte{}
-	if j.trials++; !r.Trial {
+	j.trials++
+	if !r.Trial {
 		j.trials = 0
 	}
 	if r.Began > 0 {
