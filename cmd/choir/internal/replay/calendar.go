@@ -24,8 +24,10 @@ type calendar struct {
 	start  float64 // of the first period, in the same unit
 }
 
-// usualPeriods is the number of periods beyond which the default length grows.
-const usualPeriods = 400
+const (
+	usualPeriods = 400     // with more, the default length grows
+	farthest     = 1 << 30 // highest number of a period
+)
 
 var namedMonths = map[string]int{"month": 1, "year": 12}
 
@@ -39,9 +41,13 @@ func newCalendar(every string, dates bool, zone string, oldest, newest float64) 
 		if err != nil || !(length > 0) || math.IsInf(length, 0) || dates && isDate(newest) {
 			return nil, wrongLength(every, dates)
 		}
+		if (newest-oldest)/length >= farthest {
+			return nil, cli.Usage(fmt.Sprintf("--every is %s, too short for values from %v to %v",
+				every, oldest, newest), "")
+		}
 		c.length, c.start = length, oldest
-		if whole := math.Floor(oldest); length >= 1 {
-			c.start = whole
+		if length >= 1 {
+			c.start = math.Floor(oldest)
 		}
 		return c, nil
 	}
@@ -105,8 +111,8 @@ func (c *calendar) position(x float64) float64 {
 
 // index returns the number of a time's period.
 func (c *calendar) index(x float64) int {
-	const rounding, far = 1e-9, 1 << 30 // 0.3 / 0.1 is just below 3
-	return int(max(min(math.Floor((c.position(x)-c.start)/c.length+rounding), far), -far))
+	const rounding = 1e-9 // 0.3 / 0.1 is just below 3
+	return int(max(min(math.Floor((c.position(x)-c.start)/c.length+rounding), farthest), -1))
 }
 
 // name returns the beginning of a period, as --from would say it.

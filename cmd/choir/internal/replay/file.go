@@ -66,7 +66,7 @@ func Read(s Source) (*File, error) {
 	if _, err := newScorer(s.Schema); err != nil {
 		return nil, err
 	}
-	s.Time = cmp.Or(s.Time, TimeColumn(s.Schema))
+	s.Time = cmp.Or(s.Time, timeColumn(s.Schema))
 	if s.Time == "" {
 		return nil, cli.Usage(s.Name+" has no column of dates that orders its rows",
 			"name a column with --time; it may hold plain numbers, such as years")
@@ -77,7 +77,8 @@ func Read(s Source) (*File, error) {
 		return nil, err
 	}
 	slices.SortStableFunc(rows, func(a, b dated) int { return cmp.Compare(a.time, b.time) })
-	f.calendar, err = newCalendar(s.Every, dates, s.Schema.Zone(), rows[0].time, rows[len(rows)-1].time)
+	oldest, newest := rows[0].time, rows[len(rows)-1].time
+	f.calendar, err = newCalendar(s.Every, dates, s.Schema.Zone(), oldest, newest)
 	if err != nil {
 		return nil, err
 	}
@@ -88,10 +89,12 @@ func Read(s Source) (*File, error) {
 	return f, f.divide(rows, nodes)
 }
 
-// TimeColumn returns the name of a schema's time column; empty if it has none.
-func TimeColumn(s *data.Schema) string {
-	if i := slices.IndexFunc(s.Columns, func(c data.Column) bool { return c.Kind == data.Time }); i >= 0 {
-		return s.Columns[i].Name
+// timeColumn returns the name of a schema's time column; empty if it has none.
+func timeColumn(s *data.Schema) string {
+	for _, c := range s.Columns {
+		if c.Kind == data.Time {
+			return c.Name
+		}
 	}
 	return ""
 }
@@ -116,7 +119,7 @@ func (f *File) read() (rows []dated, dates bool, err error) {
 	if len(texts) == 0 {
 		return nil, false, fmt.Errorf("%s has no rows with a value of %s", s.Name, s.Schema.Label)
 	}
-	times := &timeReader{dates: strings.EqualFold(s.Time, TimeColumn(s.Schema))}
+	times := &timeReader{dates: strings.EqualFold(s.Time, timeColumn(s.Schema))}
 	for _, r := range texts {
 		if r[when] == "" {
 			f.Undated++
@@ -257,7 +260,8 @@ func (f *File) divide(rows []dated, nodes []int) error {
 			}
 			f.periods = append(f.periods, period{name: f.calendar.name(index),
 				at: f.calendar.place(index), rows: make([][]row, len(f.nodes))})
-			if last = index; index < from {
+			last = index
+			if index < from {
 				f.first++
 			}
 		}

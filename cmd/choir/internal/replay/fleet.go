@@ -56,13 +56,7 @@ func startFleet(ctx context.Context, t *table, names []string, c Config) (_ *fle
 		Network: f.network, Now: f.now, NoiseSeed: &c.Job.Spec.Seed, BatchUpdates: 64,
 		Heartbeat: 100 * time.Millisecond,
 		Node: func(name string) node.Observer {
-			return node.Observer{Released: func(_ string, version uint64, _ string) {
-				byName[name].serves.Store(version)
-				select {
-				case f.took <- struct{}{}:
-				default:
-				}
-			}}
+			return f.observer(byName[name], c.sending)
 		}})
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(f.dir))
@@ -73,6 +67,20 @@ func startFleet(ctx context.Context, t *table, names []string, c Config) (_ *fle
 		}
 	}
 	return f, nil
+}
+
+func (f *fleet) observer(m *member, sending func(node string)) (o node.Observer) {
+	o.Released = func(_ string, version uint64, _ string) {
+		m.serves.Store(version)
+		select {
+		case f.took <- struct{}{}:
+		default:
+		}
+	}
+	if sending != nil {
+		o.Sending = func(string, uint64, uint32, []byte) { sending(m.name) }
+	}
+	return o
 }
 
 // scratchDir makes a directory, in memory if there is room: a round syncs a dozen files.
@@ -98,9 +106,10 @@ type Night struct {
 	Rounds int `json:"rounds"` // attempts at rounds of all kinds
 	// version of the last release that it made; 0 if it made none
 	Release uint64   `json:"release,omitempty"`
-	Plans   []string `json:"plans,omitempty"`   // why its runs trained as they did
+	Failed  bool     `json:"failed,omitempty"`  // its last run failed, or could not begin
+	Plans   []string `json:"plans,omitempty"`   // for each run, why it trained as it did
 	Reason  string   `json:"reason,omitempty"`  // what the job said at the end
-	Refused []string `json:"refused,omitempty"` // nodes that do not serve that release
+	Refused []string `json:"refused,omitempty"` // nodes that refuse the newest release
 
 	status *choirv1.JobStatus // at the end
 }
@@ -163,6 +172,7 @@ func (f *fleet) watch(ctx context.Context) (n Night, err error) {
 	for {
 		s, err := stream.Recv()
 		if errors.Is(context.Cause(ctx), errWaits) && n.status != nil {
+			n.Failed = true
 			break
 		} else if err != nil {
 			return n, fmt.Errorf("follow the job: %w", err)
@@ -174,12 +184,14 @@ func (f *fleet) watch(ctx context.Context) (n Night, err error) {
 			plan = s.Plan.String()
 		}
 		if s.State == "resting" && s.NextRunMs > f.now().UnixMilli() {
+			n.Failed = s.FailedRuns > 0
 			break
 		}
 		if s.State == "failed" || s.State == "finished" {
 			return n, fmt.Errorf("the job has %s: %s", s.State, s.Reason)
 		}
-		if waiting.Stop(); s.Reason != "" && len(s.Slow) == 0 {
+		waiting.Stop()
+		if s.Reason != "" && len(s.Slow) == 0 {
 			waiting.Reset(patience)
 		}
 	}
@@ -193,9 +205,7 @@ func (n *Night) count(plan *choirv1.RunPlan) {
 	if plan.GetTrial() {
 		n.Trials++
 	}
-	if why := plan.GetWhy(); why != "" {
-		n.Plans = append(n.Plans, why)
-	}
+	n.Plans = append(n.Plans, plan.GetWhy())
 }
 
 // awaitNodes waits until each node that is on serves the newest release or has refused it. It

@@ -30,6 +30,8 @@ type Config struct {
 	Feedback bool
 	Log      *slog.Logger  // of nodes and coordinator
 	Progress func(*Period) // called after each scored period; may be nil
+
+	sending func(node string) // lets tests hold up a node's updates; may be nil
 }
 
 // Run plays a file. It keeps nothing: the nodes' directories are gone when it returns.

@@ -15,10 +15,11 @@ type Result struct {
 	FirstRun  Night `json:"first_run"`  // which learnt from them
 	Scores          // of all periods together
 	// sums over the first run and all periods
-	Releases int `json:"releases"`
-	Runs     int `json:"runs"`
-	Trials   int `json:"trials"`
-	Rounds   int `json:"rounds"`
+	Releases   int `json:"releases"`
+	Runs       int `json:"runs"`
+	Trials     int `json:"trials"`
+	Rounds     int `json:"rounds"`
+	FailedRuns int `json:"failed_runs"`
 
 	Periods []*Period `json:"periods"`
 
@@ -81,4 +82,7 @@ func (p *player) result(f *File, c Config) *Result {
 
 func (r *Result) count(n Night) {
 	r.Runs, r.Trials, r.Rounds = r.Runs+n.Runs, r.Trials+n.Trials, r.Rounds+n.Rounds
+	if n.Failed {
+		r.FailedRuns++
+	}
 }

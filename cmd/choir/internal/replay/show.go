@@ -20,7 +20,8 @@ func (r *Result) Setting() string {
 	if r.Feedback {
 		way = "feedback"
 	}
-	return fmt.Sprintf("%s: %s for the first model, then %s in %s (%s from %s, every %s), as %s on %s",
+	return fmt.Sprintf(
+		"%s: %s for the first model, then %s in %s (%s from %s, every %s), as %s on %s",
 		r.Label, format.Count(r.FirstRows, "row"), format.Count(r.Rows, "row"),
 		format.Count(len(r.Periods), "period"), r.Time, r.Periods[0].Name, r.Every, way,
 		format.Count(r.Nodes, "node"))
@@ -30,6 +31,20 @@ func (r *Result) Setting() string {
 func (r *Result) Work() string {
 	return fmt.Sprintf("%s from %s, %s among them, in %s", format.Count(r.Releases, "release"),
 		format.Count(r.Runs, "run"), format.Count(r.Trials, "trial"), format.Count(r.Rounds, "round"))
+}
+
+// Failures says after which periods the job's run failed, and why; the first few.
+func (r *Result) Failures() (lines []string) {
+	const most = 3
+	for _, p := range r.Periods {
+		if p.Failed && len(lines) < most {
+			lines = append(lines, fmt.Sprintf("the run after period %s failed: %s", p.Name, p.Reason))
+		}
+	}
+	if r.FailedRuns > most {
+		lines = append(lines, fmt.Sprintf("%d more runs failed", r.FailedRuns-most))
+	}
+	return lines
 }
 
 // Titles names the figures.
@@ -101,7 +116,7 @@ var page = template.Must(template.New("page").Parse(pageText))
 func (r *Result) WritePage(w io.Writer) error {
 	var charts []template.HTML
 	for _, f := range r.figures {
-		charts = append(charts, template.HTML(r.chart(f).SVG())) // our own markup, with its texts escaped
+		charts = append(charts, template.HTML(r.chart(f).SVG())) // its texts are escaped
 	}
 	err := page.Execute(w, map[string]any{"R": r, "Charts": charts,
 		"Style": template.CSS(plot.PageStyle + plot.Style)})

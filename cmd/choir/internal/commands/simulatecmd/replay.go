@@ -82,6 +82,9 @@ func (c *replayCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	for _, failure := range r.Failures() {
+		fmt.Fprintln(t.Err, "warning:", failure)
+	}
 	var page bytes.Buffer
 	if err := r.WritePage(&page); err != nil {
 		return err

@@ -1,0 +1,127 @@
+package replay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"choir.example/internal/testutil/slow"
+)
+
+// visits has 120 rows a day. The label tells whether x is above one half, and from day 3 on below.
+func visits(days int, yes, no string) string {
+	rng, text := rand.New(rand.NewPCG(1, 1)), "day,x,y\n"
+	for i := range 120 * days {
+		day, x, y := i/120, rng.Float64(), no
+		if x > .5 == (day < 3) {
+			y = yes
+		}
+		text += fmt.Sprintf("%d,%.3f,%s\n", day, x, y)
+	}
+	return text
+}
+
+func visitsSchema(label string) string {
+	return "{name: visits, unit: visit, label: y, grow: true, ignore: [day], columns: [" +
+		"{name: x, kind: numeric, max: 1}, {name: y, required: true, " + label + "}]}"
+}
+
+// replayVisits plays rows on two nodes from day 2, with a job's keys.
+func replayVisits(t *testing.T, rows, label, keys string, feedback bool) *Result {
+	t.Helper()
+	schema, job := readJob(t, visitsSchema(label), keys)
+	f, err := Read(Source{Name: "visits.csv", File: strings.NewReader(rows), Schema: schema,
+		Time: "day", From: "2", Nodes: 2})
+	must(t, err)
+	r, err := Run(t.Context(), f, Config{Job: job, Feedback: feedback})
+	must(t, err)
+	return r
+}
+
+// The rule turns round on day 3. Nodes that had seen that day's rows would not be so wrong on it.
+func TestEachPeriodIsScoredBeforeItsRowsArrive(t *testing.T) {
+	for _, c := range []struct {
+		label, yes, no string
+		feedback       bool
+	}{
+		{"kind: boolean", "yes", "no", false},
+		{"kind: category, categories: [low, high, rare]", "high", "low", true},
+		{"kind: numeric, max: 1", "1", "0", true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := replayVisits(t, visits(4, c.yes, c.no), c.label,
+				"rounds: 2\nlocal: {epochs: 20, learning_rate: 0.1}", c.feedback)
+			if r.FirstRows != 240 || r.Rows != 240 || len(r.Periods) != 2 || r.Runs-r.Trials != 2 ||
+				r.Rounds < 7 {
+				t.Fatalf("%s: %s; %s", c.label, r.Setting(), r.Work())
+			}
+			before, after, key := r.Periods[0], r.Periods[1], r.Metric
+			if math.Abs(before.Served[key]-before.First[key]) > 1e-5 ||
+				!(before.Served[key] < .7*before.Trivial[key]) ||
+				!(after.Served[key] > 1.5*after.Trivial[key]) {
+				t.Errorf("%s: %v on day 2, and %v on day 3", c.label, before.Losses(key), after.Losses(key))
+			}
+			var page strings.Builder
+			must(t, r.WritePage(&page))
+			if !strings.Contains(page.String(), `<line class="tick"`) {
+				t.Errorf("%s: the page marks no release", c.label)
+			}
+		})
+	}
+}
+
+// Certificates of nodes last a week, and those of other federations in this process a month.
+func TestRowsArriveForLongerThanCertificatesLast(t *testing.T) {
+	slow.Test(t)
+	synctest.Test(t, func(t *testing.T) {
+		r := replayVisits(t, visits(36, "yes", "no"), "kind: boolean",
+			"rounds: 1\narchitecture: {name: logistic}", true)
+		for _, p := range r.Periods[:len(r.Periods)-1] {
+			if p.Runs == 0 || p.Failed {
+				t.Errorf("day %s has %d runs: %s", p.Name, p.Runs, p.Reason)
+			}
+		}
+		if last := r.Periods[len(r.Periods)-1]; last.Served["auc"] < .9 || last.First["auc"] > .1 {
+			t.Errorf("the last day has %v, and %v with the first model", last.Served, last.First)
+		}
+	})
+}
+
+func TestInterruptedReplayLeavesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		schema, job := readJob(t, visitsSchema("kind: boolean"), "rounds: 1")
+		p, err := newPlayer(ctx, newTable(schema), []string{"a", "b"},
+			Config{Job: job, sending: func(string) { cancel() }})
+		must(t, err)
+		rows := []row{{"0.2", "TRUE"}, {"0.7", "FALSE"}, {"0.1", "TRUE"}, {"0.9", "FALSE"}}
+		err = p.begin(ctx, []period{{rows: [][]row{rows, rows}}})
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("the replay ends with %v", err)
+		}
+		must(t, p.close())
+		if _, err := os.Stat(p.dir); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("%s is left: %v", p.dir, err)
+		}
+	})
+}
+
+func TestAJobThatLacksNodesSaysSo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		schema, job := readJob(t, visitsSchema("kind: boolean"), "minimum_cohort: 3")
+		f, err := Read(Source{File: strings.NewReader(visits(2, "yes", "no")), Schema: schema,
+			Time: "day", Nodes: 2})
+		must(t, err)
+		if _, err := Run(t.Context(), f, Config{Job: job}); !errors.Is(err, ErrNoRelease) ||
+			!strings.Contains(err.Error(), "3") {
+			t.Errorf("the replay ends with %v", err)
+		}
+	})
+}

@@ -1,0 +1,193 @@
+package replay
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func atShops(t trip) bool { return t.node < shops }
+
+// wantRMSE bounds the served RMSE of some trips on each weekday from one day to before another.
+func (y *year) wantRMSE(t *testing.T, from, to int, of func(trip) bool, most float64) {
+	t.Helper()
+	for day := from; day < to; day++ {
+		if got := rmseOf(y.trips(day, day+1, of)); !isWeekend(day) && !(got <= most) {
+			t.Errorf("day %d: the served RMSE is %.2f, want at most %v", day, got, most)
+		}
+	}
+}
+
+func (y *year) splitsFeedback(t *testing.T) {
+	const lastFriday = feedbackTo - 3
+	rows := len(y.trips(feedbackFrom+1, lastFriday+1, func(t trip) bool { return t.node == 0 }))
+	more := y.days[lastFriday].validation[0] - y.days[feedbackFrom].validation[0]
+	if more < rows/20 || more > rows/4 {
+		t.Errorf("%d of %d outcomes became validation rows, want the share of imports", more, rows)
+	}
+}
+
+// On all validation rows, most of which have the old prices, the new model would lose.
+func (y *year) judgesOnNewest(t *testing.T) {
+	d, all := y.days[newPrices+7], 0
+	for _, n := range d.validation {
+		all += n
+	}
+	if d.reported.rows > float64(all)/3 || d.reported.rmse > 3 {
+		t.Errorf("a week after the change, the release reports RMSE %.2f on %.0f of %d validation rows",
+			d.reported.rmse, d.reported.rows, all)
+	}
+}
+
+// The old prices miss by 7, and so does a model of all rows for weeks. Two days bring enough rows,
+// and two runs follow.
+func (y *year) forgets(t *testing.T) {
+	y.wantRMSE(t, newPrices+3, newPrices+14, atShops, 3)
+	y.wantRMSE(t, newPrices+14, longTrips, atShops, 1.6)
+}
+
+func (y *year) keepsAllRows(t *testing.T) {
+	if y.days[newPrices].reported.windowed {
+		t.Error("the job has forgotten rows before anything changed")
+	}
+	days, trials := 0, 0
+	for day, d := range y.days {
+		if y.isSteady(day) {
+			days, trials = days+1, trials+d.night.Trials
+		}
+	}
+	t.Logf("%d trials on %d steady days", trials, days)
+	if trials > days/10 {
+		t.Error("want at most one in ten days")
+	}
+}
+
+// With the first quantiles all trips beyond 10 km get one answer, which misses by 13.
+func (y *year) renews(t *testing.T) {
+	y.wantRMSE(t, longTrips+7, buses, func(t trip) bool { return t.km > 10 }, 4)
+}
+
+func (y *year) takesBuses(t *testing.T) {
+	want := len(y.trips(buses, buses+5, isNew))
+	counted := func(day int) (n int) {
+		for _, c := range y.days[day].night.status.GetReview().GetColumns() {
+			if c.Name == "vehicle" {
+				n += int(c.LeftOutValues + c.LeftOutRows)
+			}
+		}
+		return n
+	}
+	if got := counted(buses + 4); got < want*3/4 || got > want { // held rows need not count
+		t.Errorf("the status counts %d values of vehicle as left out, and there were %d", got, want)
+	}
+	if before, after := counted(buses-3), counted(busesInJob+1); before+after > 0 {
+		t.Errorf("%d values are left out before the first bus, and %d after the update", before, after)
+	}
+	// one answer for both new vehicles would miss by 20
+	y.wantRMSE(t, busesInJob+7, cents, isNew, 5)
+}
+
+func (y *year) needsFairShare(t *testing.T) {
+	for day, d := range y.days {
+		if isWeekend(day) && d.night.Release > 0 {
+			t.Errorf("day %d: the kiosks alone made release %d", day, d.night.Release)
+		}
+	}
+}
+
+// A model that moves towards the cents is better on the sum of all rows. If it is worse for most
+// nodes it must not be released, although they would refuse it.
+func (y *year) outvotes(t *testing.T) {
+	end := max(y.corrected, cents+2)
+	for day := cents; day < end; day++ {
+		if n := y.days[day].night; n.Release > 0 && 2*len(n.Refused) > len(yearNodes) {
+			t.Errorf("day %d: release %d was made, and %v refuse it", day, n.Release, n.Refused)
+		}
+	}
+	y.wantRMSE(t, cents, end+1, func(t trip) bool { return t.node < centsShop }, 3)
+}
+
+// The sale's model is better for most nodes, and misses the dear shop's fares by 4. Only the rows
+// since the sale show that.
+func (y *year) refusesOnFewRows(t *testing.T) {
+	refuses := func(d yearDay) bool { return slices.Contains(d.night.Refused, yearNodes[dearShop]) }
+	at := slices.IndexFunc(y.days[sale:sale+3], refuses)
+	if at < 0 {
+		t.Fatal("the shop without a sale refuses no release")
+	}
+	if rows := y.days[sale+at+1].reported.rows; rows >= 100 {
+		t.Errorf("the release that it refuses was judged on %.0f rows, which are not few", rows)
+	}
+	y.wantRMSE(t, sale, sale+5, func(t trip) bool { return t.node == dearShop }, 2.5)
+}
+
+func (y *year) namesCents(t *testing.T) {
+	if y.named == 0 || y.named > cents+1 {
+		t.Fatalf("the shop has cents from day %d, and is named on day %d", cents, y.named)
+	}
+	for day, d := range y.days {
+		odd := oddNodes(d.night)
+		switch want := []string{yearNodes[centsShop] + ":fare"}; {
+		case day == y.named && !slices.Equal(odd, want):
+			t.Errorf("day %d: %v are named, want %v", day, odd, want)
+		case y.isSteady(day) && len(odd) > 0:
+			t.Errorf("day %d is steady, and %v are named", day, odd)
+		}
+	}
+	y.wantRMSE(t, y.corrected+1, sale, atShops, 3)
+}
+
+func (y *year) retries(t *testing.T) {
+	failed, next := y.days[badLine].night, y.days[badLine+1].night
+	if !failed.Failed || !strings.Contains(failed.Reason, "fail") {
+		t.Errorf("after the bad line the job has %d failed runs, and says %q", failed.status.FailedRuns,
+			failed.Reason)
+	}
+	if next.Rounds == 0 || next.Failed {
+		t.Errorf("the next night has %d rounds, and the job says %q", next.Rounds, next.Reason)
+	}
+}
+
+// The noise and the kiosks' fee make an RMSE of 1.25, in a range of 20,000.
+func (y *year) keepsPrecision(t *testing.T) {
+	served := rmseOf(y.trips(firstDays, newPrices, func(trip) bool { return true }))
+	if got := y.days[newPrices].reported.rmse; math.Abs(got/served-1) > .15 {
+		t.Errorf("the release reports RMSE %.3f, and seven weeks of answers have %.3f", got, served)
+	}
+}
+
+// isSteady reports whether a day is a weekday, and two weeks after the last change.
+func (y *year) isSteady(day int) bool {
+	for _, change := range [][2]int{{newPrices, newPrices}, {longTrips, longTrips},
+		{buses, busesInJob}, {cents, max(y.corrected, cents)}, {sale, sale}} {
+		if day >= change[0] && day < change[1]+14 {
+			return false
+		}
+	}
+	return day >= firstDays && !isWeekend(day)
+}
+
+// Both figures are means over rows, so the standard error is that of their difference.
+func (y *year) reportsWhatItServes(t *testing.T) {
+	var off []int
+	steady := 0
+	for day, d := range y.days {
+		if !y.isSteady(day) {
+			continue
+		}
+		steady++
+		n, mean, squares := float64(len(d.trips)), math.Pow(rmseOf(d.trips), 2), 0.
+		for _, t := range d.trips {
+			squares += (t.loss - mean) * (t.loss - mean)
+		}
+		standardError := math.Sqrt(squares / (n - 1) * (1/n + 1/d.reported.rows))
+		if !(math.Abs(mean-d.reported.rmse*d.reported.rmse) <= 2*standardError) {
+			off = append(off, day)
+		}
+	}
+	t.Logf("within two standard errors on %d of %d steady days", steady-len(off), steady)
+	if 10*len(off) > steady {
+		t.Errorf("want nine days of ten; the others are %v", off)
+	}
+}

@@ -1,0 +1,285 @@
+package replay
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"log/slog"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/testutil/slow"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/node"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+var (
+	yearSeed = flag.Uint64("year.seed", 1, "seed of the year's trips")
+	yearDays = flag.Int("year.days", daysInYear, "end the year early, to look at its log")
+	yearLogs = flag.Bool("year.logs", false, "print the logs of nodes and coordinator")
+	// Each run lasts at least its patience, so the default one would double the test's time.
+	yearKeys = flag.String("year.job", "stop_early: {patience: 2}",
+		"keys of the year's job, with ; between them")
+)
+
+// A job runs unattended through the year of year_world_test.go. People do two things: they update
+// the job's schema, and correct the shop that choir names. Each promise has a subtest.
+func TestAYear(t *testing.T) {
+	slow.Proof(t)
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small, and rounds make garbage
+	y := &year{}
+	synctest.Test(t, y.live)
+	if t.Failed() || *yearDays < daysInYear {
+		return
+	}
+	for _, promise := range []struct {
+		name  string
+		check func(*testing.T)
+	}{
+		{"feedback is split", y.splitsFeedback},
+		{"it is judged on the newest rows", y.judgesOnNewest},
+		{"it forgets after a change", y.forgets},
+		{"a steady world costs one run on all rows", y.keepsAllRows},
+		{"it renews its statistics", y.renews},
+		{"new categories are counted and taken", y.takesBuses},
+		{"kiosks alone release nothing", y.needsFairShare},
+		{"most nodes outvote a shop in cents", y.outvotes},
+		{"a node refuses a worse release on few rows", y.refusesOnFewRows},
+		{"the odd node is named", y.namesCents},
+		{"a failed run is tried again", y.retries},
+		{"metrics keep their precision", y.keepsPrecision},
+		{"releases report what they serve", y.reportsWhatItServes},
+	} {
+		t.Run(promise.name, promise.check)
+	}
+}
+
+// year is the record of a year.
+type year struct {
+	*player
+	days      []yearDay
+	slowLine  atomic.Bool
+	named     int // the day on which choir named the shop in cents; 0 before
+	corrected int // the first day after its rows were corrected; 0 before
+}
+
+type yearDay struct {
+	trips      []trip
+	reported   report // by the newest release when the day began
+	night      Night
+	morning    Night // on Mondays, when the shops are back
+	validation []int // rows of each node in the evening; 0 if it is off
+}
+
+// report is the figure of a release.
+type report struct {
+	rmse, rows float64
+	windowed   bool // it has learnt from the newest rows only
+}
+
+// lineDelay is more than an attempt at a round may take.
+const lineDelay = 15 * time.Second
+
+func (y *year) live(t *testing.T) {
+	ctx, rng := t.Context(), rand.New(rand.NewPCG(*yearSeed, 0))
+	schema, job := yearJob(t, "car, van")
+	c := Config{Job: job, sending: func(string) {
+		if y.slowLine.Load() {
+			time.Sleep(lineDelay)
+		}
+	}}
+	if *yearLogs {
+		c.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
+	}
+	var err error
+	y.player, err = newPlayer(ctx, newTable(schema), yearNodes, c)
+	must(t, err)
+	defer func() { must(t, y.close()) }()
+	var opening []period
+	for day := range firstDays {
+		opening = append(opening, y.periodOf(day, tripsOf(day, rng)))
+	}
+	must(t, y.begin(ctx, opening))
+	y.days = make([]yearDay, firstDays)
+	for day := firstDays; day < *yearDays; day++ {
+		y.days = append(y.days, y.liveDay(t, day, tripsOf(day, rng)))
+	}
+}
+
+func (y *year) liveDay(t *testing.T, day int, trips [][]trip) (d yearDay) {
+	ctx := t.Context()
+	if y.switchShops(t, isWeekend(day)) && !isWeekend(day) {
+		var err error
+		d.morning, err = y.follow(ctx)
+		must(t, err)
+	}
+	y.attend(t, day)
+	d.reported = y.report(t)
+	scored, err := y.play(ctx, y.periodOf(day, trips), day >= feedbackFrom && day < feedbackTo)
+	must(t, err)
+	d.trips = slices.Concat(trips...)
+	for i := range d.trips {
+		miss := scored.served[i].said - d.trips[i].fare // in euros, whatever the till says
+		d.trips[i].loss = miss * miss
+	}
+	d.validation = make([]int, len(y.nodes))
+	for i, m := range y.nodes {
+		if !m.off {
+			d.validation[i] = y.Node(m.name).Tables().List()[0].Rows[node.Validation]
+		}
+	}
+	time.Sleep(6 * time.Second) // until the nodes have looked at their new rows
+	y.slowLine.Store(day == badLine)
+	d.night, err = y.night(ctx)
+	must(t, err)
+	if day == badLine {
+		y.slowLine.Store(false)
+		time.Sleep(lineDelay) // for the last updates
+	}
+	if y.named == 0 && day >= cents && len(oddNodes(d.night)) > 0 {
+		y.named = day
+	}
+	n := d.night
+	t.Logf("day %3d: RMSE %.2f, reported %.2f on %.0f; %d rounds, release %d %q, refused by %v, "+
+		"odd %v: %s",
+		day, rmseOf(d.trips), d.reported.rmse, d.reported.rows, n.Rounds+d.morning.Rounds, n.Release,
+		n.Plans, n.Refused, oddNodes(n), n.Reason)
+	return d
+}
+
+func (y *year) periodOf(day int, trips [][]trip) period {
+	p := period{name: strconv.Itoa(day), at: float64(day)}
+	for node, own := range trips {
+		unit := 1.
+		if node == centsShop && day >= cents && y.corrected == 0 {
+			unit = 100
+		}
+		p.rows = append(p.rows, rowsOf(own, unit))
+	}
+	return p
+}
+
+// switchShops switches the shops off or on, and reports whether that changed anything.
+func (y *year) switchShops(t *testing.T, off bool) (changed bool) {
+	for _, m := range y.nodes[:shops] {
+		if m.off == off {
+			continue
+		}
+		m.off, changed = off, true
+		if off {
+			y.StopNode(m.name)
+		} else {
+			must(t, y.RestartNode(m.name))
+		}
+	}
+	if changed {
+		time.Sleep(time.Second) // until the coordinator has heard of it
+	}
+	return changed
+}
+
+// attend does what people do in the morning.
+func (y *year) attend(t *testing.T, day int) {
+	if day == busesInJob {
+		_, job := yearJob(t, "car, van, bus, bike")
+		_, err := y.Operator().SubmitJob(t.Context(), &choirv1.SubmitJobRequest{Update: job.Spec})
+		must(t, err)
+	}
+	if y.named == 0 || y.corrected > 0 || day < y.named+2 || isWeekend(day) {
+		return
+	}
+	y.corrected = day
+	table := y.Node(yearNodes[centsShop]).Store()
+	for _, old := range table.List() {
+		if from, _ := strconv.Atoi(strings.TrimSuffix(old.File, ".csv")); from >= cents {
+			_, err := table.Delete(old.ID)
+			must(t, err)
+		}
+	}
+	own := y.trips(cents, day, func(t trip) bool { return t.node == centsShop })
+	must(t, y.importRows(t.Context(), centsShop, "corrected", rowsOf(own, 1)))
+}
+
+// report returns what model show says of the newest release.
+func (y *year) report(t *testing.T) (out report) {
+	r, err := y.Operator().GetRelease(t.Context(),
+		&choirv1.ReleaseRequest{Model: y.job.Spec.Model, Version: y.release})
+	must(t, err)
+	for _, v := range r.Variants {
+		if v.Published && (v.Name == model.VariantFloat32 || v.Name == model.VariantInt8) {
+			out = report{float64(v.Evaluation.Figures[0].Millionths) / 1e6,
+				float64(v.Evaluation.Examples), r.TrainWindow != nil}
+		}
+	}
+	return out
+}
+
+func yearJob(t *testing.T, vehicles string) (*data.Schema, *choirv1.SubmitJobRequest) {
+	return readJob(t, yearSchema(vehicles),
+		"duration: 10s\n"+strings.ReplaceAll(*yearKeys, "; ", "\n"))
+}
+
+// readJob reads a schema and a job's keys as the command does.
+func readJob(t *testing.T, schema, keys string) (*data.Schema, *choirv1.SubmitJobRequest) {
+	t.Helper()
+	dir := t.TempDir()
+	schemaFile, jobFile := filepath.Join(dir, "schema.yaml"), filepath.Join(dir, "job.yaml")
+	must(t, os.WriteFile(schemaFile, []byte(schema), 0o600))
+	must(t, os.WriteFile(jobFile, []byte("name: j\nschema: schema.yaml\n"+keys+"\n"), 0o600))
+	s, err := rowsfile.ReadTableSchema(schemaFile)
+	must(t, err)
+	job, err := jobfile.Read(jobFile, jobfile.Overrides{Adapt: Adapt}, io.Discard)
+	must(t, err)
+	return s, job.SubmitJobRequest
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// oddNodes returns each odd node and column of a job's status, as node:column.
+func oddNodes(n Night) (all []string) {
+	for _, odd := range n.status.GetOddNodes() {
+		for _, c := range odd.Columns {
+			all = append(all, fmt.Sprint(odd.Node, ":", c.Column))
+		}
+	}
+	return all
+}
+
+// trips returns some trips of the days from one to before another.
+func (y *year) trips(from, to int, want func(trip) bool) (some []trip) {
+	for _, d := range y.days[from:to] {
+		for _, t := range d.trips {
+			if want(t) {
+				some = append(some, t)
+			}
+		}
+	}
+	return some
+}
+
+func rmseOf(trips []trip) float64 {
+	sum := 0.
+	for _, t := range trips {
+		sum += t.loss
+	}
+	return math.Sqrt(sum / float64(len(trips)))
+}

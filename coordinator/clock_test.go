@@ -1,0 +1,27 @@
+package coordinator
+
+import (
+	"testing"
+	"time"
+)
+
+// A model is stored before a command names it. Its file has the machine's time, whatever Now says.
+func TestANewBlobOutlastsAClockThatIsAhead(t *testing.T) {
+	t.Parallel()
+	f := startFederation(t, 1)
+	f.agreed()
+	m := f.member("c1")
+	id, err := m.blobs.Put([]byte("the next model"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.ahead.Store(int64(24 * time.Hour))
+	for _, after := range []time.Duration{0, strayAfter + time.Minute} {
+		if _, err := m.upkeep.sweepBlobs(m.deps.Now().Add(after)); err != nil {
+			t.Fatal(err)
+		}
+		if has := m.blobs.Has(id); has != (after == 0) {
+			t.Errorf("after %v the blob is there: %v", after, has)
+		}
+	}
+}
