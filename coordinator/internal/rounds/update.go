@@ -37,15 +37,23 @@ func (rs *Rounds) PrepareUpdate(
 		return err
 	}
 	cmd.Update, cmd.Terms, cmd.Reshapes = true, j.Terms[:], was.reshapedBy(now)
+	changes, err := job.Changes(was.spec, now.spec)
+	if err != nil {
+		return err
+	}
 	b, err := rs.baseline(ctx, now, true)
 	if err != nil {
 		return err
 	}
 	s := rs.Replica.State()
 	served, ok := s.Baseline(cmd.Spec)
-	mustRenew := ok && s.IsRecalled(served) ||
+	mustRenew := ok && s.IsRecalled(served) && len(changes) > 0 ||
 		cmd.Reshapes && (len(b.GetStart()) == 0 || !b.Comparable)
 	cmd.Renews = now.Declared.Guarded() && now.Schema != nil && (j.MayRenew() || renew || mustRenew)
+	if len(changes) == 0 && cmd.Renews == j.Renews { // however another program has encoded it
+		cmd.Spec = j.MustSpec()
+		cmd.Spec.Rounds = cmd.Spec.EveryRounds
+	}
 	return nil
 }
 
