@@ -263,6 +263,8 @@ func about(rec audit.Record) string {
 			said += "; the one before is retired"
 		}
 		return said
+	case *audit.JobUpdated:
+		return rec.Terms.Job + ", by " + rec.Terms.By
 	case *audit.OrdersConfirmed:
 		return "answers of nodes to orders"
 	case *audit.Weights:

@@ -112,7 +112,8 @@ func TestLedgerChargesStatisticsAfterAnUpdate(t *testing.T) {
 		l = next
 	}
 	l = ledgerOf(flatTerms("j", 3, 2), dated(firstDay))
-	if l.run("j", 0); l.RefusesKind("j", "a", 1, true) == "" || l.Refuses("j", "a", 1) != "" {
+	l.run("j", 0)
+	if l.RefusesKind("j", "a", 1, true) == "" || l.Refuses("j", "a", 1) != "" {
 		t.Error("a budget of two rounds allows a round, and no second statistics")
 	}
 }

@@ -58,6 +58,10 @@ func (t *Terms) own() []Line {
 	if t.Trainer != "" {
 		lines = append(lines, Line{"Trainer", t.trainer()})
 	}
+	if t.Updates > 0 {
+		lines = append(lines, Line{"Updates", fmt.Sprintf("%d; runs before the last had other terms, "+
+			"which the audit log has", t.Updates)})
+	}
 	if t.Start != "" {
 		lines = append(lines, Line{"First model", t.Start})
 	}

@@ -59,7 +59,8 @@ type Terms struct {
 	// whether that approval also covers rounds that are added later, as before protocol 3
 	Unlimited bool `json:"unlimited,omitempty"`
 
-	Update *Terms `json:"update,omitempty"` // those of a pending update
+	Updates int    `json:"updates,omitempty"` // that have taken effect
+	Update  *Terms `json:"update,omitempty"`  // those of a pending update
 
 	record   *audit.JobTerms // nil in logs of protocol 1
 	privacy  mechanism.Privacy
@@ -99,6 +100,7 @@ func (jobs Jobs) Read(record audit.Record) {
 		t := of(r.Job)
 		if u := t.Update; u != nil && !r.Withdrawn {
 			t.state(u.record)
+			t.Updates++
 		}
 		t.Update = nil
 		if r.EndsApproval {

@@ -24,7 +24,8 @@ func TestUpdatedJobKeepsItsBudget(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if a := l.state.Jobs[AccountKey(job.Spec)]; older {
+		if older {
+			a := l.state.Jobs[AccountKey(job.Spec)]
 			a.Entered = dp.Counts{}
 			l.state.Jobs[AccountKey(job.Spec)] = a
 		}
