@@ -223,6 +223,7 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 	"choir.v1.ModelReview.ages":             protocol.V4,
 	"choir.v1.ModelReview.gain":             protocol.V4,
 	"choir.v1.ModelReview.worse_nodes":      protocol.V4,
+	"choir.v1.ModelReview.worse_rows":       protocol.V4,
 	"choir.v1.ModelReview.nodes":            protocol.V4,
 	"choir.v1.Moments.count":                protocol.V4,
 	"choir.v1.Moments.sum":                  protocol.V4,

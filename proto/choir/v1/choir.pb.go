@@ -15929,6 +15929,7 @@ type ModelReview struct {
 	Gain          *Moments               `protobuf:"bytes,2,opt,name=gain,proto3" json:"gain,omitempty"`                                // of the served model's loss less this one's, in the judging window
 	WorseNodes    uint32                 `protobuf:"varint,3,opt,name=worse_nodes,json=worseNodes,proto3" json:"worse_nodes,omitempty"` // nodes for which it is clearly worse than the served model
 	Nodes         uint32                 `protobuf:"varint,4,opt,name=nodes,proto3" json:"nodes,omitempty"`                             // nodes that compared the two
+	WorseRows     int64                  `protobuf:"varint,5,opt,name=worse_rows,json=worseRows,proto3" json:"worse_rows,omitempty"`    // the rows in gain that worse_nodes have
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15987,6 +15988,13 @@ func (x *ModelReview) GetWorseNodes() uint32 {
 func (x *ModelReview) GetNodes() uint32 {
 	if x != nil {
 		return x.Nodes
+	}
+	return 0
+}
+
+func (x *ModelReview) GetWorseRows() int64 {
+	if x != nil {
+		return x.WorseRows
 	}
 	return 0
 }
@@ -17555,13 +17563,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"windowRows\x12\x14\n" +
 	"\x05nodes\x18\a \x01(\rR\x05nodes\x12\x1a\n" +
 	"\bexponent\x18\b \x01(\x11R\bexponent\x12\x19\n" +
-	"\bnew_rows\x18\t \x01(\x03R\anewRows\"\x92\x01\n" +
+	"\bnew_rows\x18\t \x01(\x03R\anewRows\"\xb1\x01\n" +
 	"\vModelReview\x12%\n" +
 	"\x04ages\x18\x01 \x03(\v2\x11.choir.v1.MomentsR\x04ages\x12%\n" +
 	"\x04gain\x18\x02 \x01(\v2\x11.choir.v1.MomentsR\x04gain\x12\x1f\n" +
 	"\vworse_nodes\x18\x03 \x01(\rR\n" +
 	"worseNodes\x12\x14\n" +
-	"\x05nodes\x18\x04 \x01(\rR\x05nodes\"K\n" +
+	"\x05nodes\x18\x04 \x01(\rR\x05nodes\x12\x1d\n" +
+	"\n" +
+	"worse_rows\x18\x05 \x01(\x03R\tworseRows\"K\n" +
 	"\aMoments\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x03R\x05count\x12\x10\n" +
 	"\x03sum\x18\x02 \x01(\x03R\x03sum\x12\x18\n" +
