@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/job/review"
 )
 
 const (
@@ -136,4 +137,13 @@ func TestAPushedReleaseKeepsTheBackers(t *testing.T) {
 	d.tell(`publish_release { job: "push" term: 1 validation: @set
 		variants { name: "float32" blob: @model-0 bytes: 9 evaluation { $eval(0; 700×30; 300×40) } } }`)
 	d.run(kiosks, state.RunHeld, "only 2 of the 8 nodes")
+}
+
+func TestAHeldRunDoesNotPlanTheNext(t *testing.T) {
+	d := backedByAll(t, "")
+	d.job().Runs.Review = &review.Review{WindowRows: 100_000}
+	d.run(kiosks, state.RunHeld)
+	if r := d.before.PastOf(d.job()).Review; r == nil || r.WindowRows != 100_000 {
+		t.Errorf("the next plan follows from %+v", r)
+	}
 }

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"fmt"
 
 	"choir.example/internal/capability"
@@ -23,15 +22,7 @@ type Runs struct {
 	Due    int64 `json:",omitempty"` // in a trial: when the next ordinary run is due
 	MayTry bool  `json:",omitempty"` // it rests, and a trial may cut that short
 
-	// The others are those of review.Past.
-	Winner     int   `json:",omitempty"`
-	Served     bool  `json:",omitempty"`
-	Released   bool  `json:",omitempty"`
-	Ended      int64 `json:",omitempty"`
-	SinceTrial int   `json:",omitempty"`
-	LostTrials int   `json:",omitempty"`
-	SinceAnew  int   `json:",omitempty"`
-	AnewRows   int64 `json:",omitempty"`
+	review.Memory
 }
 
 // Bounds on plans.
@@ -51,18 +42,11 @@ func (s *State) RunsByPlan(j *Job) bool {
 // PastOf returns what the plan of a job's next run follows from. Its type is internal to choir, and
 // may change.
 func (s *State) PastOf(j *Job) review.Past {
-	r := j.Runs
 	spec := j.MustSpec()
 	served, _ := s.Baseline(spec)
-	p := review.Past{Plan: j.Plan, Winner: r.Winner, Served: r.Served, Released: r.Released,
-		Train: served.Train, Ended: r.Ended, Renews: j.MayRenew(),
-		Restarts: spec.MinGainPpm > 0 && !j.keepsWeights(spec),
-		Grows:    !j.Declared().Family.Has(capability.Gradients), SinceAnew: r.SinceAnew,
-		SinceTrial: r.SinceTrial, LostTrials: r.LostTrials, AnewRows: r.AnewRows}
-	if r.Ended > 0 && j.Review != nil && r.Winner < len(j.Review.Models) {
-		p.Review = j.Review
-	}
-	return p
+	return review.Past{Memory: j.Runs.Memory, Plan: j.Plan, Train: served.Train, Renews: j.MayRenew(),
+		Restarts: spec.MinGainPpm > 0 && !s.keepsWeights(j, spec),
+		Grows:    !j.Declared().Family.Has(capability.Gradients)}
 }
 
 // checkPlan refuses a plan that a job may not have.
@@ -124,11 +108,11 @@ func (s *State) checkLonger(j *Job, spec *choirv1.JobSpec, added uint64) error {
 func (t *transition) beginRun(j *Job, spec *choirv1.JobSpec, p review.Plan, began uint64) {
 	r := &j.Runs
 	if p.Trial {
-		r.Trials, r.SinceTrial = r.Trials+1, 0
-		r.LostTrials++ // until it is released, so that one that fails counts too
-	} else if t.RunsByPlan(j) {
-		r.Trials, r.Due, r.SinceTrial = 0, 0, r.SinceTrial+1
+		r.Trials++
+	} else {
+		r.Trials, r.Due = 0, 0
 	}
+	r.Begin(p)
 	if began == 0 && j.Began == 0 {
 		return
 	}
@@ -137,7 +121,7 @@ func (t *transition) beginRun(j *Job, spec *choirv1.JobSpec, p review.Plan, bega
 	record := &audit.RunPlanned{Job: j.Name, Began: began, Anew: p.Anew, Trial: p.Trial,
 		Train: audit.Window(p.Train), Judge: audit.Window(p.Judge), Margin: int64(p.Margin), Why: p.Why}
 	if p.Anew {
-		j.renew(spec)
+		t.renew(j, spec)
 		record.Start = j.Model
 	}
 	t.record(record)
@@ -145,16 +129,30 @@ func (t *transition) beginRun(j *Job, spec *choirv1.JobSpec, p review.Plan, bega
 
 // keepsWeights reports whether a job's network was given its first weights. It keeps its present
 // ones in a run anew, because the nodes' rows may never teach it as much.
-func (j *Job) keepsWeights(spec *choirv1.JobSpec) bool {
+func (s *State) keepsWeights(j *Job, spec *choirv1.JobSpec) bool {
 	family := j.Declared().Family
-	return family.Has(capability.Gradients) &&
-		(len(spec.StartModel) > 0 || family.Has(capability.Trainer))
+	return family.Has(capability.Gradients) && (s.pretrained(spec) || family.Has(capability.Trainer))
+}
+
+// pretrained reports whether a job starts from weights that may have learnt from other rows than
+// its own. That is not so if an earlier job of its model has trained them from nothing.
+func (s *State) pretrained(spec *choirv1.JobSpec) bool {
+	if len(spec.StartModel) == 0 {
+		return false
+	}
+	r, ok := s.Release(spec.Start.GetModel(), spec.Start.GetVersion())
+	maker := s.Jobs[r.Job]
+	if !ok || r.Model != spec.Model || maker == nil {
+		return true
+	}
+	first := maker.MustSpec()
+	return first.Start.GetVersion() >= r.Version || s.pretrained(first)
 }
 
 // renew drops a job's statistics and its model.
-func (j *Job) renew(spec *choirv1.JobSpec) {
+func (t *transition) renew(j *Job, spec *choirv1.JobSpec) {
 	var weights Digest
-	if j.keepsWeights(spec) {
+	if t.keepsWeights(j, spec) {
 		weights = j.Model
 	}
 	j.startOver(weights)
@@ -176,18 +174,9 @@ func (t *transition) endRun(j *Job, spec *choirv1.JobSpec, now int64, why string
 		return
 	}
 	r := &j.Runs
-	r.Winner, r.Served, _ = j.WinnerPlace(spec)
 	served, _ := t.Baseline(spec)
-	r.Released, r.Ended = served.Index == t.index, now
-	r.MayTry = r.Trials < audit.MostTrials && (r.Released || t.whyOvertaken(j, spec) == "")
-	if j.Plan.Trial && r.Released {
-		r.LostTrials = 0
-	}
-	if j.Review != nil {
-		r.AnewRows = cmp.Or(r.AnewRows, j.Review.WindowRows)
-		r.SinceAnew++
-		if j.Plan.Anew {
-			r.AnewRows, r.SinceAnew = j.Review.WindowRows, 0
-		}
-	}
+	run := review.Run{Review: j.Review, Released: served.Index == t.index, Ended: now}
+	run.Winner, run.Served, _ = j.WinnerPlace(spec)
+	r.End(j.Plan, run)
+	r.MayTry = r.Trials < audit.MostTrials && (run.Released || t.whyOvertaken(j, spec) == "")
 }

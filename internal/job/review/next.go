@@ -8,23 +8,14 @@ import "fmt"
 
 // Past is what the next plan of a job follows from.
 type Past struct {
-	Plan     Plan    // of the last run
-	Review   *Review // of the last run that had one; nil if none had
-	Winner   int     // index in Review.Models of the model that this run offered for release
-	Served   bool    // the last of Review.Models is the release that it had to beat
-	Released bool    // the last run's model was released
-	Train    Window  // the rows that the served release learnt from
-	Ended    int64   // when the run of Review ended, in Unix milliseconds
+	Memory
+	Plan  Plan   // of the last run
+	Train Window // the rows that the served release learnt from
 	// whether the job may train anew, with new statistics; if not, trials only change the window
 	Renews bool
 	// whether a run anew begins from nothing, and trains until its model stops improving
 	Restarts bool
 	Grows    bool // training on adds to the model, as with trees, and changes nothing in it
-	// the ordinary runs since the last trial, and the trials in a row that were not released
-	SinceTrial, LostTrials int
-	// the runs since the last one anew, and its Review.WindowRows, released or not
-	SinceAnew int
-	AnewRows  int64
 }
 
 const (
@@ -32,8 +23,8 @@ const (
 	// fifth are validation rows. Fewer would stop training by chance.
 	leastJudged = 4000
 	// To forget rows, a trial must win clearly, since it also stops on the rows that judge it. To
-	// use more rows or newer statistics, it must only not lose.
-	forgetMargin, renewMargin = 15, -5
+	// use more rows, it must only not lose. Newer statistics also serve the rows that are to come.
+	forgetMargin, widenMargin, renewMargin = 15, -5, -10
 	// longestWait is the number of runs after which a trial is repeated in any case.
 	longestWait = 16
 	// mostOnward is the number of runs in a row that train on from the served model.
@@ -44,42 +35,47 @@ const (
 func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 	switch {
 	case p.Review == nil:
-		return Plan{Train: p.Train}, due
+		return Plan{Train: p.Train, Judge: p.Train}, due
 	case due:
 		return Plan{Train: p.Train, Judge: p.newest(p.Ended), Anew: p.worn()}, true
 	case !p.Plan.Trial:
 		if plan, ok = p.renewal(now); !ok {
 			plan, ok = p.otherWindow(now)
 		}
-	case p.Plan.Margin == renewMargin: // new statistics may not have been enough
+	case p.Plan.renews(): // new statistics may not have been enough
 		plan, ok = p.otherWindow(now)
 		ok = ok && plan.Margin == forgetMargin
 	}
 	if !ok {
 		return Plan{}, false
 	}
-	plan.Trial, plan.Anew = true, p.Renews
+	// A few fixed rounds from nothing cannot catch up with a network that has trained for months.
+	plan.Trial, plan.Anew = true, p.Renews && (p.Restarts || p.Grows || plan.renews())
 	return plan, true
 }
+
+// renews reports whether a trial is one of new statistics, and not of other rows.
+func (p Plan) renews() bool { return p.Margin == renewMargin }
 
 // worn reports whether an ordinary run trains anew. A model that trains on from run to run has seen
 // its oldest rows far too often. Trees can never take that back, and a new forest takes few more
 // rounds than adding to an old one.
 func (p Past) worn() bool {
 	return p.Renews && p.Restarts &&
-		(p.Grows || p.SinceAnew >= mostOnward || 4*p.Review.WindowRows >= 5*p.AnewRows)
+		(p.Grows || p.SinceAnew >= mostOnward || 4*p.ServedRows >= 5*p.AnewRows)
 }
 
 // newest returns the window that judges a run on the served release's rows.
 func (p Past) newest(at int64) Window {
-	rows := min(max(leastJudged, p.Review.WindowRows/8), p.Review.WindowRows)
+	rows := min(max(leastJudged, p.ServedRows/8), p.ServedRows)
 	return Window{at, p.Review.shareOf(rows)}
 }
 
 // renewal plans a run anew on the same rows, if the statistics no longer fit them.
 func (p Past) renewal(now int64) (Plan, bool) {
 	column, misfit := p.Review.Misfit()
-	if !misfit || !p.Renews || p.Plan.Anew || p.LostTrials > 0 && !p.fresh(p.Review.CheckedRows) {
+	if !misfit || !p.Renews || p.Plan.Anew ||
+		p.Renewal.Lost && !p.fresh(p.Renewal, p.Review.CheckedRows) {
 		return Plan{}, false
 	}
 	return Plan{Train: p.Train, Judge: p.newest(now), Margin: renewMargin,
@@ -89,17 +85,17 @@ func (p Past) renewal(now int64) (Plan, bool) {
 // otherWindow plans a run on the rows since the last change, if those are far fewer or far more
 // than the served release has learnt from.
 func (p Past) otherWindow(now int64) (Plan, bool) {
-	band, used := p.lastChange(), p.Review.WindowRows
+	band, used := p.lastChange(), p.ServedRows
 	rows, w := p.Review.rowsTo(band), Window{now, BandEnd(band)}
 	switch {
-	case 4*rows <= 3*used && (p.LostTrials == 0 || p.fresh(rows)):
+	case 4*rows <= 3*used && (!p.Window.Lost || p.fresh(p.Window, rows)):
 		return Plan{Train: w, Judge: w, Margin: forgetMargin,
 			Why: fmt.Sprintf("the newest %d rows differ from older ones", rows)}, true
-	case 2*rows >= 3*used && p.fresh(used):
+	case 2*rows >= 3*used && p.fresh(p.Window, used):
 		if band == Bands-1 {
 			w = Window{}
 		}
-		return Plan{Train: w, Judge: p.newest(now), Margin: renewMargin,
+		return Plan{Train: w, Judge: p.newest(now), Margin: widenMargin,
 			Why: "older rows are like the newest ones"}, true
 	}
 	return Plan{}, false
@@ -118,11 +114,15 @@ func (p Past) lastChange() int {
 	return band
 }
 
-// fresh reports whether enough of so many newest rows came after the last trial, so that another
-// may end otherwise. A cause that lasts is thus tried ever more rarely, and a new one at once.
-func (p Past) fresh(rows int64) bool {
-	runs := int64(max(p.SinceTrial, 1))
-	return runs >= longestWait || 5*runs*p.Review.NewRows >= 2*rows
+// fresh reports whether enough of so many newest rows came after a trial, so that another may end
+// otherwise. A cause that lasts is thus tried ever more rarely, and a new one at once. Where old
+// rows expire, the total does not grow, so the last run's new rows stand for those of each run.
+func (p Past) fresh(t Tried, rows int64) bool {
+	came := p.Review.rowsTo(Bands-1) - t.Rows
+	if p.Plan.Judge != (Window{}) {
+		came = max(came, int64(t.Since)*p.Review.NewRows)
+	}
+	return t.Since >= longestWait || 5*came >= 2*rows
 }
 
 // rowsTo returns the number of rows in a band and all newer ones.

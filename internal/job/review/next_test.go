@@ -16,7 +16,7 @@ type world struct {
 }
 
 func newWorld(seed uint64) *world {
-	return &world{random: rand.New(rand.NewPCG(seed, 0)), past: Past{Renews: true, Served: true}}
+	return &world{random: rand.New(rand.NewPCG(seed, 0)), past: Past{Renews: true, Restarts: true}}
 }
 
 // day adds rows whose loss has a mean and a long tail, and runs the job. A trial wins if wins is set.
@@ -29,20 +29,29 @@ func (w *world) day(rows int, mean float64, wins bool) (trial Plan) {
 		w.losses = append(w.losses, loss)
 	}
 	p := &w.past
-	p.Plan, _ = Next(*p, 1, true)
-	p.Review, p.SinceTrial = w.review(rows), p.SinceTrial+1
+	plan, _ := Next(*p, 1, true)
+	w.run(plan, w.review(rows), false)
 	trial, ok := Next(*p, 1, false)
 	if !ok {
 		return trial
 	}
-	w.trials, p.SinceTrial = append(w.trials, trial), 0
-	if p.LostTrials++; wins {
-		p.Train, p.LostTrials, w.forgot = trial.Train, 0, 0
-		if trial.Train != (Window{}) {
-			w.forgot = len(w.losses) - len(w.losses)*int(trial.Train.Newest)/1e6
-		}
+	w.trials = append(w.trials, trial)
+	own := w.review(0)
+	own.WindowRows = int64(len(w.losses))
+	if trial.Train != (Window{}) {
+		own.WindowRows = own.WindowRows * int64(trial.Train.Newest) / 1e6
 	}
+	if wins {
+		p.Train, w.forgot = trial.Train, len(w.losses)-int(own.WindowRows)
+	}
+	w.run(trial, own, wins)
 	return trial
+}
+
+func (w *world) run(plan Plan, r *Review, released bool) {
+	w.past.Plan = plan
+	w.past.Begin(plan)
+	w.past.End(plan, Run{Review: r, Served: true, Released: released, Ended: 1})
 }
 
 func (w *world) review(added int) *Review {
@@ -125,6 +134,7 @@ func TestMisfitStatisticsAreRenewedOnTheSameRows(t *testing.T) {
 	w := newWorld(1)
 	w.day(5000, 1, false)
 	p := w.past
+	p.Plan.Anew = false
 	p.Review.CheckedRows, p.Review.Columns = 1000, []Column{{Name: "km", Beyond: 500}}
 	plan, ok := Next(p, 1, false)
 	if !ok || !plan.Anew || plan.Train != p.Train || plan.Margin > 0 {
@@ -160,19 +170,65 @@ func TestExceeds(t *testing.T) {
 
 func TestWhenAnOrdinaryRunTrainsAnew(t *testing.T) {
 	for name, c := range map[string]struct {
-		past Past
-		want bool
+		past      Past
+		rows      int64 // of the last run anew
+		runs      int   // since then
+		wantsAnew bool
 	}{
-		"a network":              {Past{Renews: true, Restarts: true, AnewRows: 900}, false},
-		"a quarter more rows":    {Past{Renews: true, Restarts: true, AnewRows: 800}, true},
-		"after six runs":         {Past{Renews: true, Restarts: true, AnewRows: 900, SinceAnew: 6}, true},
-		"trees":                  {Past{Renews: true, Restarts: true, AnewRows: 900, Grows: true}, true},
-		"fixed rounds":           {Past{Renews: true, Grows: true}, false},
-		"terms without renewals": {Past{Restarts: true, Grows: true}, false},
+		"a network":              {Past{Renews: true, Restarts: true}, 900, 0, false},
+		"a quarter more rows":    {Past{Renews: true, Restarts: true}, 800, 0, true},
+		"after six runs":         {Past{Renews: true, Restarts: true}, 900, 6, true},
+		"trees":                  {Past{Renews: true, Restarts: true, Grows: true}, 900, 0, true},
+		"fixed rounds":           {Past{Renews: true, Grows: true}, 0, 0, false},
+		"terms without renewals": {Past{Restarts: true, Grows: true}, 0, 0, false},
 	} {
-		c.past.Review = &Review{Rows: []int64{1000}, WindowRows: 1000}
-		if plan, _ := Next(c.past, 1, true); plan.Anew != c.want || plan.Trial {
+		c.past.Memory = Memory{Run: Run{Review: &Review{Rows: []int64{1000}}}, ServedRows: 1000,
+			AnewRows: c.rows, SinceAnew: c.runs}
+		if plan, _ := Next(c.past, 1, true); plan.Anew != c.wantsAnew || plan.Trial {
 			t.Errorf("%s: %+v", name, plan)
 		}
+	}
+}
+
+// changed returns a world whose trial on the day of a change has just lost.
+func changed(t *testing.T) *world {
+	w := newWorld(1)
+	for range 60 {
+		w.day(600, 1, false)
+	}
+	if trial := w.day(600, 4, false); !trial.Trial {
+		t.Fatal("no trial followed the change")
+	}
+	return w
+}
+
+func TestALostTrialDoesNotNarrowTheNextJudgingWindow(t *testing.T) {
+	if plan, _ := Next(changed(t).past, 1, true); plan.Judge.Newest < 124_000 {
+		t.Errorf("the next run is judged on %+v, want an eighth", plan.Judge)
+	}
+}
+
+func TestALostTrialOfOneKindDoesNotHoldBackTheOther(t *testing.T) {
+	w := changed(t)
+	misfit := w.review(0)
+	misfit.CheckedRows, misfit.Columns = 4000, []Column{{Name: "km", Beyond: 500}}
+	w.run(Plan{Judge: Window{1, 125_000}}, misfit, false)
+	if plan, ok := Next(w.past, 1, false); !ok || !plan.renews() {
+		t.Errorf("after a lost window, misfit statistics give %+v", plan)
+	}
+
+	w.past.Window = Tried{}
+	w.run(Plan{Trial: true, Anew: true, Margin: renewMargin}, w.review(0), false)
+	if plan, ok := Next(w.past, 1, false); !ok || plan.Margin != forgetMargin {
+		t.Errorf("after a lost renewal, a change gives %+v", plan)
+	}
+}
+
+func TestANetworkWithFixedRoundsTrainsOnInItsTrials(t *testing.T) {
+	w := newWorld(1)
+	w.past.Restarts = false
+	w.day(20_000, 1, false)
+	if trial := w.day(600, 4, false); !trial.Trial || trial.Anew {
+		t.Errorf("got %+v", trial)
 	}
 }
