@@ -66,6 +66,9 @@ func (j *Job) whyNotByReview(m review.Model, served, own Evaluation, byFigures s
 	case 2*int64(m.WorseNodes) > nodes && 2*nodes >= own.Nodes:
 		return fmt.Sprintf("%sthe new model is clearly worse for %d of %d nodes; %s", stays,
 			m.WorseNodes, m.Nodes, figures)
+	case 2*m.WorseRows > max(m.Gain.Count, own.Examples):
+		return fmt.Sprintf("%sthe new model is clearly worse for %d of %d nodes, which have %d of %d "+
+			"judged rows; %s", stays, m.WorseNodes, m.Nodes, m.WorseRows, m.Gain.Count, figures)
 	case 4*nodes < 3*own.Nodes || 4*m.Gain.Count < 3*own.Examples:
 		return byFigures
 	case !m.Gain.Exceeds(j.Plan.Margin):

@@ -20,6 +20,11 @@ func reviewOf(nodes, worse, rows int, errors float64) string {
 		strings.Repeat("0, ", review.Bands-1), ages, worse, rows, sum, rows*review.Grid/4)
 }
 
+// withWorseRows says how many rows the nodes have that call the model worse.
+func withWorseRows(review string, rows int) string {
+	return strings.Replace(review, "gain {", fmt.Sprintf("worse_rows: %d gain {", rows), 1)
+}
+
 // The served model has an AUC of 0.5, with 20 good examples.
 func TestTheReviewDecidesARelease(t *testing.T) {
 	const released, lost = state.RunReleased, state.RunLost
@@ -38,10 +43,13 @@ func TestTheReviewDecidesARelease(t *testing.T) {
 		{20, -5, reviewOf(8, 0, 100, -1), lost, "higher by 0.5 standard errors or more"},
 		{30, 0, reviewOf(8, 4, 100, 3), released, ""},
 		{30, 0, reviewOf(8, 5, 100, 3), lost, "clearly worse for 5 of 8 nodes"},
+		{30, 0, withWorseRows(reviewOf(8, 2, 100, 3), 50), released, ""},
+		{30, 0, withWorseRows(reviewOf(8, 2, 100, 3), 51), lost, "2 of 8 nodes, which have 51 of 100"},
 		// a review of few nodes or rows decides nothing
 		{19, 0, reviewOf(2, 0, 100, 3), lost, "0.5000, the new model has 0.4750"},
 		{19, 0, reviewOf(8, 0, 50, 3), lost, "0.5000, the new model has 0.4750"},
 		{30, 0, reviewOf(2, 2, 25, -3), released, ""},
+		{30, 0, withWorseRows(reviewOf(2, 2, 25, -3), 25), released, ""},
 		{20, 0, "", lost, "0.5000, the new model has 0.5000"},
 	} {
 		d.good, d.review = c.good, c.review

@@ -81,7 +81,7 @@ type exact struct{ count, sum, squares big.Int }
 
 type gain struct {
 	exact
-	nodes, worse big.Int
+	nodes, worse, worseRows big.Int
 }
 
 func (l Layout) newTotals() *totals {
@@ -111,6 +111,7 @@ func (t *totals) each(visit func(number *big.Int, digits int)) {
 		moments(&t.gains[i].exact)
 		visit(&t.gains[i].nodes, smallDigits)
 		visit(&t.gains[i].worse, smallDigits)
+		visit(&t.gains[i].worseRows, smallDigits)
 	}
 	for i := range t.columns {
 		visit(&t.columns[i], countDigits)
@@ -195,7 +196,8 @@ func (t *totals) check(nodes int64) error {
 			return fmt.Errorf("no rows have the gains of model %d", i+1)
 		}
 		if n := g.count.Int64(); !between(&g.nodes, min(n, 1), min(n, reached)) ||
-			!between(&g.worse, 0, g.nodes.Int64()) {
+			!between(&g.worse, 0, g.nodes.Int64()) ||
+			!between(&g.worseRows, 0, n*min(g.worse.Int64(), 1)) {
 			return fmt.Errorf("the votes on model %d do not fit its rows", i+1)
 		}
 	}

@@ -29,7 +29,7 @@ func Of(m *choirv1.Review) *Review {
 		NewRows: m.NewRows}
 	for _, one := range m.Models {
 		model := Model{Gain: moments(one.GetGain()), WorseNodes: one.GetWorseNodes(),
-			Nodes: one.GetNodes()}
+			WorseRows: one.GetWorseRows(), Nodes: one.GetNodes()}
 		for _, age := range one.GetAges() {
 			model.Ages = append(model.Ages, moments(age))
 		}
@@ -54,7 +54,8 @@ func (r *Review) Message() *choirv1.Review {
 		LeftOutRows: r.LeftOutRows, CheckedRows: r.CheckedRows, WindowRows: r.WindowRows,
 		NewRows: r.NewRows}
 	for _, one := range r.Models {
-		model := &choirv1.ModelReview{WorseNodes: one.WorseNodes, Nodes: one.Nodes}
+		model := &choirv1.ModelReview{WorseNodes: one.WorseNodes, WorseRows: one.WorseRows,
+			Nodes: one.Nodes}
 		if one.Nodes > 0 {
 			model.Gain = moments(one.Gain)
 		}
@@ -124,6 +125,10 @@ func (m Model) check(rows, least, most int64) error {
 	if m.WorseNodes > m.Nodes || nodes > min(most, m.Gain.Count) ||
 		m.Gain.Count > 0 && nodes < max(least, 1) {
 		return fmt.Errorf("%d of %d nodes call it worse, on %d rows", m.WorseNodes, nodes, m.Gain.Count)
+	}
+	if m.WorseRows < 0 || m.WorseRows > m.Gain.Count || m.WorseRows > 0 && m.WorseNodes == 0 {
+		return fmt.Errorf("the %d nodes that call it worse have %d of %d rows", m.WorseNodes,
+			m.WorseRows, m.Gain.Count)
 	}
 	return nil
 }

@@ -52,6 +52,7 @@ func (o *Own) Scalars(masked bool) []int64 {
 		t.gains[i].nodes.SetInt64(min(c.Rows(), 1))
 		if c.ClearlyWorse(voteErrors) {
 			t.gains[i].worse.SetInt64(1)
+			t.gains[i].worseRows.SetInt64(c.Rows())
 		}
 	}
 	return t.scalars()

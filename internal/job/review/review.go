@@ -42,6 +42,7 @@ type Model struct {
 	// of the served model's loss less this one's, row by row in the judging window
 	Gain       Moments `json:",omitzero"`
 	WorseNodes uint32  `json:",omitempty"` // nodes for which it is clearly worse than the served one
+	WorseRows  int64   `json:",omitempty"` // the rows in Gain that those nodes have
 	Nodes      uint32  `json:",omitempty"` // nodes that compared the two
 }
 

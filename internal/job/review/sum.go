@@ -37,7 +37,7 @@ func (l Layout) Read(scalars []int64, updates, least int64) (*Review, error) {
 		if i < len(t.gains) && t.gains[i].nodes.Int64() >= least {
 			g := &t.gains[i]
 			m.Gain, m.Nodes = g.in(r.Exponent), uint32(g.nodes.Int64())
-			m.WorseNodes = uint32(g.worse.Int64())
+			m.WorseNodes, m.WorseRows = uint32(g.worse.Int64()), g.worseRows.Int64()
 		}
 	}
 	return r, nil

@@ -110,6 +110,7 @@ func TestTheLargestFleetDoesNotOverflow(t *testing.T) {
 	r := must(twoModels.Read(sum, nodes, 3))
 	m := r.Models[0]
 	if err := r.Check(twoModels, nodes, 3); err != nil || m.WorseNodes != nodes ||
+		Of(r.Message()).Models[0].WorseRows != nodes*maxRows ||
 		math.Ldexp(m.Gain.Mean(), int(r.Exponent)) != -maxLoss || r.Rows[0] != nodes*MaxCount {
 		t.Errorf("%+v: %v", r, err)
 	}
@@ -226,6 +227,7 @@ func TestImpossibleReviewsOfALeaderAreRefused(t *testing.T) {
 		"a sum that wraps":    func(r *Review) { r.Models[0].Gain.Sum = math.MinInt64 },
 		"one node's gain":     func(r *Review) { r.Models[0].Nodes = 1 },
 		"more votes":          func(r *Review) { r.Models[0].WorseNodes = 4 },
+		"rows without a vote": func(r *Review) { r.Models[0].WorseRows = 1 },
 		"votes on the served": func(r *Review) { r.Models[1] = r.Models[0] },
 	} {
 		r := Of(proto.CloneOf(honest))

@@ -39,7 +39,9 @@ type Reader struct {
 	digest   [32]byte           // of schema
 
 	train, judge review.Window
-	unread       bool // see Unread
+	since        int64 // see NewSince
+	unread       bool  // see Unread
+	coarse       bool  // see Coarse
 	order        *order
 	bands        []stamp // see bandStarts
 
@@ -72,7 +74,7 @@ func (r *Reader) As(schema *data.Schema) (*Reader, error) {
 	other := &Reader{pool: r.pool, snapshot: r.snapshot, schema: schema, values: schema.Values(),
 		gathers: schema.Gathers(), room: r.room, kept: &kept{}, digest: schema.Digest(),
 		least: maps.Clone(r.least), train: r.train, judge: r.judge, unread: r.unread,
-		order: r.order}
+		since: r.since, coarse: r.coarse, order: r.order}
 	switch own := r.snapshot.Schema(); {
 	case own == nil:
 		return nil, &ReadError{store.ErrNoSchema}

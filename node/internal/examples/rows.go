@@ -53,6 +53,7 @@ type choice struct {
 	window      review.Window
 	least, most int
 	unread      bool
+	coarse      bool
 }
 
 // keptChoices is the number of selections that a table remembers. A round needs up to six.
@@ -60,7 +61,7 @@ const keptChoices = 16
 
 // rowsOf returns the rows of a part in a window: all, or the newest if there are more than most.
 func (r *Reader) rowsOf(part store.Part, w review.Window, most int) (*rows, error) {
-	c := choice{r.digest, part, w, max(r.least[part], 1), most, r.unread}
+	c := choice{r.digest, part, w, max(r.least[part], 1), most, r.unread, r.coarse}
 	if known := r.order.chosen[c]; known != nil {
 		return &rows{Reader: r, selection: *known}, nil
 	}
@@ -70,7 +71,11 @@ func (r *Reader) rowsOf(part store.Part, w review.Window, most int) (*rows, erro
 	}
 	f := filter{part: part, from: from, until: always}
 	s, err := r.count(f)
-	if err == nil && s.n < c.least && f.cuts() {
+	switch {
+	case err != nil:
+	case r.coarse && (f.cuts() || s.n > most):
+		s, err = s.inCells(c.least, most)
+	case s.n < c.least && f.cuts():
 		f.from, most = earliest, min(most, c.least)
 		s, err = r.count(f)
 	}

@@ -15,7 +15,12 @@ import (
 // A window begins at one point in the order of time, for both parts. So rows that come later but
 // are older, such as a backfill, stay outside. A window with too few rows of a part begins earlier
 // for that part: see AtLeast.
-func (r *Reader) Within(train, judge review.Window) { r.train, r.judge = train, judge }
+func (r *Reader) Within(train, judge review.Window) {
+	r.train, r.judge, r.since = train, judge, judge.At
+}
+
+// NewSince makes Ages count new rows from another time than that of the judging window.
+func (r *Reader) NewSince(ms int64) { r.since = ms }
 
 // AtLeast makes windows hold so many rows of a part, if the table has them. The default is 1.
 func (r *Reader) AtLeast(part store.Part, rows int) {
@@ -77,6 +82,9 @@ func (r *Reader) startOf(w review.Window) (stamp, error) {
 	if s.stamp, err = had.nth(shareOf(had.n, w.Newest)); err != nil {
 		return earliest, err
 	}
+	if then := (stamp{time: key.at}); first > key.at && r.order.column != "" && then.before(s.stamp) {
+		s.stamp = then // and all rows that say they are from after that time
+	}
 	if len(r.order.starts) >= keptStarts {
 		clear(r.order.starts)
 	}
@@ -94,6 +102,13 @@ func shareOf(rows int, millionths uint32) int {
 func (r *Reader) bandStarts() ([]stamp, error) {
 	if r.bands != nil {
 		return r.bands, nil
+	}
+	if r.coarse {
+		starts, err := r.coarseBandStarts()
+		if err == nil {
+			r.bands = starts
+		}
+		return starts, err
 	}
 	all, err := r.count(filter{part: both, from: earliest, until: always, raw: true})
 	if err != nil {
@@ -124,46 +139,58 @@ type Ages struct {
 
 // Ages counts rows by their age.
 func (r *Reader) Ages() (a Ages, _ error) {
-	starts, err := r.bandStarts()
-	if err != nil {
-		return a, err
-	}
 	all, err := r.rowsOf(both, review.Window{}, allRows)
 	if err != nil {
 		return a, err
-	}
-	all.stamped = true
-	for block, n := range all.counts {
-		if n == 0 {
-			continue
-		}
-		span, err := r.spanOf(block)
-		if band := bandOf(starts, span.oldest); err == nil && band == bandOf(starts, span.newest) {
-			a.Bands[band] += int64(n)
-		} else if err == nil {
-			err = all.read(block, func(_ data.Row, mine bool) {
-				if mine {
-					a.Bands[bandOf(starts, all.at)]++
-				}
-			})
-		}
-		if err != nil {
-			return a, err
-		}
 	}
 	within, err := r.rowsOf(both, r.train, allRows)
 	if err != nil {
 		return a, err
 	}
-	a.Window, a.New = int64(within.n), int64(all.n)
-	if r.judge == (review.Window{}) {
-		return a, nil
+	recent := all.n
+	if r.judge != (review.Window{}) {
+		had, err := r.count(filter{part: both, from: earliest, until: r.since / 1000})
+		if err != nil {
+			return a, err
+		}
+		recent -= had.n
 	}
-	had, err := r.count(filter{part: both, from: earliest, until: r.judge.At / 1000})
-	if err == nil {
-		a.New -= int64(had.n)
+	if r.coarse {
+		a = coarseAges(all.n, recent)
+	} else {
+		a.New = int64(recent)
+		a.Bands, err = all.byBand()
 	}
+	a.Window = int64(within.n)
 	return a, err
+}
+
+// byBand counts the rows in each band.
+func (s *rows) byBand() (bands [review.Bands]int64, _ error) {
+	starts, err := s.bandStarts()
+	if err != nil {
+		return bands, err
+	}
+	s.stamped = true
+	for block, n := range s.counts {
+		if n == 0 {
+			continue
+		}
+		span, err := s.spanOf(block)
+		if band := bandOf(starts, span.oldest); err == nil && band == bandOf(starts, span.newest) {
+			bands[band] += int64(n)
+		} else if err == nil {
+			err = s.read(block, func(_ data.Row, mine bool) {
+				if mine {
+					bands[bandOf(starts, s.at)]++
+				}
+			})
+		}
+		if err != nil {
+			return bands, err
+		}
+	}
+	return bands, nil
 }
 
 // Chunk has some validation rows. It is valid during the call that gets it.

@@ -183,6 +183,14 @@ func TestALateNodeTakesTheShareOfItsFirstImport(t *testing.T) {
 	})
 }
 
+func TestALateNodeKeepsTheRowsSinceTheTimeOfAWindow(t *testing.T) {
+	inYear2027(t, func(t *testing.T) {
+		d := newDiary(t, timeColumn)
+		d.add(0, numbers(0, 1000))
+		d.want(review.Window{At: 1000 * (year1996 + 60*300), Newest: 10_000}, numbers(300, 1000))
+	})
+}
+
 // Placeholders and times in the future say nothing, so such rows count from their arrival.
 func TestImplausibleTimes(t *testing.T) {
 	inYear2027(t, func(t *testing.T) {

@@ -208,16 +208,28 @@ func (w *Trainer) computeOnce(
 	return u, err
 }
 
+// leastJudged is the fewest validation rows in a window. On fewer, a node could hardly ever call a
+// model worse. More would have small nodes judge by rows from long before a change.
+const leastJudged = 5
+
 // narrow applies a task's windows. They hold the job's minimum_examples, which the table has. In a
-// private job, one row must not decide which others are read.
+// private job, one row must not decide which others are read. Where rows are to stay hidden, no
+// choice of windows may pick single ones.
 func (w *Trainer) narrow(t *choirv1.Task, s *ParsedJob) error {
 	train, judge := review.WindowOf(t.TrainWindow), review.WindowOf(t.JudgeWindow)
 	if err := cmp.Or(train.Check(), judge.Check()); err != nil {
 		return fmt.Errorf("job %s: %w", t.Job.Name, err)
 	}
-	if !s.spec.IsPrivate() {
-		w.rows.Within(w.boundWindows(t, s, train, judge))
-		w.rows.AtLeast(store.Train, int(min(t.Job.MinimumExamples, fedavg.MaxWeight)))
+	if s.spec.IsPrivate() {
+		return nil
 	}
+	if s.Masks().On || w.HidesRows() {
+		w.rows.Coarse()
+		train, judge = train.Coarse(), judge.Coarse()
+	}
+	w.rows.Within(w.boundWindows(t, s, train, judge))
+	w.rows.NewSince(judge.At)
+	w.rows.AtLeast(store.Train, int(min(t.Job.MinimumExamples, fedavg.MaxWeight)))
+	w.rows.AtLeast(store.Validation, leastJudged)
 	return nil
 }

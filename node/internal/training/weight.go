@@ -73,7 +73,9 @@ func (w *Trainer) boundWindows(
 		share := int64(window.Newest) * min(t.Job.WeightCap, w.weighed) / w.weighed
 		return review.Window{At: math.MaxInt64, Newest: uint32(max(share, 1))}
 	}
-	if t.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || s.Counts(t.Key.Round) {
+	// A review tells the window of the last training round.
+	round := min(t.Key.Round, t.Job.Rounds)
+	if t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS || s.Counts(round) {
 		train = bound(train)
 	}
 	return train, bound(judge)

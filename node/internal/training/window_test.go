@@ -25,6 +25,15 @@ func within(t *choirv1.Task, millionths uint32) *choirv1.Task {
 	return t
 }
 
+func underMasks(t *choirv1.Task) *choirv1.Task {
+	t.Job.Algorithm = fedtest.Must(jobspec.Encode(&fedavg.Settings{
+		Privacy:      fedavg.Privacy{Updates: "masked"},
+		Architecture: model.Architecture{Name: "mlp", Hidden: []int{4}},
+		Local:        fedavg.LocalSettings{Epochs: 1, Batch: 4, LearningRate: .1}}))
+	t.Job.MinimumCohort = 3
+	return t
+}
+
 // mixedTrainer has 200 training and then 40 validation rows, and then 41 and 19 more.
 func mixedTrainer(t *testing.T) *testTrainer {
 	b := newTestTrainer(t, "node-01", 200, 40)
@@ -56,6 +65,9 @@ func TestTasksKeepToTheirWindows(t *testing.T) {
 	task.Job.MinimumExamples = 50
 	if u := b.do(task); u.Weight != 50 {
 		t.Errorf("an update of %d rows, where the job wants 50", u.Weight)
+	}
+	if u := b.do(within(b.taskOf(choirv1.RoundKind_ROUND_KIND_EVALUATE), 1)); u.Weight != 5 {
+		t.Errorf("the node judges on %d rows, but needs 5 to vote", u.Weight)
 	}
 	_, err := b.work(t.Context(), within(task, 1_000_001))
 	nodetest.WantError(t, err, "1000001 millionths")
@@ -89,12 +101,8 @@ func testMaskedWeight(t *testing.T) {
 	b := mixedTrainer(t)
 	dir := t.TempDir()
 	b.Records = fedtest.Must(masking.OpenRecords(dir, fedtest.Box(t, dir), "test", false))
-	masked := fedtest.Must(jobspec.Encode(&fedavg.Settings{Privacy: fedavg.Privacy{Updates: "masked"},
-		Architecture: model.Architecture{Name: "mlp", Hidden: []int{4}},
-		Local:        fedavg.LocalSettings{Epochs: 1, Batch: 4, LearningRate: .1}}))
 	weigh := func(task *choirv1.Task) (rows, public int64) {
-		task.Job.Algorithm, task.Job.MinimumCohort = masked, 3
-		parsed := NewTask(task)
+		parsed := NewTask(underMasks(task))
 		s, err := b.Check(parsed)
 		if err == nil {
 			err = b.Work(t.Context(), parsed, func(u *fedavg.Update, _ encoding.Encoding) error {
@@ -118,7 +126,8 @@ func testMaskedWeight(t *testing.T) {
 	task.TrainWindow.AtMs = time.Now().UnixMilli()
 	time.Sleep(time.Minute)
 	storetest.Import(t, b.store, store.Train, nodetest.CSV(700))
-	for bound, want := range map[float64]int64{0: 41 + 700, .5: 200} {
+	// All nodes round the share up to a quarter. The next cut after 250 of 941 rows leaves out 17·40.
+	for bound, want := range map[float64]int64{0: 41 + 700, .5: 261} {
 		b.Policy.MaxShare = bound
 		if rows, _ := weigh(task); rows != want {
 			t.Errorf("with a bound of %v the node sums up %d rows, want %d", bound, rows, want)
