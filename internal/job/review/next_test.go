@@ -232,3 +232,19 @@ func TestANetworkWithFixedRoundsTrainsOnInItsTrials(t *testing.T) {
 		t.Errorf("got %+v", trial)
 	}
 }
+
+func TestAGrossChangeShowsOnADayOfASmallFleet(t *testing.T) {
+	tried := 0
+	for seed := range uint64(20) {
+		w := newWorld(seed)
+		for range 60 {
+			w.day(120, 1, false)
+		}
+		if w.day(120, 300, false).Trial {
+			tried++
+		}
+	}
+	if tried < 18 {
+		t.Errorf("%d of 20 changes were tried on their day", tried)
+	}
+}

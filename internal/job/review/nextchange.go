@@ -8,6 +8,9 @@ const (
 	// A change is a step in the mean loss of at least so many standard errors, and of at least this
 	// share: very many rows prove steps that no training would gain from.
 	leastErrors, leastStep = 3.5, .08
+	// A gross rise needs fewer of both: it has a large variance itself, and chance gives it only by
+	// single rows, which make one standard error.
+	grossFactor, grossSide, grossErrors = 8, 10, 2.2
 )
 
 // steadySince returns the oldest band since the last step in a model's loss, and the last band if
@@ -36,15 +39,10 @@ func clearestStep(ages []Moments) (band int, ok bool) {
 	for i, m := range ages {
 		newer = newer.Plus(m)
 		older := Moments{all.Count - newer.Count, all.Sum - newer.Sum, all.Squares - newer.Squares}
-		if newer.Count < leastSide || older.Count < leastSide {
+		if !isStep(newer, older, all) {
 			continue
 		}
-		// Losses are skewed, so a few rows often have both a low mean and a low variance.
-		variance := func(m Moments) float64 { return max(m.Variance(), all.Variance()) / float64(m.Count) }
-		step := math.Abs(newer.Mean() - older.Mean())
-		if step < leastStep*all.Mean() || step <= leastErrors*math.Sqrt(variance(newer)+variance(older)) {
-			continue
-		}
+		step := newer.Mean() - older.Mean()
 		// the part of the variance that this split explains
 		explained := step * step / (1/float64(newer.Count) + 1/float64(older.Count))
 		if explained > clearest {
@@ -52,4 +50,19 @@ func clearestStep(ages []Moments) (band int, ok bool) {
 		}
 	}
 	return band, ok
+}
+
+// isStep reports whether the mean losses of two parts of all rows differ by more than chance.
+func isStep(newer, older, all Moments) bool {
+	rows, errors := int64(leastSide), leastErrors
+	if newer.Mean() >= grossFactor*older.Mean() {
+		rows, errors = grossSide, grossErrors
+	}
+	if newer.Count < rows || older.Count < leastSide {
+		return false
+	}
+	// Losses are skewed, so a few rows often have both a low mean and a low variance.
+	variance := func(m Moments) float64 { return max(m.Variance(), all.Variance()) / float64(m.Count) }
+	step := math.Abs(newer.Mean() - older.Mean())
+	return step >= leastStep*all.Mean() && step > errors*math.Sqrt(variance(newer)+variance(older))
 }
