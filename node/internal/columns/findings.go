@@ -52,9 +52,9 @@ func (j *followed) inspect(ctx context.Context, rows *store.Snapshot) (Findings,
 	var numbers []watched
 	table := rows.Schema()
 	for _, c := range j.schema.Columns {
-		if usual, ok := j.Usual[c.Name]; ok {
+		if u, ok := j.Usual[c.Name]; ok {
 			if p := spanOf(table, c.Name); p.to > 0 {
-				numbers = append(numbers, watched{doubt.Apart{Usual: usual}, c.Name, p.from})
+				numbers = append(numbers, watched{doubt.Apart{Usual: u.Usual}, c.Name, p.from})
 			}
 		}
 	}

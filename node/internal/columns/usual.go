@@ -31,7 +31,11 @@ func usualSizes(stats, own *data.Statistics, noised bool) map[string]doubt.Usual
 			u = throughNoise(c, seen)
 		case own != nil:
 			mine := momentsOf(c, own.Seen(i))
-			u = doubt.Usual{Least: whole.least(c), Most: whole.without(mine, seen).most(c, seen, mine)}
+			rest, ok := whole.without(mine, seen)
+			if !ok || rest.n < mine.n {
+				rest = whole
+			}
+			u = doubt.Usual{Least: whole.least(c), Most: rest.most(c, seen, mine)}
 		default:
 			u = doubt.Usual{Least: whole.least(c), Most: whole.most(c, seen, moments{})}
 		}
@@ -50,7 +54,8 @@ func coarse(size float64) float64 {
 	return math.Exp2(math.Round(8*math.Log2(size)) / 8)
 }
 
-// medians takes the values between two edges once for the smaller and once for the larger.
+// medians takes the values between two edges once for the smaller and once for the larger. It
+// asks for a clear majority, so that of two halves in different units neither is named.
 func medians(seen data.Seen) doubt.Usual {
 	type weighted struct{ size, share float64 }
 	var small, large []weighted
@@ -73,15 +78,15 @@ func medians(seen data.Seen) doubt.Usual {
 	if total*float64(seen.Values) < fewestValues {
 		return doubt.Usual{}
 	}
-	median := func(all []weighted) float64 {
+	quantile := func(all []weighted, share float64) float64 {
 		slices.SortStableFunc(all, func(a, b weighted) int { return cmp.Compare(a.size, b.size) })
 		k := 0
-		for rest := total/2 - all[0].share; rest > 0 && k+1 < len(all); rest -= all[k].share {
+		for rest := total*share - all[0].share; rest > 0 && k+1 < len(all); rest -= all[k].share {
 			k++
 		}
 		return all[k].size
 	}
-	return doubt.Usual{Least: median(small), Most: median(large)}
+	return doubt.Usual{Least: quantile(small, .45), Most: quantile(large, .55)}
 }
 
 // moments are sums over a column's values. n leaves out zeros, if they are the column's minimum.
@@ -96,15 +101,12 @@ func momentsOf(c *data.Column, seen data.Seen) moments {
 	return m
 }
 
-// without returns the moments of the other nodes. It returns all if own is most of them, or cannot
-// be a part of them, as when the node's sums came too late.
-func (m moments) without(own moments, seen data.Seen) moments {
-	rest := moments{m.n - own.n, m.sum - own.sum, m.squares - own.squares}
-	if rest.n < max(own.n, fewestValues) ||
-		rest.squares+2*float64(seen.Values)*seen.Blur < rest.sum*rest.sum/rest.n {
-		return m
-	}
-	return rest
+// without returns the moments of the other nodes. It fails if they have few values, or own cannot be
+// a part of all, as when the node's sums came too late.
+func (m moments) without(own moments, seen data.Seen) (rest moments, ok bool) {
+	rest = moments{m.n - own.n, m.sum - own.sum, m.squares - own.squares}
+	return rest, rest.n >= fewestValues &&
+		rest.squares+2*float64(seen.Values)*seen.Blur >= rest.sum*rest.sum/rest.n
 }
 
 // skew is the mean divided by the median, if the values are log-normal.
@@ -116,7 +118,7 @@ func (m moments) least(c *data.Column) float64 {
 	if m.n < fewestValues || !(m.skew() <= math.Sqrt(3)) {
 		return 0
 	}
-	return untransformed(c, math.Abs(m.sum)/m.n) / m.skew()
+	return untransformed(c, math.Abs(m.sum)/m.n) / (m.skew() * m.skew())
 }
 
 // most returns a size that the median does not exceed by much. One stray number can cause any skew,

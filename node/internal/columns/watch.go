@@ -16,9 +16,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"choir.example/internal/doubt"
 	"choir.example/internal/mend"
 	"choir.example/internal/pause"
 	"choir.example/internal/sealedfile"
@@ -43,10 +43,12 @@ type Watch struct {
 	log    *slog.Logger
 	file   sealedfile.File
 
-	looking sync.Mutex // held while a table is read; taken before mu
-	mu      sync.Mutex // guards the fields below, and each job's findings
-	jobs    []*followed
-	sent    map[string][]int64 // by job: the node's sums, until the statistics arrive
+	running atomic.Bool // Run reads the large tables
+	asked   atomic.Bool // somebody wants findings, so Run looks even if the node rests
+
+	mu   sync.Mutex // guards the fields below, and each job's findings
+	jobs []*followed
+	sent map[string][]int64 // by job: the node's sums, until the statistics arrive
 }
 
 // followed is a job with one version of its statistics.
@@ -55,11 +57,12 @@ type followed struct {
 	Plain      bool
 	Digest     [32]byte // of the schema and the statistics
 	Schema     json.RawMessage
-	Usual      map[string]doubt.Usual `json:",omitempty"`
+	Usual      map[string]usual `json:",omitempty"`
 
 	schema *data.Schema
 	found  Findings
-	// guarded by Watch.looking:
+
+	looking  sync.Mutex   // held while the table is read, before Watch.mu; guards the fields below
 	table    *store.Store // that was read, at a revision
 	revision uint64
 	next     time.Time // when it may be read again
@@ -74,6 +77,8 @@ const (
 	look     = 5 * time.Second
 	// A table that changes all the time is read for at most one part in so many of the time.
 	restPerRead = 100
+	// smallTable is the most values that a round or a status waits for.
+	smallTable = 200_000
 )
 
 // Open reads the jobs that were followed. hides reports whether the node's rows are protected.
@@ -109,10 +114,10 @@ func (w *Watch) Sent(job string, sums []int64) {
 	w.sent[job] = slices.Clone(sums)
 }
 
-// Follow makes a job its model's latest. It reads the table if the statistics are new. They are nil
-// before the job has any.
+// Follow makes a job its model's latest. It reads a small table if the statistics are new. They are
+// nil before the job has any.
 func (w *Watch) Follow(ctx context.Context, job Job, stats *data.Statistics) {
-	if j := w.follow(job, stats); j != nil {
+	if j := w.follow(job, stats); j != nil && w.isSmall(j) {
 		w.refresh(ctx, j)
 	}
 }
@@ -130,20 +135,24 @@ func (w *Watch) follow(job Job, stats *data.Statistics) *followed {
 		return old.Model == j.Model && (stats == nil && old.Job == j.Job ||
 			stats != nil && old.Digest == j.Digest)
 	})
+	last := slices.IndexFunc(w.jobs, func(old *followed) bool { return old.Job == j.Job })
+	if last >= 0 {
+		j.Usual, j.found = w.jobs[last].Usual, w.jobs[last].found
+	}
 	switch {
-	case at >= 0 && w.jobs[at].Job == j.Job && w.jobs[at].Plain == j.Plain:
+	case at >= 0 && at == last && w.jobs[at].Plain == j.Plain:
 		old := w.jobs[at]
 		w.jobs = slices.Insert(slices.Delete(w.jobs, at, at+1), 0, old)
 		return nil
+	case at >= 0 && w.jobs[at].Job == j.Job: // earlier statistics return, and tell nothing new
+		j.Digest = w.jobs[at].Digest
+		w.jobs = slices.Delete(w.jobs, at, at+1)
 	case at >= 0: // it inherits the statistics of another job
 		j.Usual = w.jobs[at].Usual
 	case stats != nil:
 		own, _ := data.NewStatistics(stats.Schema(), w.sent[j.Job]) // nil if it has sent none
-		j.Usual = usualSizes(stats, own, job.Private)
+		j.Usual = renewed(j.Usual, stats, own, job.Private)
 		delete(w.sent, j.Job)
-	}
-	if i := slices.IndexFunc(w.jobs, func(old *followed) bool { return old.Job == j.Job }); i >= 0 {
-		j.found = w.jobs[i].found // so that the log does not repeat it
 	}
 	kept := map[string]int{}
 	w.jobs = slices.DeleteFunc(slices.Insert(w.jobs, 0, j), func(one *followed) bool {
@@ -170,10 +179,25 @@ func (w *Watch) latest() (all []*followed) {
 	return all
 }
 
+// isSmall reports whether a job's table is read in a moment.
+func (w *Watch) isSmall(j *followed) bool {
+	table, err := w.tables.For(j.schema)
+	if err != nil {
+		return true
+	}
+	rows := table.Snapshot()
+	defer rows.Close()
+	n := 0
+	for _, part := range store.Parts() {
+		n += rows.Count(part)
+	}
+	return n == 0 || n <= smallTable/rows.Schema().Values()
+}
+
 // refresh reads a job's table if it has changed, and logs what is new.
 func (w *Watch) refresh(ctx context.Context, j *followed) {
-	w.looking.Lock()
-	defer w.looking.Unlock()
+	j.looking.Lock()
+	defer j.looking.Unlock()
 	var found Findings
 	if table, err := w.tables.For(j.schema); err == nil {
 		rows, began := table.Snapshot(), time.Now()
@@ -220,9 +244,12 @@ func (w *Watch) logNews(before, now Findings) {
 
 // Run keeps the findings up to date until ctx ends, except while the node rests.
 func (w *Watch) Run(ctx context.Context, rests func() bool) {
+	w.running.Store(true)
+	defer w.running.Store(false)
 	for ctx.Err() == nil {
+		asked := w.asked.Swap(false)
 		for _, j := range w.latest() {
-			if !rests() {
+			if asked || !rests() {
 				w.refresh(ctx, j)
 			}
 		}
@@ -230,10 +257,15 @@ func (w *Watch) Run(ctx context.Context, rests func() bool) {
 	}
 }
 
-// Findings returns what does not fit, by job. It reads the tables that have changed.
+// Findings returns what does not fit, by job. It reads the tables that have changed, but leaves the
+// large ones to Run if that runs.
 func (w *Watch) Findings(ctx context.Context) []Findings {
 	for _, j := range w.latest() {
-		w.refresh(ctx, j)
+		if w.running.Load() && !w.isSmall(j) {
+			w.asked.Store(true)
+		} else {
+			w.refresh(ctx, j)
+		}
 	}
 	return w.known()
 }

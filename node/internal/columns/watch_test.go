@@ -267,3 +267,36 @@ func TestLeftOut(t *testing.T) {
 		t.Errorf("for the review: %+v, %v", got, err)
 	}
 }
+
+func TestOnlyTheBackgroundReadsALargeTable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, schema := t.TempDir(), nodetest.ParseSchema(t, basketsSchema)
+		tables := storetest.Tables(t, dir)
+		table := fedtest.Must(tables.SetSchema("", schema))
+		csv, _ := baskets(100, 100)
+		head, lines, _ := strings.Cut(csv, "\n")
+		storetest.Import(t, table, store.Train, head+"\n"+strings.Repeat(lines, 700))
+		_, others := baskets(1400, 1)
+		open := func() *Watch {
+			return Open(dir, fedtest.Box(t, dir), tables, func() bool { return false },
+				slog.New(slog.DiscardHandler))
+		}
+		w := open()
+		go w.Run(t.Context(), func() bool { return true })
+		time.Sleep(time.Second)
+		w.Follow(t.Context(), Job{Name: "daily", Schema: schema}, statisticsOf(schema, others))
+		if w.Told() != nil {
+			t.Error("a round has read the table")
+		}
+		if w.Findings(t.Context()) != nil {
+			t.Error("the status has read the table")
+		}
+		time.Sleep(look)
+		if w.Findings(t.Context()) == nil {
+			t.Error("a resting node does not look when it is asked")
+		}
+		if open().Findings(t.Context()) == nil {
+			t.Error("a stopped node does not look")
+		}
+	})
+}
