@@ -45,7 +45,7 @@ func answers(rng *rand.Rand, judge task.Task, outputs, n int, right float64) mea
 }
 
 func refuses(now, before measured) bool {
-	_, _, _, worse := now.clearlyWorse(before)
+	_, _, _, worse := now.clearlyWorse(before, leastErrors)
 	return worse
 }
 

@@ -93,10 +93,19 @@ func (e *Evaluator) RefusedBasis(model string) Basis { return e.results.of(model
 var ErrWorse = errors.New("the release does worse than the one in use")
 
 // CheckWorse refuses a release that does clearly worse here than the one in use, unless the owner
-// wants it.
+// wants it. A refusal stands until rows show that it no longer holds.
 func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 	var why string
-	lowpriority.Run(func() { why = e.whyWorse(m, b) })
+	var measured bool
+	was, margin := e.Refused(m.Name), float64(leastErrors)
+	again := was != nil && was.Release == version
+	if again {
+		margin = keptErrors
+	}
+	lowpriority.Run(func() { why, measured = e.whyWorse(m, b, margin) })
+	if why == "" && again && !measured && !e.ServeWorse {
+		return errkind.Of(errors.New(was.Reason), ErrWorse)
+	}
 	if why == "" {
 		return nil
 	}
@@ -107,18 +116,18 @@ func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 	}
 	why += "; serve_worse: true in the node's configuration serves it all the same"
 	refused := RefusedRelease{version, why}
-	if was := e.Refused(m.Name); was == nil || *was != refused {
+	if was == nil || *was != refused {
 		e.change(m.Name, func(w *savedResult) { w.Refused, w.RefusedBasis = &refused, b })
 	}
 	return errkind.Of(errors.New(why), ErrWorse)
 }
 
-// whyWorse says how much worse a model does than the one in use. It is empty if the model does not
-// do clearly worse, or the node has too few rows to tell.
-func (e *Evaluator) whyWorse(m *model.Model, b Basis) string {
+// whyWorse says how much worse a model does than the one in use. It is empty unless that is so many
+// standard errors. tells is false if the node has too few rows, or cannot read them.
+func (e *Evaluator) whyWorse(m *model.Model, b Basis, margin float64) (why string, tells bool) {
 	old, version := e.Server.Model(m.Name)
 	if old == nil {
-		return ""
+		return "", true
 	}
 	b.Private = b.Private || e.results.of(m.Name).Basis.Private
 	var before, now measured
@@ -130,16 +139,16 @@ func (e *Evaluator) whyWorse(m *model.Model, b Basis) string {
 			rows.Close()
 		}
 	}
-	title, was, is, worse := now.clearlyWorse(before)
+	title, was, is, worse := now.clearlyWorse(before, margin)
 	if err != nil || !worse { // the status names damage
-		return ""
+		return "", err == nil && len(now.losses) >= leastRows && len(now.losses) == len(before.losses)
 	}
 	which := "validation"
 	if !b.Judge.All() {
 		which = "newest validation"
 	}
 	return fmt.Sprintf("its %s on this node's %s rows is %s, that of release %d in use is %s", title,
-		which, FormatMetric(is), version, FormatMetric(was))
+		which, FormatMetric(is), version, FormatMetric(was)), true
 }
 
 // rowsFor returns the rows that a model of a schema takes, as many as a round uses.

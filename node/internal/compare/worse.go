@@ -18,6 +18,9 @@ const (
 	// leastErrors is how many standard errors a loss must reach. So of a thousand nodes only a few
 	// refuse a release that is as good as the one before.
 	leastErrors = 3
+	// keptErrors is that for a release that was refused. It is tested again with each new row, and
+	// must not pass by chance.
+	keptErrors = 1
 	// leastRows is the size of the smallest window. It can show a gross loss.
 	leastRows = 5
 	// mostRows is the number of newest rows on which releases are compared. Their losses are kept.
@@ -100,7 +103,9 @@ func measureBoth(
 
 // clearlyWorse reports whether a model's loss is above another's on the same rows, by more than
 // chance explains, and the figure that people see does not deny it. It returns what shows that.
-func (r measured) clearlyWorse(than measured) (title string, before, now float64, worse bool) {
+func (r measured) clearlyWorse(
+	than measured, errors float64,
+) (title string, before, now float64, worse bool) {
 	if len(r.losses) != len(than.losses) {
 		return // one schema leaves out rows that the other takes
 	}
@@ -108,7 +113,7 @@ func (r measured) clearlyWorse(than measured) (title string, before, now float64
 	for i, loss := range r.losses {
 		c.Add(than.losses[i], loss)
 	}
-	if !c.ClearlyWorse(leastErrors) {
+	if !c.ClearlyWorse(errors) {
 		return
 	}
 	if r.value == nil || than.value == nil || r.figure.Key != than.figure.Key {

@@ -137,6 +137,37 @@ func TestARefusedReleaseIsComparedAgain(t *testing.T) {
 	})
 }
 
+// A test that is repeated with each new row would fail by chance sooner or later.
+func TestARefusalNeedsEvidenceToEnd(t *testing.T) {
+	t.Parallel()
+	good, bad := fedtest.GoodAndBadModel(t)
+	for name, weaken := range map[string]func(*testing.T, *testNode){
+		"rows that speak for it": func(t *testing.T, n *testNode) { change(t, n, store.Validation, 6) },
+		"no rows": func(_ *testing.T, n *testNode) {
+			for _, one := range n.Store().List() {
+				fedtest.Must(n.Store().Delete(one.ID))
+			}
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newShop(t, 14, good)
+			n := s.start(false)
+			s.release(t, n, bad, 2)
+			keeps(t, n, 1)
+			weaken(t, n)
+			if n.Evaluator.CheckWorse(bad, 3, compare.Basis{}) != nil {
+				t.Fatalf("with %s, a first comparison still refuses", name)
+			}
+			defer n.Start(t.Context())()
+			time.Sleep(time.Hour)
+			keeps(t, n, 1)
+			change(t, n, store.Validation, 40)
+			time.Sleep(time.Hour)
+			serves(t, n, bad, 2)
+		})
+	}
+}
+
 // Older programs kept no file of a release that they refused.
 func TestARefusedReleaseWithoutAFileIsAskedForAgain(t *testing.T) {
 	t.Parallel()
@@ -168,11 +199,11 @@ func TestAPrivateReleaseIsJudgedOnRowsThatItDidNotRead(t *testing.T) {
 			store.Source{}))
 		private := compare.Basis{Private: true}
 		if n.Evaluator.CheckWorse(bad, 2, compare.Basis{}) == nil ||
-			n.Evaluator.CheckWorse(bad, 2, private) != nil {
+			n.Evaluator.CheckWorse(bad, 3, private) != nil {
 			t.Error("rows that were read judge a private release, or no plain one")
 		}
 		storetest.Import(t, n.Store(), store.Validation, fedtest.Members(50))
-		if n.Evaluator.CheckWorse(bad, 2, private) == nil {
+		if n.Evaluator.CheckWorse(bad, 3, private) == nil {
 			t.Error("rows that were not read do not judge it")
 		}
 	})
