@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"time"
 
 	"choir.example/model/data"
 	"choir.example/node/store"
@@ -41,6 +42,7 @@ func newestFirst(a, b stamp) int { return b.compare(a) }
 type span struct {
 	oldest, newest stamp
 	first, last    int64 // arrivals
+	guessed        bool  // some are those of earlier rows
 }
 
 // order is what a node knows about the order of a table's rows in time. It has nothing for single
@@ -53,6 +55,9 @@ type order struct {
 	spans    map[store.BlockVersion]span // of the blocks that were needed
 	starts   map[windowKey]start
 	chosen   map[choice]*selection // in these blocks
+	// Later arrivals come from a wrong clock. It is 0 while the clock is not set.
+	horizon int64
+	before  map[int]int64 // by block: the last plausible arrival before it, if that was needed
 }
 
 // follow drops what does not hold for a snapshot.
@@ -68,15 +73,21 @@ func (o *order) follow(sn *store.Snapshot) {
 	for i := range blocks {
 		blocks[i] = sn.Version(i)
 	}
+	var horizon int64
+	if now := time.Now().Unix(); now >= clockSet {
+		horizon = now + day
+	}
 	switch {
-	case o.spans == nil || o.column != column:
+	case o.spans == nil || o.column != column || o.horizon-horizon > day: // the clock was put back
 		*o = order{starts: map[windowKey]start{}}
-	case o.revision == sn.Revision() && slices.Equal(o.blocks, blocks):
+	case horizon-o.horizon <= day && o.revision == sn.Revision() && slices.Equal(o.blocks, blocks):
 		return
+	case o.horizon == 0 && horizon > 0:
+		*o = order{starts: map[windowKey]start{}}
 	}
 	spans := map[store.BlockVersion]span{}
 	for _, b := range blocks {
-		if s, known := o.spans[b]; known {
+		if s, known := o.spans[b]; known && !s.guessed {
 			spans[b] = s
 		}
 	}
@@ -85,7 +96,8 @@ func (o *order) follow(sn *store.Snapshot) {
 			delete(o.starts, key)
 		}
 	}
-	*o = order{column, place, sn.Revision(), blocks, spans, o.starts, map[choice]*selection{}}
+	*o = order{column, place, sn.Revision(), blocks, spans, o.starts, map[choice]*selection{},
+		horizon, map[int]int64{}}
 }
 
 const (
@@ -94,22 +106,66 @@ const (
 	clockSet = 1_009_843_200
 )
 
+// arrivalOf returns when the node first had a row, and whether a clock that was right says so.
+func (o *order) arrivalOf(m *store.Meta) (at int64, plausible bool) {
+	at = m.Arrived
+	if m.FirstSeen > day { // else a restore has lost it
+		at = min(m.FirstSeen, at)
+	}
+	return at, o.horizon == 0 || at >= clockSet && at <= o.horizon
+}
+
+// lastArrival returns the last plausible arrival among rows, 0 if there is none.
+func (o *order) lastArrival(rows []store.Meta) int64 {
+	for i := len(rows) - 1; i >= 0; i-- {
+		if at, plausible := o.arrivalOf(&rows[i]); plausible {
+			return at
+		}
+	}
+	return 0
+}
+
+// arrivalBefore returns the last plausible arrival before row i of a block, 0 if there is none.
+func (r *Reader) arrivalBefore(block int, rows *store.Batch, i int) int64 {
+	o := r.order
+	if _, plausible := o.arrivalOf(&rows.Meta[0]); plausible {
+		return o.lastArrival(rows.Meta[:i])
+	}
+	at, known := o.before[block]
+	if known {
+		return at
+	}
+	var earlier store.Batch
+	for b := block - 1; b >= 0 && at == 0 && !known; b-- {
+		if r.snapshot.Read(b, &earlier) == nil { // whoever needs its rows reports the damage
+			at = o.lastArrival(earlier.Meta)
+		}
+		if at == 0 {
+			at, known = o.before[b]
+		}
+	}
+	o.before[block] = at
+	return at
+}
+
 // stampOf returns the stamp of row i of a block. A time near 1970 is a counter or a placeholder,
 // and one that follows the arrival by more than any zone is wrong. Unlike expiry, the order trusts
-// other old times: those of an archive must not count as today's.
-func (o *order) stampOf(block int, rows *store.Batch, i int) stamp {
-	m := &rows.Meta[i]
-	s := stamp{arrived: m.Arrived, place: o.blocks[block].Place<<16 | uint64(i)}
-	if m.FirstSeen > day { // else a restore has lost it
-		s.arrived = min(m.FirstSeen, m.Arrived)
+// other old times: those of an archive must not count as today's. A row that arrived by a wrong
+// clock follows the one that was stored before it.
+func (r *Reader) stampOf(block int, rows *store.Batch, i int) stamp {
+	o, m := r.order, &rows.Meta[i]
+	at, plausible := o.arrivalOf(m)
+	if !plausible {
+		at = r.arrivalBefore(block, rows, i)
 	}
-	s.time = s.arrived
+	s := stamp{at, at, o.blocks[block].Place<<16 | uint64(i)}
 	if o.column == "" {
 		return s
 	}
 	t := data.TimeOf(rows.Row(i)[o.place])
 	own := t.Unix()
-	if !t.IsZero() && max(own, -own) > 366*day && (own <= m.Arrived+day || m.Arrived < clockSet) {
+	ahead := own > m.Arrived+day && m.Arrived >= clockSet || own > o.horizon+day && o.horizon > 0
+	if !t.IsZero() && max(own, -own) > 366*day && !ahead {
 		s.time = own
 	}
 	return s
@@ -125,9 +181,11 @@ func (r *Reader) spanOf(block int) (span, error) {
 	if err := r.snapshot.Read(block, &r.batch); err != nil {
 		return s, &ReadError{err}
 	}
-	s = span{latest, earliest, math.MaxInt64, math.MinInt64}
+	s = span{latest, earliest, math.MaxInt64, math.MinInt64, false}
 	for i := range r.batch.Len() {
-		at := r.order.stampOf(block, &r.batch, i)
+		at := r.stampOf(block, &r.batch, i)
+		_, plausible := r.order.arrivalOf(&r.batch.Meta[i])
+		s.guessed = s.guessed || !plausible
 		if at.before(s.oldest) {
 			s.oldest = at
 		}

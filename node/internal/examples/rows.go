@@ -154,7 +154,7 @@ func (s *rows) read(block int, each func(row data.Row, mine bool)) error {
 		part := s.batch.Meta[i].Part
 		mine := part == s.part && !barred || either && part != store.Held
 		if mine && stamped {
-			s.at = s.order.stampOf(block, &s.batch, i)
+			s.at = s.stampOf(block, &s.batch, i)
 			mine = !s.at.before(s.from) && s.at.arrived <= s.until
 		}
 		if !mine && !others {
