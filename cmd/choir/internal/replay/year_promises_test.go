@@ -65,7 +65,7 @@ func (y *year) keepsAllRows(t *testing.T) {
 
 // With the first quantiles all trips beyond 10 km get one answer, which misses by 13.
 func (y *year) renews(t *testing.T) {
-	y.wantRMSE(t, longTrips+7, buses, func(t trip) bool { return t.km > 10 }, 4)
+	y.wantRMSE(t, longTrips+3, buses, func(t trip) bool { return t.km > 10 }, 4)
 }
 
 func (y *year) takesBuses(t *testing.T) {
@@ -149,7 +149,7 @@ func (y *year) retries(t *testing.T) {
 	}
 }
 
-// The noise and the kiosks' fee make an RMSE of 1.25, in a range of 20,000.
+// The noise and the kiosks' discount make an RMSE of 1.25, in a range of 20,000.
 func (y *year) keepsPrecision(t *testing.T) {
 	served := rmseOf(y.trips(firstDays, newPrices, func(trip) bool { return true }))
 	if got := y.days[newPrices].reported.rmse; math.Abs(got/served-1) > .15 {

@@ -7,7 +7,7 @@ import (
 )
 
 // Three shops and two small kiosks sell trips, and predict the fare. Day 0 is a Monday. On weekends
-// the shops are off. The kiosks add a fee that no column shows.
+// the shops are off. The kiosks give a discount that no column shows.
 const (
 	daysInYear = 365
 	firstDays  = 14 // give the first model
@@ -22,7 +22,7 @@ const (
 	sale                     = 357    // fares fall by 6 again, but not at one shop
 
 	shops, centsShop, dearShop = 3, 2, 0
-	kioskFee                   = 3 // the noise of a fare is 1
+	discount                   = 3 // the noise of a fare is 1
 )
 
 var yearNodes = []string{"shop-a", "shop-b", "shop-c", "kiosk-a", "kiosk-b"}
@@ -80,7 +80,7 @@ func (t *trip) draw(rng *rand.Rand) {
 	if t.day >= buses && rng.IntN(5) == 0 {
 		t.vehicle = []string{"bus", "bike"}[rng.IntN(2)]
 	}
-	t.fare = 18 + rates[t.vehicle]*t.km + rng.NormFloat64()
+	t.fare = 22 + rates[t.vehicle]*t.km + rng.NormFloat64()
 	if t.day >= newPrices {
 		t.fare -= map[string]float64{"car": 6, "van": 8}[t.vehicle]
 	}
@@ -88,7 +88,7 @@ func (t *trip) draw(rng *rand.Rand) {
 		t.fare -= 6
 	}
 	if t.node >= shops {
-		t.fare += kioskFee
+		t.fare -= discount
 	}
 }
 
