@@ -1,13 +1,19 @@
 package coordinator
 
 import (
+	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 // A model is stored before a command names it. Its file has the machine's time, whatever Now says.
 func TestANewBlobOutlastsAClockThatIsAhead(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, newBlobOutlastsAClockThatIsAhead)
+}
+
+func newBlobOutlastsAClockThatIsAhead(t *testing.T) {
 	f := startFederation(t, 1)
 	f.agreed()
 	m := f.member("c1")
@@ -15,6 +21,10 @@ func TestANewBlobOutlastsAClockThatIsAhead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if err := os.Chtimes(m.blobs.Path(id), time.Now(), time.Now()); err != nil { // of the bubble
+		t.Fatal(err)
+	}
+	time.Sleep(pastAfter)
 	f.ahead.Store(int64(24 * time.Hour))
 	for _, after := range []time.Duration{0, strayAfter + time.Minute} {
 		if _, err := m.upkeep.sweepBlobs(m.deps.Now().Add(after)); err != nil {

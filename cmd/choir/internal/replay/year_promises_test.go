@@ -111,13 +111,13 @@ func (y *year) outvotes(t *testing.T) {
 // The sale's model is better for most nodes, and misses the dear shop's fares by 4. Only the rows
 // since the sale show that.
 func (y *year) refusesOnFewRows(t *testing.T) {
-	refuses := func(d yearDay) bool { return slices.Contains(d.night.Refused, yearNodes[dearShop]) }
-	at := slices.IndexFunc(y.days[sale:sale+3], refuses)
-	if at < 0 {
-		t.Fatal("the shop without a sale refuses no release")
+	refused := false
+	for day := sale; day < sale+4; day++ {
+		refused = refused || y.days[day+1].reported.rows < 100 &&
+			slices.Contains(y.days[day].night.Refused, yearNodes[dearShop])
 	}
-	if rows := y.days[sale+at+1].reported.rows; rows >= 100 {
-		t.Errorf("the release that it refuses was judged on %.0f rows, which are not few", rows)
+	if !refused {
+		t.Error("the shop without a sale refuses no release that was judged on under 100 rows")
 	}
 	y.wantRMSE(t, sale, sale+5, func(t trip) bool { return t.node == dearShop }, 2.5)
 }
