@@ -51,7 +51,8 @@ func (rs *Rounds) selection(
 ) selection {
 	out := selection{need: int(job.MinimumCohort)}
 	barred := barredNext(s, j)
-	eligible := slices.DeleteFunc(rs.eligible(s, job, key), func(n string) bool { return barred[n] })
+	eligible := slices.DeleteFunc(rs.eligible(s, j, job, key),
+		func(n string) bool { return barred[n] })
 	last, tried := lastClosed(j), triedBefore(j, key.Round)
 	var again []string // can be invited, but sent no update in an earlier attempt
 	for _, name := range eligible {

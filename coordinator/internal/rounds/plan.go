@@ -111,10 +111,10 @@ func (rs *Rounds) from(ctx context.Context, j *state.Job) ([]byte, error) {
 // eligible returns the nodes that a round may invite. An experiment may reduce them to the present
 // ones.
 func (rs *Rounds) eligible(
-	s *state.State, job *choirv1.JobSpec, key *choirv1.RoundKey,
+	s *state.State, j *state.Job, job *choirv1.JobSpec, key *choirv1.RoundKey,
 ) []string {
 	names := slices.DeleteFunc(s.Eligible(job),
-		func(name string) bool { return s.Jobs[key.Job].Refuses(s.Ledger, name, key.Round) != "" })
+		func(name string) bool { return j.Refuses(s.Ledger, name, key.Round) != "" })
 	if there := rs.Config.Available; there != nil {
 		names = slices.DeleteFunc(names,
 			func(name string) bool { return !there(key.Job, key.Round, name) })
