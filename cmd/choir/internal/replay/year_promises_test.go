@@ -129,7 +129,7 @@ func (y *year) namesCents(t *testing.T) {
 	for day, d := range y.days {
 		odd := oddNodes(d.night)
 		switch want := []string{yearNodes[centsShop] + ":fare"}; {
-		case day == y.named && !slices.Equal(odd, want):
+		case day >= y.named && day < y.corrected && !slices.Equal(odd, want):
 			t.Errorf("day %d: %v are named, want %v", day, odd, want)
 		case y.isSteady(day) && len(odd) > 0:
 			t.Errorf("day %d is steady, and %v are named", day, odd)
