@@ -227,7 +227,8 @@ func (s *State) startsAfresh(j *Job, spec *choirv1.JobSpec) bool {
 }
 
 // WhyTooFew says why a job whose last run was held would be held again with the present nodes,
-// empty if it would not. The leader then saves them the training.
+// empty if it would not. The leader then saves them the training. Only the end of a run notes who
+// is absent, so one takes place after every_ms if a missing backer has not been noted.
 func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool) string {
 	if j.Wakes == 0 || j.Ending.Outcome != RunHeld {
 		return ""
@@ -236,7 +237,8 @@ func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool)
 	b, _ := s.backers(j, spec, now.UnixMilli())
 	there := slices.DeleteFunc(s.Eligible(spec), func(name string) bool { return !present(name) })
 	q := s.quorum(b, spec, j.inWholeSets(there))
-	if q.reached() {
+	unnoted := slices.ContainsFunc(q.missing, func(name string) bool { return b.Nodes[name] == 0 })
+	if q.reached() || unnoted && now.UnixMilli()-j.Ending.Time >= int64(spec.EveryMs) {
 		return ""
 	}
 	return fmt.Sprintf("%sonly %d of the %d nodes behind it could judge a new model, and half "+

@@ -147,3 +147,24 @@ func TestAHeldRunDoesNotPlanTheNext(t *testing.T) {
 		t.Errorf("the next plan follows from %+v", r)
 	}
 }
+
+// Absences are noted when a run ends, so the job must not skip all runs.
+func TestNodesThatLeaveAfterAHeldRunStopCounting(t *testing.T) {
+	d := backedByAll(t, "")
+	d.run("fgh", state.RunHeld)
+	d.after(time.Hour)
+	if d.tooFew("ah") == "" {
+		t.Error("it trains in vain before its next run is due")
+	}
+	d.after(day)
+	if why := d.tooFew("ah"); why != "" {
+		t.Fatalf("no run notes that f and g are absent: %s", why)
+	}
+	d.run("ah", state.RunHeld)
+	d.after(2 * day)
+	if d.tooFew("ah") == "" {
+		t.Error("it trains in vain, although all absences are noted")
+	}
+	d.after(12 * day)
+	d.run("ah", state.RunReleased)
+}
