@@ -209,7 +209,7 @@ func (c *Coordinator) statuses(
 ) (out []*choirv1.JobStatus) {
 	for _, j := range jobs {
 		status := jobStatus(s, j)
-		c.rounds.DescribeRun(s, j, status)
+		c.rounds.DescribeRun(ctx, s, j, status)
 		spec := j.MustSpec()
 		if len(jobs) == 1 {
 			status.Algorithm, status.LastRound, status.Notes = spec.Algorithm, spec.Rounds, j.Notes()

@@ -21,7 +21,7 @@ const restingAgain = time.Second
 // if its last run calls for a trial.
 func (rs *Rounds) rest(ctx context.Context, term uint64, j *state.Job) error {
 	s, now := rs.Replica.State(), rs.Config.Now().UnixMilli()
-	plan, ok := trialOf(s, j, now)
+	plan, ok := rs.trialOf(ctx, s, j, now)
 	if now >= j.Wakes {
 		plan = rs.ordinaryPlan(ctx, s, j, now)
 	} else if !ok {
@@ -44,26 +44,47 @@ func (rs *Rounds) rest(ctx context.Context, term uint64, j *state.Job) error {
 }
 
 // trialOf returns the plan of a trial that cuts a job's rest short, if it needs one.
-func trialOf(s *state.State, j *state.Job, now int64) (review.Plan, bool) {
+func (rs *Rounds) trialOf(
+	ctx context.Context, s *state.State, j *state.Job, now int64,
+) (review.Plan, bool) {
 	if !j.Runs.MayTry || j.Shown() != state.JobResting || now >= j.Wakes {
 		return review.Plan{}, false
 	}
-	return review.Next(s.PastOf(j), now, false)
+	plan, ok := review.Next(s.PastOf(j), now, false)
+	return plan, ok && rs.mayPlan(ctx, s, j)
 }
 
-// ordinaryPlan returns the plan of a run that is due. It is zero while some of the job's nodes are
-// too old for plans, so that they go on taking part.
+// ordinaryPlan returns the plan of a run that is due.
 func (rs *Rounds) ordinaryPlan(
 	ctx context.Context, s *state.State, j *state.Job, now int64,
 ) review.Plan {
-	spec := j.MustSpec()
-	if !s.RunsByPlan(j) || len(olderNodes(s, spec, rs.presence.Survey(ctx, s, j.Name,
-		SeenWindow(spec)))) > 0 {
+	if !rs.mayPlan(ctx, s, j) {
 		return review.Plan{}
 	}
 	plan, _ := review.Next(s.PastOf(j), now, true)
 	plan.Trial, plan.Why = false, cmp.Or(plan.Why, "it is due") // so it is never the zero plan
 	return plan
+}
+
+// mayPlan reports whether a job's next run may have another plan than the zero one.
+func (rs *Rounds) mayPlan(ctx context.Context, s *state.State, j *state.Job) bool {
+	spec := j.MustSpec()
+	return s.RunsByPlan(j) && !yieldsTo(s, spec,
+		olderNodes(s, spec, rs.presence.Survey(ctx, s, j.Name, SeenWindow(spec))))
+}
+
+// yieldsTo reports whether a job does without plans, so that its older nodes go on taking part.
+// Once it has forgotten rows, a run on all of them would undo that. Then it leaves those nodes out
+// if it can.
+func yieldsTo(s *state.State, spec *choirv1.JobSpec, older []string) bool {
+	served, _ := s.Baseline(spec)
+	return len(older) > 0 && (served.Train == review.Window{} || needs(s, spec, older))
+}
+
+// needs reports whether too few of a job's nodes are left without some.
+func needs(s *state.State, spec *choirv1.JobSpec, nodes []string) bool {
+	others := len(s.Eligible(spec)) - len(nodes)
+	return len(nodes) > 0 && others < max(len(nodes), int(spec.MinimumCohort))
 }
 
 // olderNodes returns the nodes that could take part in a job, but know no plans.
@@ -98,9 +119,11 @@ func (rs *Rounds) Survey(
 }
 
 // DescribeRun adds a recurring job's plan to its status, and when it trains next.
-func (rs *Rounds) DescribeRun(s *state.State, j *state.Job, out *choirv1.JobStatus) {
+func (rs *Rounds) DescribeRun(
+	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
+) {
 	out.Plan = j.Plan.Message()
-	if plan, ok := trialOf(s, j, rs.Config.Now().UnixMilli()); ok {
+	if plan, ok := rs.trialOf(ctx, s, j, rs.Config.Now().UnixMilli()); ok {
 		out.State, out.Reason = state.JobRunning, "a trial begins: "+plan.Why
 	} else if j.Shown() == state.JobResting {
 		out.NextRunMs = j.Wakes
@@ -113,11 +136,15 @@ func WhyUnplanned(s *state.State, j *state.Job, all presence.Statuses) []string 
 	if !s.RunsByPlan(j) || j.Ended() {
 		return nil
 	}
-	if older := olderNodes(s, j.MustSpec(), all); len(older) > 0 {
+	spec := j.MustSpec()
+	switch older := olderNodes(s, spec, all); {
+	case yieldsTo(s, spec, older):
 		return []string{"it trains on all rows and keeps its statistics, because some nodes are too " +
 			"old to do otherwise; upgrade " + some(older)}
-	}
-	if !s.PastOf(j).Renews {
+	case len(older) > 0:
+		return []string{"it learns from the newest rows only, and leaves out nodes that are too old " +
+			"for that; upgrade " + some(older)}
+	case !s.PastOf(j).Renews:
 		return []string{"its terms allow no new statistics, so it keeps its first ones; " +
 			"allow them with choir job update " + j.Name + " FILE --renew-statistics"}
 	}

@@ -131,7 +131,7 @@ func (rs *Rounds) updateBegins(ctx context.Context, s *state.State, j *state.Job
 		return 0
 	}
 	now := rs.Config.Now().UnixMilli()
-	_, trial := trialOf(s, j, now)
+	_, trial := rs.trialOf(ctx, s, j, now)
 	switch {
 	case j.Wakes == 0:
 		return now
@@ -158,8 +158,7 @@ func (rs *Rounds) whyUpdateWaits(ctx context.Context, s *state.State, j *state.J
 	}
 	spec := j.Update.MustSpec()
 	older := olderNodes(s, spec, rs.presence.Survey(ctx, s, j.Name, SeenWindow(spec)))
-	newer := len(s.Eligible(spec)) - len(older)
-	if len(older) == 0 || newer >= max(len(older), int(spec.MinimumCohort)) {
+	if !needs(s, spec, older) {
 		return ""
 	}
 	return "for nodes that can do its first run, while the job goes on as before; upgrade " +

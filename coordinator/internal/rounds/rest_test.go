@@ -1,0 +1,65 @@
+package rounds
+
+import (
+	"strings"
+	"testing"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/review"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// resting returns a state whose daily job has learnt from a window, and whose review calls for a
+// trial: there are far more rows like those.
+func (l *testLeader) resting(train review.Window) (*state.State, *state.Job) {
+	spec, err := proto.Marshal(&choirv1.JobSpec{Name: testJob, Model: "m", Schema: []byte("{}"),
+		EveryMs: 86400e3, MinimumCohort: 2})
+	l.must(err)
+	rows := make([]int64, review.Bands)
+	rows[0] = 1000
+	j := &state.Job{Name: testJob, Spec: spec, State: state.JobRunning, Wakes: 1 << 50,
+		Runs: state.Runs{MayTry: true}}
+	j.Runs.Review = &review.Review{Rows: rows, WindowRows: 100, NewRows: 1000}
+	s := *l.Replica.State()
+	s.Protocol = protocol.V4
+	s.Releases = map[string][]state.Release{
+		"m": {{Version: 1, Train: train, Variants: []state.Variant{{Published: true}}}}}
+	return &s, j
+}
+
+func TestOlderNodesAndPlans(t *testing.T) {
+	withLeader(t, "a b c d e", func(t *testing.T, l *testLeader) {
+		l.arrive("a b c d e")
+		all, newest := review.Window{}, review.Window{At: 1, Newest: 50_000}
+		for _, c := range []struct {
+			train review.Window
+			older string
+			plans bool
+			note  string
+		}{
+			{all, "", true, ""},
+			{all, "a", false, "trains on all rows"},
+			{newest, "a b", true, "leaves out nodes that are too old for that; upgrade a, b"},
+			{newest, "a b c", false, "trains on all rows"},
+		} {
+			for _, node := range strings.Fields(c.older) {
+				l.says(node, &choirv1.PollRequest{Protocol: protocol.V3})
+			}
+			s, j := l.resting(c.train)
+			if _, tries := l.trialOf(t.Context(), s, j, 2); tries != c.plans {
+				t.Errorf("%+v: a trial begins: %v", c, tries)
+			}
+			plan := l.ordinaryPlan(t.Context(), s, j, 2)
+			if (plan != review.Plan{}) != c.plans || c.plans && plan.Train != c.train {
+				t.Errorf("%+v: the plan is %+v", c, plan)
+			}
+			notes := WhyUnplanned(s, j, l.Survey(t.Context(), s, j, state.DefaultSeen))
+			if !strings.Contains(strings.Join(notes, "\n"), c.note) {
+				t.Errorf("%+v: notes %q", c, notes)
+			}
+		}
+	})
+}
