@@ -108,6 +108,7 @@ func (u *upkeep) retain(ctx context.Context) {
 // it deletes only the secrets of orders and returns the job's name, because nobody knows which
 // batches were that job's.
 func (u *upkeep) sweepBlobs(now time.Time) (hoarder string, err error) {
+	u.blobs.ForgetOlder(pastAfter)
 	if !u.upToDate.known() { // the log is still being replayed
 		return "", nil
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"time"
@@ -67,11 +68,14 @@ func (s *Store) Recent(id state.Digest, within time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at, ok := s.kept[id]
-	if ok && time.Since(at) < within {
-		return true
-	}
-	delete(s.kept, id)
-	return false
+	return ok && time.Since(at) < within
+}
+
+// ForgetOlder frees what Recent knows of blobs that were stored longer ago.
+func (s *Store) ForgetOlder(than time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.kept, func(_ [32]byte, at time.Time) bool { return time.Since(at) >= than })
 }
 
 // Remove deletes a blob.

@@ -540,3 +540,12 @@ func FuzzReceiveChunks(f *testing.F) {
 		}
 	})
 }
+
+func TestTheStoreForgetsWhenItStoredOlderBlobs(t *testing.T) {
+	now := time.Now()
+	s := &Store{kept: map[[32]byte]time.Time{{1}: now.Add(-2 * time.Hour), {2}: now}}
+	s.ForgetOlder(time.Hour)
+	if len(s.kept) != 1 || !s.Recent([32]byte{2}, time.Hour) {
+		t.Errorf("it remembers %v", s.kept)
+	}
+}
