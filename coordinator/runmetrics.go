@@ -57,7 +57,7 @@ func (m *runMetrics) Collect(out chan<- prometheus.Metric) {
 		if j.Ended() || len(due) == mostJobs || j.MustSpec().EveryMs == 0 {
 			continue
 		}
-		due[name] = cmp.Or(j.Ending.Owed, j.Wakes, m.due[name], now)
+		due[name] = cmp.Or(s.Owed(j), m.due[name], now)
 		if j.State == state.JobPaused {
 			due[name] = max(now, j.Wakes)
 		}

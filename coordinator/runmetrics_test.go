@@ -17,6 +17,7 @@ func TestMetricsOfRecurringJobs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	monthly := state.UpdateOf(&choirv1.SubmitJob{Spec: &choirv1.JobSpec{EveryMs: 30 * 86400e3}})
 	s, now := state.New(), time.UnixMilli(100e3)
 	late := state.Ending{Owed: 40e3, Failed: 2}
 	s.Jobs = map[string]*state.Job{
@@ -25,6 +26,8 @@ func TestMetricsOfRecurringJobs(t *testing.T) {
 		"once":    {State: state.JobRunning},
 		"paused":  {Spec: daily, State: state.JobPaused, Ending: late},
 		"rests":   {Spec: daily, State: state.JobRunning, Wakes: 900e3},
+		"slowed": {Spec: daily, State: state.JobRunning, Wakes: 40e3, Ending: state.Ending{Owed: 40e3},
+			Update: monthly},
 		"stopped": {Spec: daily, State: state.JobStopped, Ending: late},
 	}
 	s.Releases["m"] = []state.Release{{Time: 10e3, Variants: []state.Variant{{Published: true}}}}
@@ -46,8 +49,8 @@ func TestMetricsOfRecurringJobs(t *testing.T) {
 		}
 	}
 	const want = `
-choir_coordinator_job_failed_runs failing=2 new=0 paused=2 rests=0
-choir_coordinator_job_overdue_seconds failing=65 new=5 paused=0 rests=0
+choir_coordinator_job_failed_runs failing=2 new=0 paused=2 rests=0 slowed=0
+choir_coordinator_job_overdue_seconds failing=65 new=5 paused=0 rests=0 slowed=0
 choir_coordinator_release_age_seconds m=95`
 	if got != want {
 		t.Errorf("%s\nwant%s", got, want)

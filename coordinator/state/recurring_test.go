@@ -27,7 +27,7 @@ func newRecurring(t *testing.T, protocol int, settings string) *recurring {
 	d := &recurring{fleet: &fleet{t, telling{e, s}, "ada"}, now: noon.UnixMilli(), good: 30}
 	d.adopt(protocol)
 	d.tell(`submit_job { spec { name: "j" model: "m" minimum_cohort: 2 protocol: 3 every_ms: %d
-		every_rounds: 1 %s } prices {} by: "otto" time_ms: 1 }`, day.Milliseconds(), settings)
+		every_rounds: 1 %s } prices {} reads {} by: "otto" time_ms: 1 }`, day.Milliseconds(), settings)
 	t.Cleanup(func() {
 		if err := (&founders{root: theRoot()}).audit(d.before.Log); err != nil {
 			t.Errorf("the records are no lawful history: %v", err)
@@ -49,14 +49,21 @@ func (d *recurring) wake() {
 	if d.job().Wakes == 0 {
 		return
 	}
+	d.now = max(d.now, d.job().Wakes)
+	d.again(d.plan)
+}
+
+func (d *recurring) beginTrial() { d.Helper(); d.again(`plan { trial: true }`) }
+
+func (d *recurring) again(plan string) {
+	d.Helper()
 	baseline := ""
 	if r, ok := d.before.Newest("m"); ok {
 		baseline = fmt.Sprintf(`baseline { version: %d comparable: true start: %s
 			statistics: @statistics }`, r.Version, quoted(r.Variants[0].Blob[:]))
 	}
-	d.now = max(d.now, d.job().Wakes)
 	d.tell(`control_job { job: "j" action: "again" time_ms: %d term: 1 %s %s }`, d.now, baseline,
-		d.plan)
+		plan)
 }
 
 // begin opens the next round for the available nodes.

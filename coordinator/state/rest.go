@@ -75,6 +75,7 @@ func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 		return nil
 	}
 	j.dropFailedRun(spec)
+	j.planAfterLoss(&plan)
 	if plan.Trial {
 		j.Runs.Due = j.Wakes
 	}

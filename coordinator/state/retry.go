@@ -12,7 +12,7 @@ import (
 
 // A recurring job does not give up. If a run fails, or too few nodes judge it, the job rests for a
 // short pause that doubles up to every_ms, and tries again. Only a recall, an officer's halt, spent
-// budget_rounds and a masked sum that must not be repeated end it.
+// budget_rounds and a masked sum that must not be repeated (see Outlasts) end it.
 
 // Outcomes of a recurring job's run.
 const (
@@ -57,7 +57,16 @@ func (t *transition) conclude(j *Job, spec *choirv1.JobSpec, now int64, outcome,
 	t.beginRest(j, spec, now, reason)
 	j.Ending = Ending{Outcome: outcome, Time: now, Owed: j.Ending.owedSince(now),
 		Held: j.Ending.Held + 1}
-	j.Wakes = now + retryPause(spec, j.Ending.Held)
+	j.retryAt(now+retryPause(spec, j.Ending.Held), j.Runs.Due)
+}
+
+// retryAt makes a job rest until a time. After a trial it owes no run before the next ordinary one
+// is due, and keeps to that time.
+func (j *Job) retryAt(at, due int64) {
+	j.Wakes = max(at, due)
+	if due > j.Ending.Time {
+		j.Ending.Owed = due
+	}
 }
 
 func (e Ending) owedSince(now int64) int64 { return min(cmp.Or(e.Owed, now), now) }
@@ -85,7 +94,12 @@ func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason strin
 			}
 		}
 	}
-	j.Wakes, j.Reason, j.Runs.MayTry = now+pause, "its run failed: "+reason, false
+	due := j.Runs.Due
+	if j.Runs.MayTry { // a trial could not begin
+		due = j.Wakes
+	}
+	j.retryAt(now+pause, due)
+	j.Reason, j.Runs.MayTry = "its run failed: "+reason, false
 	if e.Failed > 1 {
 		j.Reason = fmt.Sprintf("%d runs in a row failed, the last: %s", e.Failed, reason)
 	}
@@ -103,7 +117,7 @@ func (t *transition) resumeRun(j *Job) {
 
 // dropFailedRun takes the rest of a failed run out of spec, before the next run is added. An
 // abandoned round's number is used up, because nodes may have answered it for another model. Only
-// the statistics of round 0 are tried again.
+// the statistics of round 0 are tried again, unless they are void.
 func (j *Job) dropFailedRun(spec *choirv1.JobSpec) {
 	if !j.Ending.Interrupted {
 		return

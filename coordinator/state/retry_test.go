@@ -140,3 +140,47 @@ func TestGuardAPrivateJobBeginsOneRunInAPeriod(t *testing.T) {
 	d.wake()
 	d.wantNext("2.1")
 }
+
+func TestATrialThatFailsOrIsHeldKeepsTheJobsRhythm(t *testing.T) {
+	for name, end := range map[string]func(*recurring){
+		"failed":    func(d *recurring) { d.beginTrial(); d.failRound() },
+		"held":      func(d *recurring) { d.beginTrial(); d.run(kiosks, state.RunHeld) },
+		"not begun": (*recurring).failBetweenRounds,
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := backedByAll(t, "")
+			d.after(time.Hour)
+			end(d)
+			d.wantPause(23 * time.Hour)
+			if j := d.job(); j.Ending.Owed != j.Wakes {
+				t.Errorf("a run is owed since %d, and due at %d", j.Ending.Owed, j.Wakes)
+			}
+			d.run(everybody, state.RunReleased)
+			d.failRound()
+			d.wantPause(time.Minute)
+		})
+	}
+}
+
+func TestAnUpdateThatPutsARunOffOwesNoneMeanwhile(t *testing.T) {
+	d := backedByAll(t, "")
+	j := d.job()
+	d.tell(`submit_job { update: true terms: %s spec { name: "j" model: "m" minimum_cohort: 2
+		protocol: 3 every_ms: %d every_rounds: 1 } prices {} reads {} by: "otto" time_ms: %d }`,
+		quoted(j.Terms[:]), (30 * day).Milliseconds(), d.now)
+	d.after(30 * day)
+	pending := d.before.Owed(d.job())
+	d.tell(`control_job { job: "j" action: "update" term: 1 time_ms: %d }`, d.now)
+	if begun := d.before.Owed(d.job()); pending != d.now || begun != d.now {
+		t.Errorf("a run is owed since %d, then since %d; want %d", pending, begun, d.now)
+	}
+}
+
+// The figures cannot tell whether a model wins clearly.
+func TestATrialThatMustWinClearlyNeedsAReview(t *testing.T) {
+	d := backedByAll(t, "")
+	d.plan = `plan { why: "due" margin: 15 }`
+	for _, d.review = range []string{"", reviewOf(2, 0, 25, 3)} {
+		d.run(everybody, state.RunLost, "too few nodes")
+	}
+}

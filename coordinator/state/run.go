@@ -80,7 +80,7 @@ func (t *transition) numberRun(j *Job, spec *choirv1.JobSpec, p review.Plan) (be
 	}
 	if last := j.Current(); last != nil {
 		began = last.Number
-		if last.Masks != nil && last.Attempt <= j.Past {
+		if last.Masks != nil && (last.Attempt <= j.Past || last.Masks.Skipped) {
 			began += uint64(j.Past) // nodes may have unmasked rounds that a restore has lost
 		}
 	}

@@ -61,6 +61,21 @@ func (j *Job) HasUpdate(c *choirv1.SubmitJob) bool {
 	return j.Update != nil && c.Renews == j.Update.Renews && proto.Equal(j.Update.MustSpec(), c.Spec)
 }
 
+// restsAsPlanned reports whether a job rests after a run that was judged, and not before a retry.
+func (j *Job) restsAsPlanned() bool {
+	return j.Wakes > 0 && j.Ending.Owed > 0 && j.Ending.Failed+j.Ending.Held == 0
+}
+
+// Owed returns when the first run was due that a recurring job still owes, in Unix milliseconds. It
+// is 0 in the first run. A pending update with a longer every_ms puts that run off.
+func (s *State) Owed(j *Job) int64 {
+	owed := cmp.Or(j.Ending.Owed, j.Wakes)
+	if j.Update == nil || !j.restsAsPlanned() || s.WhyUpdateWaits(j) != "" {
+		return owed
+	}
+	return max(owed, j.Wakes-int64(j.MustSpec().EveryMs)+int64(j.Update.MustSpec().EveryMs))
+}
+
 // updateJob gives a job a pending update. One with the job's own settings withdraws that.
 func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 	j, err := t.editJob(c.Spec.Name)
@@ -258,6 +273,9 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 		EndsApproval: u.Beyond && !u.Approved}
 	if record.EndsApproval {
 		j.dropApproval()
+	}
+	if j.restsAsPlanned() {
+		j.Ending.Owed = c.TimeMs
 	}
 	j.Wakes, j.Reason, j.Replaces = c.TimeMs, "", 0
 	j.Runs.MayTry, j.Runs.Due, j.Ending.Resumes = false, 0, false

@@ -25,6 +25,9 @@ func (t *transition) verdict(
 		return RunHeld, why
 	}
 	why = j.whyNotReleased(j.task(), served, own)
+	if why == "" && j.Plan.Margin > 0 && !j.Served.IsZero() { // unless the review decides
+		why = stays + "the new model must win clearly, and too few nodes have compared it row by row"
+	}
 	m, reviewed := j.WinnerReview(spec)
 	if reviewed && m.Nodes > 0 && own.first(j.task()) != task.Unknown {
 		why = j.whyNotByReview(m, served, own, why)

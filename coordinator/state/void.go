@@ -1,8 +1,10 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 
+	"choir.example/internal/job/review"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -28,10 +30,16 @@ func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
 	return nil
 }
 
+// Outlasts reports whether a job goes on if it abandons a masked round that nodes may have
+// unmasked. A sum that would repeat may only be taken over the same fixed sets, in another run.
+func (j *Job) Outlasts(r *Round) bool {
+	return !r.Masks.Repeats || r.Masks.Whole && j.MustSpec().EveryMs > 0
+}
+
 // useUp does what follows the abandonment of a round that nodes may have unmasked. The round is
-// void, or the job ends if its next round would repeat the sum.
+// void. If the next round would repeat the sum, the run fails or the job ends.
 func (t *transition) useUp(j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.AbandonRound) error {
-	if r.Masks.Repeats {
+	if !j.Outlasts(r) {
 		j.Final = fmt.Sprintf("nodes may have unmasked round %d, and a second sum of the same numbers "+
 			"could reveal a node; submit a new job", r.Number)
 		if j.Stopping {
@@ -51,6 +59,9 @@ func (t *transition) useUp(j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.A
 	barren := fmt.Sprintf("no training round closed; round %d, the last, is void: %s",
 		r.Number, r.Reason)
 	switch {
+	case r.Masks.Repeats: // a restore has no clock
+		t.fail(j, spec, cmp.Or(c.TimeMs, r.Masks.Time),
+			fmt.Sprintf("round %d is void: %s", r.Number, r.Reason))
 	case j.Voids >= spec.MaxAttempts:
 		t.fail(j, spec, c.TimeMs, fmt.Sprintf("%d rounds in a row are void, the last is round %d: %s",
 			j.Voids, r.Number, r.Reason))
@@ -93,11 +104,31 @@ func (j *Job) barren(spec *choirv1.JobSpec) bool {
 
 func (r *Round) void() bool { return r.Masks != nil && r.Masks.Void }
 
+// lostFigures returns the job's last round if that is void and its run cannot do without it.
+func (j *Job) lostFigures() *Round {
+	if r := j.Current(); r != nil && r.void() && r.Masks.Repeats {
+		return r
+	}
+	return nil
+}
+
+// planAfterLoss gives a run a plan if it needs one for its numbers: to gather statistics in a round
+// other than 0, or to pass all rounds that a restore has lost.
+func (j *Job) planAfterLoss(p *review.Plan) {
+	r := j.lostFigures()
+	if r != nil && (r.Number == 0 || r.Masks.Skipped) && *p == (review.Plan{}) {
+		p.Why = fmt.Sprintf("round %d is void", r.Number)
+	}
+}
+
 // checkContinue refuses to continue a job that would repeat a masked sum.
 func (j *Job) checkContinue(spec *choirv1.JobSpec, rounds uint64) error {
 	switch {
 	case j.Final != "":
 		return fmt.Errorf("continue job %s: %w: %s", j.Name, ErrState, j.Final)
+	case rounds > 0 && j.lostFigures() != nil:
+		return fmt.Errorf("continue job %s: %w: its run cannot do without round %d, which is void; "+
+			"continue it without --rounds", j.Name, ErrState, j.Current().Number)
 	case rounds == 0 && j.Wakes == 0 && j.barren(spec):
 		return fmt.Errorf("continue job %s: %w: its last rounds are void, and it has no new model; %s",
 			j.Name, ErrState, j.moreRounds())

@@ -262,7 +262,7 @@ func (h *history) void(r *RoundVoid) error {
 	case a == nil || a.masks == nil || a.Round != r.Round || a.Attempt != r.Attempt || j.tries == 0:
 		return fmt.Errorf("round %d attempt %d of job %s is void, and is not its last abandoned "+
 			"masked attempt", r.Round, r.Attempt, r.Job)
-	case a.RoundKind != roundTraining || j.terms.Repeats:
+	case (a.RoundKind != roundTraining || j.terms.Repeats) && !j.mayRepeat(r):
 		return a.errorf(r, "the next round would repeat its sum")
 	case r.Skipped == j.used:
 		return a.errorf(r, "a charged round is void, and only another one is skipped")
@@ -270,7 +270,15 @@ func (h *history) void(r *RoundVoid) error {
 		return a.errorf(r, "it is skipped, and there was no restore")
 	}
 	j.next, j.tries, j.used, a.void = j.next+1, 0, false, true
+	j.mustFail = a.RoundKind != roundTraining || j.terms.Repeats
 	return nil
+}
+
+// mayRepeat reports whether another run may repeat a void round's sum: it was over fixed sets. Of a
+// skipped round only the nodes know the sets.
+func (j *jobHistory) mayRepeat(r *RoundVoid) bool {
+	m := j.last.masks
+	return j.mayRecur() && !j.terms.Protects() && (r.Skipped || m.inSets && m.whole)
 }
 
 // maskingIncident checks an incident that only masked rounds have.

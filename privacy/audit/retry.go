@@ -8,11 +8,15 @@ const (
 
 // fail makes a job rest after a failed run, and reports whether it may.
 func (j *jobHistory) fail() bool {
-	recurs := j.terms == nil || j.terms.Scope.IsZero() || j.terms.Scope.EveryRounds > 0
-	lawful := recurs && j.ended == "" && !j.resting && !j.used &&
+	lawful := j.mayRecur() && j.ended == "" && !j.resting && !j.used &&
 		(j.last == nil || j.last.phase == phaseOver)
-	j.resting, j.failed = true, true
+	j.resting, j.failed, j.mustFail = true, true, false
 	return lawful
+}
+
+// mayRecur reports whether a job recurs, or its terms are too old to say.
+func (j *jobHistory) mayRecur() bool {
+	return j.terms == nil || j.terms.Scope.IsZero() || j.terms.Scope.EveryRounds > 0
 }
 
 // retry lets a job go on with its failed run, and reports whether it may.

@@ -60,6 +60,8 @@ type jobHistory struct {
 
 	used  bool                // whether nodes may have unmasked round next
 	fixed map[string][]string // by node: its fixed set
+	// whether its run has lost a sum that repeats, and so opens no further round
+	mustFail bool
 	// whether its rounds are InSets, and whether the next begins with new sets
 	inSets, regroups bool
 }
@@ -157,6 +159,10 @@ func (h *history) open(r *RoundOpened) error {
 	if j.used {
 		return fmt.Errorf("round %d of job %s opened, and nodes may have unmasked round %d, which is "+
 			"neither closed nor void", r.Round, r.Job, j.last.Round)
+	}
+	if j.mustFail {
+		return fmt.Errorf("round %d of job %s opened in a run that has lost the figures of round %d",
+			r.Round, r.Job, j.last.Round)
 	}
 	if j.last == nil && !j.given && r.Round == 1 && r.RoundKind == roundTraining {
 		// without a statistics round, this is the job's first model

@@ -50,7 +50,7 @@ func (rs *Rounds) Describe(
 	}
 	out.Reason = fmt.Sprintf("round %d waits in the step %s for %s", r.Number, stepName(report.Step),
 		some(report.Missing))
-	if r.Masks.Step == stepUnmask && r.Masks.Repeats {
+	if r.Masks.Step == stepUnmask && !j.Outlasts(r) {
 		out.Reason += "; its sum must not be repeated, so start these nodes, or end the job " +
 			"for good: choir job stop " + j.Name
 	}

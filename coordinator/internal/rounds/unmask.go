@@ -44,7 +44,7 @@ type unmasking struct {
 }
 
 // unmask gathers the survivors' shares and returns the sum of the groups that they unmask. If these
-// miss the minimum cohort, the round is void; but a sum that would repeat waits for more answers.
+// miss the minimum cohort, the round is void; but if that would end the job, it waits for more.
 func (m masked) unmask(ctx context.Context, r *state.Round) (*roundUpdates, error) {
 	if err := m.handOn(ctx, r); err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func (m masked) unmask(ctx context.Context, r *state.Round) (*roundUpdates, erro
 			return nil, err
 		}
 	}
-	if r.Masks.Repeats {
+	if j := m.Replica.State().Jobs[m.job]; j != nil && !j.Outlasts(r) {
 		if err := u.wait(ctx); err != nil {
 			return nil, err
 		}
