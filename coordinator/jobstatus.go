@@ -64,7 +64,10 @@ func (c operatorsService) WatchJob(
 			if j != sent || now.Reason != said || len(now.Slow) > 0 {
 				attempts := window(req, j)
 				if req.Changes && sent != nil {
-					attempts = span{settled(sent.Rounds), len(j.Rounds)}
+					var err error
+					if attempts, err = changes(sent, j); err != nil {
+						return err
+					}
 				}
 				addRounds(now, j, attempts)
 				if j.Ended() || now.State == state.JobResting {
@@ -99,7 +102,7 @@ const manyInvited = 100
 // onlyCounted reports whether a large round that was open is open still.
 func onlyCounted(was, now *state.Job) bool {
 	r := now.Active()
-	return was != nil && len(was.Rounds) == len(now.Rounds) && !now.Ended() && r != nil &&
+	return was != nil && was.Attempts() == now.Attempts() && !now.Ended() && r != nil &&
 		r.Phase == state.PhaseOpen && r.Invited >= manyInvited
 }
 
@@ -116,6 +119,21 @@ func window(req *choirv1.GetJobRequest, j *state.Job) span {
 		return span{0, to}
 	}
 	return span{max(0, to-int(req.Last)), to}
+}
+
+// mostResent is how many attempts a status may repeat. They take about 1 MB.
+const mostResent = 8192
+
+// changes returns the attempts that a watcher lacks. Positions count from the oldest attempt that
+// the job still has, so the watcher gets all again after the job has dropped some.
+func changes(sent, j *state.Job) (span, error) {
+	switch {
+	case sent.Dropped == j.Dropped:
+		return span{settled(sent.Rounds), len(j.Rounds)}, nil
+	case len(j.Rounds) > mostResent:
+		return span{}, status.Error(codes.Unavailable, "the job has dropped old rounds; watch it again")
+	}
+	return span{0, len(j.Rounds)}, nil
 }
 
 // settled is how many attempts were over when they were sent. They do not change any more.
@@ -213,6 +231,7 @@ func (c *Coordinator) statuses(
 		spec := j.MustSpec()
 		if len(jobs) == 1 {
 			status.Algorithm, status.LastRound, status.Notes = spec.Algorithm, spec.Rounds, j.Notes()
+			status.Notes = append(status.Notes, j.DroppedNotes()...)
 			status.Patience, status.MinGainPpm = spec.Patience, spec.MinGainPpm
 		}
 		if rounds.HasWork(j) || len(jobs) == 1 {

@@ -20,6 +20,8 @@ func (c nodesService) outcome(
 		return c.refusal(s, key, node, update, s.Index, "the job was deleted")
 	case !ok:
 		return pending()
+	case j.HasDropped(key.Round):
+		return c.refusal(s, key, node, update, j.Rounds[0].Opened, tooOld)
 	}
 	r := j.Find(key.Round, key.Number)
 	if r == nil {
@@ -30,7 +32,7 @@ func (c nodesService) outcome(
 		return pending()
 	}
 	if r.Accepted == nil {
-		return c.refusal(s, key, node, update, r.Ended, "the round is too old to answer for")
+		return c.refusal(s, key, node, update, r.Ended, tooOld)
 	}
 	if a, ok := r.Accepted[node]; ok {
 		if a.Update == update {
@@ -52,6 +54,8 @@ func (c nodesService) outcome(
 	}
 	return pending()
 }
+
+const tooOld = "the round is too old to answer for"
 
 func pending() *choirv1.Outcome {
 	return &choirv1.Outcome{Body: &choirv1.Outcome_Pending{Pending: true}}

@@ -96,7 +96,8 @@ func (c nodesService) answer(
 // not know yet is not over.
 func isOver(s *state.State, key attempt.ID, node string) bool {
 	j := s.Jobs[key.Job]
-	if gone := s.Deleted[key.Job] || lost(s, key) > 0; gone || j == nil {
+	gone := s.Deleted[key.Job] || j.HasDropped(key.Round) || lost(s, key) > 0
+	if gone || j == nil {
 		return gone
 	}
 	r := j.Find(key.Round, key.Number)
@@ -119,6 +120,8 @@ func ended(s *state.State, node string, keys []*choirv1.RoundKey) (out []*choirv
 		}
 		if r := j.Find(k.Round, k.Attempt); r != nil && r.Over() {
 			out = append(out, &choirv1.RoundEnd{Key: k, Closed: rounds.Keeps(r, node)})
+		} else if j.HasDropped(k.Round) { // in doubt, a node must assume that its update was used
+			out = append(out, &choirv1.RoundEnd{Key: k, Closed: true})
 		}
 	}
 	return out

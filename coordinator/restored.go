@@ -35,7 +35,8 @@ func (c restorationsService) Restoration(
 
 // lost returns the number of the restore that lost an attempt, or 0.
 func lost(s *state.State, key attempt.ID) uint64 {
-	if j := s.Jobs[key.Job]; s.Deleted[key.Job] || j != nil && j.Find(key.Round, key.Number) != nil {
+	j := s.Jobs[key.Job]
+	if s.Deleted[key.Job] || j.HasDropped(key.Round) || j.Find(key.Round, key.Number) != nil {
 		return 0
 	}
 	return s.LostIn(key.Number)

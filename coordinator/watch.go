@@ -48,15 +48,24 @@ func (c *Coordinator) reportJob(was, now *state.Job) {
 	if was != nil {
 		c.upkeep.past.add(c.deps.Now(), droppedShadows(was, now)...)
 	}
+	before := stillKept(was, now)
 	for i, r := range now.Rounds {
 		var old *state.Round
-		if was != nil && i < len(was.Rounds) {
-			old = was.Rounds[i]
+		if i < len(before) {
+			old = before[i]
 		}
 		if old != r {
 			c.reportRound(now.Name, old, r)
 		}
 	}
+}
+
+// stillKept returns a job's earlier rounds without those that it has dropped since. was may be nil.
+func stillKept(was, now *state.Job) []*state.Round {
+	if was == nil {
+		return nil
+	}
+	return was.Rounds[min(max(now.Dropped-was.Dropped, 0), len(was.Rounds)):]
 }
 
 func (c *Coordinator) reportRound(job string, old, now *state.Round) {

@@ -41,6 +41,8 @@ type Job struct {
 	Rounds     []*Round
 	Stopping   bool `json:",omitempty"` // the job stops when its open round ends
 
+	Dropped int `json:",omitempty"` // attempts before Rounds; see dropOldRounds
+
 	// blob of the strategy's state after the last closed training round
 	Strategy Digest `json:",omitzero"`
 	Best     Best   `json:",omitzero"` // only in jobs that compare their rounds

@@ -100,6 +100,7 @@ func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 		return err
 	}
 	t.beginRun(j, spec, plan, began)
+	t.dropOldRounds(j)
 	return nil
 }
 

@@ -120,6 +120,9 @@ func (s *State) checkJob(name string, j *Job) error {
 	if j.Stopping && j.Active() == nil {
 		return errors.New("it is to stop when its open round ends, and has none")
 	}
+	if j.Dropped < 0 || j.Dropped > 0 && len(j.Rounds) == 0 {
+		return fmt.Errorf("it has dropped %d rounds, and keeps %d", j.Dropped, len(j.Rounds))
+	}
 	for i, r := range j.Rounds {
 		if r == nil || !r.Over() && i < len(j.Rounds)-1 || r.Accepted == nil && i == len(j.Rounds)-1 {
 			return fmt.Errorf("its round in place %d is missing, not the last, or without its details", i)

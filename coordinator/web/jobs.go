@@ -138,6 +138,7 @@ func jobOf(s *state.State, j *state.Job, p pager) (jobBody, error) {
 	judge := jobspec.Task(spec)
 	b := jobBody{jobRow: row, Charts: curves(judge, j.Rounds), Facts: factsOf(spec), Pager: p,
 		Columns: figures(judge, latest(j.Rounds)), Notes: j.Notes(), Groups: latestGroups(j)}
+	b.Notes = append(b.Notes, j.DroppedNotes()...)
 	b.Facts = append(b.Facts, fact{"Coordinators get", j.Stated().Masks.String()})
 	if terms := oversight.TermsOf(s.TermRecords(j.Name), j.Name); terms != nil {
 		b.Terms, b.Approved = terms.Lines(), j.Approved

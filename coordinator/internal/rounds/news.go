@@ -38,7 +38,7 @@ func (n *News) Tell() {
 // enrolments cannot, and in a large fleet they are nearly all changes.
 func IsNews(old, now *state.State) bool {
 	sameRound := func(a, b *state.Job) bool {
-		return len(a.Rounds) == len(b.Rounds) && collects(a) == collects(b) &&
+		return a.Attempts() == b.Attempts() && collects(a) == collects(b) &&
 			maskedStep(a) == maskedStep(b) && failedGroups(a) == failedGroups(b)
 	}
 	sameList := func(a, b []state.Release) bool { // states share what has not changed

@@ -26,8 +26,8 @@ type fleet struct {
 	skipped atomic.Int64  // how far the clock is ahead, in nanoseconds
 	took    chan struct{} // signals that some node has taken a release
 
-	release  uint64 // the job's newest
-	attempts int    // at rounds, so far
+	release uint64               // the job's newest
+	counted *choirv1.RoundStatus // the job's last attempt at a round; nil before the first
 }
 
 // member is a node of a fleet.
@@ -164,7 +164,7 @@ func (f *fleet) watch(ctx context.Context) (n Night, err error) {
 	waiting := time.AfterFunc(patience, func() { cancel(errWaits) })
 	defer waiting.Stop()
 	stream, err := f.Operator().WatchJob(ctx,
-		&choirv1.GetJobRequest{Name: f.job.Spec.Name, Last: 1})
+		&choirv1.GetJobRequest{Name: f.job.Spec.Name, Changes: true})
 	if err != nil {
 		return n, err
 	}
@@ -177,8 +177,7 @@ func (f *fleet) watch(ctx context.Context) (n Night, err error) {
 		} else if err != nil {
 			return n, fmt.Errorf("follow the job: %w", err)
 		}
-		attempts := int(s.Earlier) + len(s.Rounds)
-		n.status, n.Reason, n.Rounds = s, s.Reason, attempts-f.attempts
+		n.status, n.Reason, n.Rounds = s, s.Reason, n.Rounds+f.countNew(s.Rounds)
 		if n.Rounds > 0 && (n.Runs == 0 || s.Plan.String() != plan) {
 			n.count(s.Plan)
 			plan = s.Plan.String()
@@ -195,8 +194,19 @@ func (f *fleet) watch(ctx context.Context) (n Night, err error) {
 			waiting.Reset(patience)
 		}
 	}
-	f.attempts += n.Rounds
 	return n, nil
+}
+
+// countNew returns how many attempts it has not counted before. Their positions do not tell,
+// because the job drops old ones.
+func (f *fleet) countNew(attempts []*choirv1.RoundStatus) (n int) {
+	for _, r := range attempts {
+		last := f.counted
+		if last == nil || r.Round > last.Round || r.Round == last.Round && r.Attempt > last.Attempt {
+			f.counted, n = r, n+1
+		}
+	}
+	return n
 }
 
 // count counts a run.
