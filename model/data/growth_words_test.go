@@ -67,7 +67,7 @@ func TestPlaceholdersAreNoWords(t *testing.T) {
 	}
 	s := growing(full)
 	g, _, _, err := grownFrom(t, s, CSV{}, "x,y\ncaps,1\n")
-	if err != nil || !strings.Contains(g.Grown().String(), "full at 2)") {
+	if err != nil || !strings.Contains(g.Grown().String(), "full at 1024, with 1022 places") {
 		t.Errorf("%s, %v", g.Grown(), err)
 	}
 	refuses := func(word, say string) {
