@@ -45,12 +45,16 @@ func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 	case p.Plan.renews(): // new statistics may not have been enough
 		plan, ok = p.otherWindow(now)
 		ok = ok && plan.Margin == forgetMargin
+	case p.Plan.Margin == forgetMargin && p.Plan.Anew && p.Window.Lost && !p.Restarts:
+		// A few fixed rounds from nothing may not catch up with a model that has trained for months.
+		plan = p.Plan
+		plan.Anew = false
+		return plan, true
 	}
 	if !ok {
 		return Plan{}, false
 	}
-	// A few fixed rounds from nothing cannot catch up with a network that has trained for months.
-	plan.Trial, plan.Anew = true, p.Renews && (p.Restarts || p.Grows || plan.renews())
+	plan.Trial, plan.Anew = true, p.Renews
 	return plan, true
 }
 

@@ -224,12 +224,15 @@ func TestALostTrialOfOneKindDoesNotHoldBackTheOther(t *testing.T) {
 	}
 }
 
-func TestANetworkWithFixedRoundsTrainsOnInItsTrials(t *testing.T) {
-	w := newWorld(1)
-	w.past.Restarts = false
-	w.day(20_000, 1, false)
-	if trial := w.day(600, 4, false); !trial.Trial || trial.Anew {
-		t.Errorf("got %+v", trial)
+func TestAJobWithFixedRoundsTrainsOnIfItsTrialAnewLoses(t *testing.T) {
+	p := changed(t).past
+	if plan, ok := Next(p, 1, false); ok {
+		t.Errorf("a job that stops by itself plans %+v", plan)
+	}
+	p.Restarts = false
+	plan, ok := Next(p, 1, false)
+	if !ok || !plan.Trial || plan.Anew || plan.Train != p.Plan.Train {
+		t.Errorf("got %+v after %+v", plan, p.Plan)
 	}
 }
 
