@@ -127,10 +127,12 @@ func TestRunAnewAndQuietDay(t *testing.T) {
 func TestRunAnewKeepsPretrainedWeights(t *testing.T) {
 	withPlannedJob(t, func(t *testing.T, j plannedJob) {
 		once := testJob(t, 1)
-		once.Name = "once"
+		once.Name, once.Model = "once", "base"
 		j.submit(once)
 		j.run(true)
-		j.submitDaily(testJob(t, 1)) // starts from the release
+		daily := testJob(t, 1)
+		daily.Start = &choirv1.ReleaseRef{Model: "base"}
+		j.submitDaily(daily)
 		j.run(true)
 		served, _ := j.state().Newest("toy")
 		j.mustTry(review.Window{})
