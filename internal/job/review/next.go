@@ -69,9 +69,13 @@ func (p Past) worn() bool {
 		(p.Grows || p.SinceAnew >= mostOnward || 4*p.ServedRows >= 5*p.AnewRows)
 }
 
-// newest returns the window that judges a run on the served release's rows.
+// newest returns the window that judges a run on the served release's rows. After a change it has
+// at most half of them: their oldest may be from before it, and a few such rows would decide.
 func (p Past) newest(at int64) Window {
 	rows := min(max(leastJudged, p.ServedRows/8), p.ServedRows)
+	if p.Train != (Window{}) {
+		rows = min(rows, p.ServedRows/2)
+	}
 	return Window{at, p.Review.shareOf(rows)}
 }
 
@@ -93,7 +97,7 @@ func (p Past) otherWindow(now int64) (Plan, bool) {
 	rows, w := p.Review.rowsTo(band), Window{now, BandEnd(band)}
 	switch {
 	case 4*rows <= 3*used && (!p.Window.Lost || p.fresh(p.Window, rows)):
-		return Plan{Train: w, Judge: w, Margin: forgetMargin,
+		return Plan{Train: w, Judge: Window{now, BandEnd(p.inside(band))}, Margin: forgetMargin,
 			Why: fmt.Sprintf("the newest %d rows differ from older ones", rows)}, true
 	case 2*rows >= 3*used && p.fresh(p.Window, used):
 		if band == Bands-1 {
@@ -103,6 +107,20 @@ func (p Past) otherWindow(now int64) (Plan, bool) {
 			Why: "older rows are like the newest ones"}, true
 	}
 	return Plan{}, false
+}
+
+// inside returns the band before the one in which a change lies, unless that leaves too few rows.
+func (p Past) inside(band int) int {
+	var rows int64
+	for _, model := range p.Review.Models[:min(len(p.Review.Models), 1)] {
+		for _, m := range model.Ages[:min(band, len(model.Ages))] {
+			rows += m.Count
+		}
+	}
+	if rows < 2*leastSide {
+		return band
+	}
+	return band - 1
 }
 
 // lastChange returns the oldest band since the last change. The model from before the run shows a

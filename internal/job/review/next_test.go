@@ -96,7 +96,7 @@ func TestAChangeOnDay180IsTriedWithinTwoRuns(t *testing.T) {
 			trial, since = w.day(600, 3, false), 1200
 		}
 		rows := float64(len(w.losses)) * float64(trial.Train.Newest) / 1e6
-		if !trial.Anew || trial.Judge != trial.Train || rows < since/2 || rows > since*2 {
+		if !trial.Anew || trial.Judge.Newest > trial.Train.Newest || rows < since/2 || rows > since*2 {
 			t.Errorf("seed %d: %+v has %.0f rows, want about %.0f", seed, trial, rows, since)
 		}
 	}
@@ -249,5 +249,18 @@ func TestAGrossChangeShowsOnADayOfASmallFleet(t *testing.T) {
 	}
 	if tried < 18 {
 		t.Errorf("%d of 20 changes were tried on their day", tried)
+	}
+}
+
+// A window's oldest rows may be from before the change, and masked nodes round windows up.
+func TestRunsAfterAChangeAreJudgedWellWithinTheirWindow(t *testing.T) {
+	w := newWorld(1)
+	w.day(2000, 1, false)
+	trial := w.day(800, 50, true)
+	if !trial.Trial || trial.Judge.Newest >= trial.Train.Newest {
+		t.Errorf("the trial is %+v", trial)
+	}
+	if plan, _ := Next(w.past, 1, true); plan.Judge.Newest > plan.Train.Newest/2 {
+		t.Errorf("the next run is %+v", plan)
 	}
 }
