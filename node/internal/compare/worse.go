@@ -6,6 +6,8 @@
 package compare
 
 import (
+	"math"
+
 	"choir.example/internal/job/review"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -102,7 +104,7 @@ func measureBoth(
 }
 
 // clearlyWorse reports whether a model's loss is above another's on the same rows, by more than
-// chance explains, and the figure that people see does not deny it. It returns what shows that.
+// chance explains, and the figure that people see confirms it. It returns what shows that.
 func (r measured) clearlyWorse(
 	than measured, errors float64,
 ) (title string, before, now float64, worse bool) {
@@ -121,5 +123,10 @@ func (r measured) clearlyWorse(
 		return "loss", before, now, true
 	}
 	before, now = *than.value, *r.value
-	return r.figure.Title, before, now, now != before && now > before == r.figure.Lower
+	if r.figure.Lower { // an error, which the loss has tested
+		return r.figure.Title, before, now, now > before
+	}
+	// A share may fall by chance. Its standard error is at most 1/(2√n).
+	chance := errors / leastErrors / (2 * math.Sqrt(float64(c.Rows())))
+	return r.figure.Title, before, now, before-now > chance
 }
