@@ -75,6 +75,7 @@ type lifeRelease struct {
 	Version, From uint64
 	Job           string
 	Deleted       bool
+	NewestRows    bool `json:"newest_rows"`
 	Recalled      bool
 	Canary        *struct{ After uint64 }
 	Variants      []struct {
@@ -358,10 +359,16 @@ func (l *life) metric(digest string, rows []*rawRow) (value float64, ok bool) {
 	return l.kind.measure(rows, answers), true
 }
 
+// judgedOnFewer reports whether a release says that it was judged on only the newest of the rows.
+// Only its nodes know which those are. TestAYear compares such figures with served answers.
+func (r lifeRelease) judgedOnFewer() bool {
+	return r.NewestRows && int(r.Variants[0].Metrics["examples"]) < len(r.rows)
+}
+
 func (l *life) checkMetrics(r lifeRelease) {
 	for _, v := range r.Variants {
 		key := fmt.Sprint(r.Version, v.Digest)
-		if !v.Published || l.checked[key] {
+		if !v.Published || l.checked[key] || r.judgedOnFewer() {
 			continue
 		}
 		got, ok := l.metric(v.Digest, r.rows)
@@ -379,7 +386,7 @@ func (l *life) checkMetrics(r lifeRelease) {
 }
 
 func (l *life) checkBetter(r lifeRelease) {
-	if r.mustBeat == "" || l.checked[fmt.Sprint(r.Version)] {
+	if r.mustBeat == "" || l.checked[fmt.Sprint(r.Version)] || r.judgedOnFewer() {
 		return
 	}
 	before, known := l.metric(r.mustBeat, r.rows)
