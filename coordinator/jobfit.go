@@ -14,8 +14,15 @@ func (c *Coordinator) addFit(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
 ) {
 	out.OddNodes = c.presence.OddNodes(ctx, s, j)
-	recurs := j.MustSpec().EveryMs > 0 && !j.Ended()
-	out.Notes = append(out.Notes, fit.Of(j.Review.Message(), out.OddNodes).Lines(j.Name, recurs)...)
+	misfit, spec := fit.Of(j.Review.Message(), out.OddNodes), j.MustSpec()
+	if misfit == nil {
+		return
+	}
+	table := "TABLE"
+	if reads, err := state.Reads(spec); err == nil {
+		table = reads.Table
+	}
+	out.Notes = append(out.Notes, misfit.Lines(j.Name, table, spec.EveryMs > 0 && !j.Ended())...)
 }
 
 // Fit says how the nodes' rows do not fit a job.

@@ -230,8 +230,8 @@ func (c *Coordinator) statuses(
 		c.rounds.DescribeRun(ctx, s, j, status)
 		spec := j.MustSpec()
 		if len(jobs) == 1 {
-			status.Algorithm, status.LastRound, status.Notes = spec.Algorithm, spec.Rounds, j.Notes()
-			status.Notes = append(status.Notes, j.DroppedNotes()...)
+			status.Algorithm, status.LastRound = spec.Algorithm, spec.Rounds
+			status.Notes = slices.Concat(status.Notes, j.Notes(), j.DroppedNotes())
 			status.Patience, status.MinGainPpm = spec.Patience, spec.MinGainPpm
 		}
 		if rounds.HasWork(j) || len(jobs) == 1 {

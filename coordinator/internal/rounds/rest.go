@@ -62,7 +62,7 @@ func (rs *Rounds) ordinaryPlan(
 		return review.Plan{}
 	}
 	plan, _ := review.Next(s.PastOf(j), now, true)
-	plan.Trial, plan.Why = false, cmp.Or(plan.Why, "it is due") // so it is never the zero plan
+	plan.Trial, plan.Why = false, cmp.Or(plan.Why, review.Due) // so it is never the zero plan
 	return plan
 }
 
@@ -123,6 +123,9 @@ func (rs *Rounds) DescribeRun(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
 ) {
 	out.Plan = j.Plan.Message()
+	if j.Plan.Trial && j.Wakes > 0 && j.Ending.Outcome != state.RunReleased {
+		out.Notes = append(out.Notes, review.TrialLost)
+	}
 	if plan, ok := rs.trialOf(ctx, s, j, rs.Config.Now().UnixMilli()); ok {
 		out.State, out.Reason = state.JobRunning, "a trial begins: "+plan.Why
 	} else if j.Shown() == state.JobResting {

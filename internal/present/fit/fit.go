@@ -56,13 +56,14 @@ func Of(r *choirv1.Review, odd []*choirv1.OddNode) *Job {
 }
 
 // Lines words it for the operator of a job, with the cures. j may be nil.
-func (j *Job) Lines(name string, recurs bool) (lines []string) {
+func (j *Job) Lines(name, table string, recurs bool) (lines []string) {
 	if j == nil {
 		return nil
 	}
-	learn, widen := "submit a new job", "submit a new job"
+	learn, widen := "submit a new job", "submit a new job with --schema FILE"
 	if recurs {
-		learn, widen = "the next run learns from them", "run choir job update "+name+" FILE"
+		learn = "the next run learns from them"
+		widen = "run choir job update " + name + " JOBFILE --schema FILE"
 	}
 	for _, odd := range j.Odd[:min(len(j.Odd), MostNamed)] {
 		lines = append(lines, fmt.Sprintf("column %s of node %s is odd: %s", odd.Column, odd.Node,
@@ -77,10 +78,14 @@ func (j *Job) Lines(name string, recurs bool) (lines []string) {
 	}
 	if left := LeftOut(j.LeftOutRows, j.Columns); left != "" {
 		lines = append(lines, fmt.Sprintf("the job's schema does not cover the nodes' rows: %s; "+
-			"if they are right, give it the ranges and categories that choir data schema prints on the "+
-			"nodes, and %s", left, widen))
+			"if they are right, run %s on a node that has them, and then %s", left, Export(table), widen))
 	}
 	return lines
+}
+
+// Export returns the command that writes a table's schema into a file that a job can take.
+func Export(table string) string {
+	return "choir data schema --table " + table + " -o json > FILE"
 }
 
 // LeftOut words what a schema leaves out, the worst columns first. It is empty if that is nothing.

@@ -8,7 +8,8 @@ import (
 )
 
 func TestLines(t *testing.T) {
-	if got := Of(&choirv1.Review{CheckedRows: 9}, nil); got != nil || got.Lines("j", true) != nil {
+	got := Of(&choirv1.Review{CheckedRows: 9}, nil)
+	if got != nil || got.Lines("j", "t", true) != nil {
 		t.Errorf("rows that fit: %+v", got)
 	}
 	j := Of(&choirv1.Review{LeftOutRows: 520, Columns: []*choirv1.ColumnReview{
@@ -20,10 +21,12 @@ func TestLines(t *testing.T) {
 	if one != "it leaves out 3 rows because of sold" {
 		t.Errorf("one column: %s", one)
 	}
-	for recurs, cure := range map[bool]string{true: "choir job update j FILE", false: "a new job"} {
-		got := strings.Join(j.Lines("j", recurs), "\n")
+	for recurs, cure := range map[bool]string{true: "choir job update j JOBFILE --schema FILE",
+		false: "a new job with --schema FILE"} {
+		got := strings.Join(j.Lines("j", "t", recurs), "\n")
 		for _, want := range []string{"520 rows because of sold (519 rows), shop (1 row);",
-			"as unknown, in offer (3 rows);", cure, "column total of node harbour is odd: far"} {
+			"as unknown, in offer (3 rows);", cure, "column total of node harbour is odd: far",
+			"choir data schema --table t -o json > FILE"} {
 			if !strings.Contains(got, want) || strings.Contains(got, "km") {
 				t.Errorf("want %q, and no km, in %s", want, got)
 			}

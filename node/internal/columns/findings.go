@@ -36,8 +36,9 @@ func (f Findings) Lines() (lines []string) {
 	}
 	if len(f.LeftOut) > 0 {
 		lines = append(lines, fmt.Sprintf("the schema of job %s does not cover this node's %d rows: %s; "+
-			"if they are right, send the job's operator what choir data schema prints", f.Job,
-			f.Rows, fit.LeftOut(f.LeftOutRows, f.LeftOut)))
+			"if they are right, run %s, and send FILE to the job's operator; choir job show %s says "+
+			"what to do with it", f.Job, f.Rows, fit.LeftOut(f.LeftOutRows, f.LeftOut),
+			fit.Export(f.Table), f.Job))
 	}
 	return lines
 }

@@ -19,7 +19,7 @@ import (
 
 const (
 	DefaultNodes = 4   // if no column names them
-	MostNodes    = 100 // with more values in that column, several share a node
+	MostNodes    = 100 // in a replay
 )
 
 // Source describes a file, and how to divide it.
@@ -222,6 +222,10 @@ func (f *File) deal(rows []dated) ([]int, error) {
 		return nil, cli.WithHint(
 			fmt.Errorf("column %s has one value, and a federation needs two nodes", s.NodesBy),
 			"leave out --nodes-by")
+	case s.NodesBy != "" && s.Nodes == 0 && len(groups) > MostNodes:
+		return nil, cli.WithHint(fmt.Errorf("column %s has %d values, and a replay has at most %d nodes",
+			s.NodesBy, len(groups), MostNodes),
+			"name another with --nodes-by, or let values share a node with --nodes 4")
 	case s.NodesBy != "":
 		n = min(len(groups), cmp.Or(s.Nodes, MostNodes))
 	case len(groups) < 2:

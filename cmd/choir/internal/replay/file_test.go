@@ -77,3 +77,18 @@ func TestAFileIsDividedIntoPeriods(t *testing.T) {
 		}
 	}
 }
+
+func TestTooManyValuesShareNodesOnlyIfAsked(t *testing.T) {
+	schema, _ := readJob(t, datedSchema, "")
+	rows := datedRows
+	for i := range MostNodes {
+		rows += fmt.Sprintf("2026-05-02 12:00,4,no,s%d,2001\n", i)
+	}
+	for nodes, want := range map[int]string{0: "column shop has 103 values", 4: "<nil>"} {
+		_, err := Read(Source{File: strings.NewReader(rows), Schema: schema, NodesBy: "shop",
+			Nodes: nodes})
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%d nodes: %v, want %s", nodes, err, want)
+		}
+	}
+}

@@ -47,6 +47,22 @@ func (o Output) Keep(name string, body []byte) error {
 	return o.Write(name, body)
 }
 
+// Undo returns a function that removes those of the files that do not exist yet, and the directory
+// if that is new and then empty.
+func (o Output) Undo(names ...string) func() {
+	var paths []string
+	for _, name := range append(slices.Clip(names), "") {
+		if _, err := os.Lstat(o.Path(name)); os.IsNotExist(err) {
+			paths = append(paths, o.Path(name))
+		}
+	}
+	return func() {
+		for _, path := range paths {
+			_ = os.Remove(path) // it may never have been written
+		}
+	}
+}
+
 // SchemaSource says where the schema for a file of rows comes from.
 type SchemaSource struct {
 	File, Format string
@@ -54,6 +70,7 @@ type SchemaSource struct {
 	Schema       string // path of the user's schema; empty for a draft
 	Draft        data.DraftOptions
 	Period       string // a column that a draft ignores unless it has times; may be empty
+	Dated        bool   // a column of dates stays one, even if a few of its values are bad
 }
 
 // WriteSchema writes a draft, or a copy of the user's schema. It returns how to read the file.
@@ -68,7 +85,7 @@ func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (data.Options, e
 	if from.Draft.Label == "" {
 		fmt.Fprintf(t.Err, "the label is %s; name another with --label\n", d.Schema.Label)
 	}
-	if ignorePeriod(d.Draft, from.Period) {
+	if from.Dated && keepDates(t, d, from) || ignorePeriod(d.Draft, from.Period) {
 		if d.Text, err = draftText(d.Draft, filepath.Base(from.File)); err != nil {
 			return d.Read, err
 		}

@@ -1,7 +1,8 @@
 package jobcmd
 
 import (
-	"fmt"
+	"slices"
+	"strconv"
 	"time"
 
 	"choir.example/internal/format"
@@ -16,7 +17,9 @@ type runView struct {
 	Judge *windowView `json:"judge,omitempty"` // absent: all validation rows
 	Anew  bool        `json:"anew,omitempty"`  // it begins with new statistics and a new model
 	Trial bool        `json:"trial,omitempty"` // it follows another run at once
+	Lost  bool        `json:"lost,omitempty"`  // it was a trial, and the job does not keep its windows
 	Why   string      `json:"why,omitempty"`
+	Rows  int64       `json:"train_rows,omitempty"` // in Train, over all nodes; only once it has ended
 
 	Next   time.Time `json:"next,omitzero"`
 	Failed uint32    `json:"failed,omitempty"` // runs in a row
@@ -32,7 +35,13 @@ type windowView struct {
 func newRunView(s *choirv1.JobStatus) *runView {
 	p := review.PlanOf(s.Plan)
 	v := runView{Train: newWindowView(p.Train), Judge: newWindowView(p.Judge), Anew: p.Anew,
-		Trial: p.Trial, Why: p.Why, Failed: s.FailedRuns}
+		Trial: p.Trial, Lost: slices.Contains(s.Notes, review.TrialLost), Failed: s.FailedRuns}
+	if p.Why != review.Due {
+		v.Why = p.Why
+	}
+	if s.NextRunMs > 0 && s.FailedRuns == 0 { // otherwise the review may be of an earlier run
+		v.Rows = s.Review.GetWindowRows()
+	}
 	if s.NextRunMs > 0 {
 		v.Next = time.UnixMilli(s.NextRunMs).UTC()
 	}
@@ -49,12 +58,28 @@ func newWindowView(w review.Window) *windowView {
 	return &windowView{float64(w.Newest) / review.Whole, time.UnixMilli(w.At).UTC()}
 }
 
-func (w *windowView) String() string {
-	if w == nil {
+// text names the window by its rows, which are 0 if unknown. Its share would mislead: the window
+// has grown since, and nodes widen one that is too small.
+func (w *windowView) text(rows int64) string {
+	switch {
+	case w == nil:
 		return "all rows"
+	case rows == 0:
+		return "the newest rows"
 	}
-	return fmt.Sprintf("the newest %.3g %% of the rows that each node had at %s, and all later ones",
-		100*w.Share, w.At.Format(time.RFC3339))
+	return "the newest rows, about " + strconv.FormatInt(rows, 10) + " over all nodes"
+}
+
+// windowText says what the job learns from and is judged on.
+func (v *runView) windowText() []string {
+	train := v.Train.text(v.Rows)
+	switch {
+	case v.Lost:
+		return nil
+	case v.Train == v.Judge || v.Train != nil && v.Judge != nil && *v.Train == *v.Judge:
+		return []string{"learns from and is judged on " + train}
+	}
+	return []string{"learns from " + train, "is judged on " + v.Judge.text(0)}
 }
 
 // text says it in lines. v may be nil.
@@ -65,6 +90,8 @@ func (v *runView) text() (lines []string) {
 	if v.Trial || v.Anew {
 		line := "its latest run trains anew, with new statistics"
 		switch {
+		case v.Lost:
+			line = "its latest run was a trial, and lost"
 		case v.Trial && v.Anew:
 			line = "its latest run is a trial, and trains anew with new statistics"
 		case v.Trial:
@@ -75,11 +102,7 @@ func (v *runView) text() (lines []string) {
 		}
 		lines = append(lines, line)
 	}
-	if train, judge := v.Train.String(), v.Judge.String(); train == judge {
-		lines = append(lines, "learns from and is judged on "+train)
-	} else {
-		lines = append(lines, "learns from "+train, "is judged on "+judge)
-	}
+	lines = append(lines, v.windowText()...)
 	if v.Failed > 0 {
 		lines = append(lines, format.Count(v.Failed, "run")+" in a row failed")
 	}

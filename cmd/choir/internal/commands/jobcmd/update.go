@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/format/plaintext"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
@@ -42,7 +43,7 @@ Example: choir job update purchase job.yaml --schema grown.yaml`
 func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	file, err := jobfile.Read(c.File, c.Overrides, t.Err)
 	if err != nil {
-		return err
+		return c.explain(err)
 	}
 	if file.Spec.Name != c.Name {
 		return cli.WithHint(fmt.Errorf("%s is the file of job %s, not of %s", c.File, file.Spec.Name,
@@ -89,6 +90,15 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	v.print(t.Out)
 	return nil
+}
+
+// explain replaces the error of reading the job's file if that is a schema.
+func (c *updateCommand) explain(err error) error {
+	if _, notSchema := rowsfile.ReadSchema(c.File); notSchema != nil {
+		return err
+	}
+	return cli.WithHint(fmt.Errorf("%s is a schema, not a job's file", c.File),
+		fmt.Sprintf("run choir job update %s JOBFILE --schema %s", c.Name, c.File))
 }
 
 // updateView is a job's pending update.

@@ -34,7 +34,7 @@ abandoned. With -o json it prints the whole job as one line whenever it changes.
 dies, it continues with another one. At the end it prints how good the released variants are. It
 exits 0 when the job has finished, and 1 when the job failed, was stopped, or should have
 published a release and did not. A job with the key every rests between its runs, and this command
-waits.
+waits, and names each release.
 
 When a round takes more than five seconds, it names the slow nodes and shows their progress. Of a
 masked round it shows groups, thresholds and survivors, and the step at which it waits. It warns
@@ -93,7 +93,8 @@ type watcher struct {
 	left    map[leftOut]bool // nodes that were printed as left out
 	slow    []string         // last printed lines about slow nodes
 	slowAt  time.Time
-	warned  bool // whether it has printed a gridWarning
+	warned  bool   // whether it has printed a gridWarning
+	release uint64 // the job's, in the last status
 }
 
 // print prints the job's state and the finished attempts that it has not printed before.
@@ -139,9 +140,17 @@ func (w *watcher) print(v jobView) error {
 			return err
 		}
 	}
+	if slices.Contains([]string{"finished", "failed", "stopped"}, v.State) {
+		return nil // the command prints the end
+	}
+	if w.state != "" && v.Release > w.release {
+		if _, err := fmt.Fprintf(w.out, "%s: published release %d\n", v.Name, v.Release); err != nil {
+			return err
+		}
+	}
+	w.release = v.Release
 	stands := v.State + inBrackets(v.Reason)
-	if stands == w.state || slices.Contains([]string{"finished", "failed", "stopped"}, v.State) {
-		// the command prints the end
+	if stands == w.state {
 		return nil
 	}
 	w.state = stands

@@ -46,6 +46,20 @@ j: running
 	}
 }
 
+func TestWatchNamesEachNewRelease(t *testing.T) {
+	var out strings.Builder
+	w := watcher{out: &out}
+	for _, release := range []uint64{2, 2, 3, 3, 4} {
+		if err := w.print(jobView{Name: "j", State: "running", Release: release}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const want = "j: running\nj: published release 3\nj: published release 4\n"
+	if out.String() != want {
+		t.Errorf("printed\n%swant\n%s", &out, want)
+	}
+}
+
 func TestWatchAndShowTellOfVoidAndWaitingRounds(t *testing.T) {
 	groups := []*choirv1.GroupStatus{{Threshold: 6, Members: 9, Sharers: 9, Survivors: 7}}
 	train := choirv1.RoundKind_ROUND_KIND_TRAIN

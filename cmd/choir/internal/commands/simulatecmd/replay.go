@@ -27,7 +27,7 @@ type replayCommand struct {
 	Every    string `help:"Length of a period, such as 1d, 7d, month or year; a number for a column of numbers. Default: 1d or 1, or longer for over 400 periods." placeholder:"LENGTH"`
 	From     string `help:"The first period that is scored, such as 2026-03-01 or 1996. Default: the one after a fifth of the rows." placeholder:"WHEN"`
 	Feedback bool   `help:"Scored rows arrive as feedback on their predictions, instead of as imports."`
-	Nodes    int    `help:"Number of nodes. Default: 4, or one for each value of --nodes-by." placeholder:"N"`
+	Nodes    *int   `help:"Number of nodes. Default: 4, or one for each value of --nodes-by." placeholder:"N"`
 	NodesBy  string `help:"The column that says which node holds a row, such as the shop. Default: rows are dealt at random." placeholder:"COLUMN"`
 	Model    string `help:"The model, with default settings: network or trees. Default: network." enum:"network,trees," default:""`
 	Job      string `help:"Use this job's settings instead. It runs after each period, whatever its every says." placeholder:"FILE" type:"path"`
@@ -59,17 +59,23 @@ const (
 )
 
 // Run replays the file.
-func (c *replayCommand) Run(ctx context.Context, t *cli.Terminal) error {
+func (c *replayCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	switch {
 	case c.Job != "" && c.Model != "":
 		return cli.Usage("both --job and --model say what to train", "leave out one of them")
-	case c.Nodes != 0 && (c.Nodes < 2 || c.Nodes > replay.MostNodes):
-		return cli.Usage(fmt.Sprintf("--nodes is %d, want 2 to %d", c.Nodes, replay.MostNodes), "")
+	case c.Nodes != nil && (*c.Nodes < 2 || *c.Nodes > replay.MostNodes):
+		return cli.Usage(fmt.Sprintf("--nodes is %d, want 2 to %d", *c.Nodes, replay.MostNodes), "")
 	}
 	out := rowsfile.NewOutput(c.File, c.Out, "-replay", c.Force)
 	if err := cli.CheckNew(out.Path(replayPage), c.Force); err != nil {
 		return err
 	}
+	undo := out.Undo(rowsfile.SchemaFile, replayJob)
+	defer func() {
+		if err != nil { // the next attempt may draft another schema
+			undo()
+		}
+	}()
 	file, err := c.read(t, out)
 	if err != nil {
 		return err
@@ -114,9 +120,12 @@ func (c *replayCommand) read(t *cli.Terminal, out rowsfile.Output) (_ *replay.Fi
 		}
 	}
 	source := replay.Source{Name: filepath.Base(c.File), Time: c.Time, Every: c.Every, From: c.From,
-		NodesBy: c.NodesBy, Nodes: c.Nodes, Seed: c.Seed}
+		NodesBy: c.NodesBy, Seed: c.Seed}
+	if c.Nodes != nil {
+		source.Nodes = *c.Nodes
+	}
 	source.Read, err = out.WriteSchema(t, rowsfile.SchemaSource{File: c.File, Format: c.Format,
-		Flags: &c.Flags, Schema: c.Schema, Period: c.Time,
+		Flags: &c.Flags, Schema: c.Schema, Dated: true, Period: c.Time,
 		Draft: data.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}})
 	if err != nil {
 		return nil, err

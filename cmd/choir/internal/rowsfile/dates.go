@@ -1,0 +1,82 @@
+package rowsfile
+
+import (
+	"errors"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/model/data"
+)
+
+// fewBadDates says that a column is still one of dates if one in so many of its values is bad.
+const fewBadDates = 20
+
+// keepDates gives a draft without a time column the one that only a few bad values have spoilt.
+// Reading the file then names their lines, or leaves them out. It reports whether it has found one.
+func keepDates(t *cli.Terminal, d *Drafted, from SchemaSource) bool {
+	names := slices.Clone(d.Schema.Ignore)
+	for _, c := range d.Schema.Columns {
+		if c.Kind == data.Time {
+			return false
+		}
+		if c.Name != d.Schema.Label && (c.Kind == data.Category || c.Hashed || c.Kind == data.Text) {
+			names = append(names, c.Name)
+		}
+	}
+	for _, name := range names {
+		if from.Period != "" && !strings.EqualFold(name, from.Period) {
+			continue
+		}
+		s := withTime(*d.Schema, name)
+		skipped, err := readDates(d, from.File, s)
+		if err != nil || skipped.Rows == d.Skipped.Rows {
+			continue
+		}
+		if skipped.Rows <= d.How.SkipBad {
+			PrintSkipped(t, data.Skipped{Rows: skipped.Rows, First: skipped.First})
+		}
+		d.Schema = s
+		d.Ignored = slices.DeleteFunc(d.Ignored, func(c data.Ignored) bool { return c.Name == name })
+		delete(d.Notes, name)
+		return true
+	}
+	return false
+}
+
+// withTime returns a schema in which a column is the first, and the time column.
+func withTime(s data.Schema, name string) *data.Schema {
+	s.Ignore = slices.DeleteFunc(slices.Clone(s.Ignore), func(n string) bool { return n == name })
+	s.Columns = slices.DeleteFunc(slices.Clone(s.Columns),
+		func(c data.Column) bool { return c.Name == name })
+	s.Columns = slices.Insert(s.Columns, 0, data.Column{Name: name, Kind: data.Time})
+	return &s
+}
+
+var errNoDates = errors.New("the column has no dates")
+
+// readDates fails unless nearly all rows have a date in the schema's first column.
+func readDates(d *Drafted, path string, s *data.Schema) (skipped data.Skipped, err error) {
+	format, how, err := d.Read.How()
+	if err != nil {
+		return skipped, err
+	}
+	file, err := OpenTable(path)
+	if err != nil {
+		return skipped, err
+	}
+	defer file.Close()
+	few, dates := 1+d.Rows/fewBadDates, 0
+	how.SkipBad = d.Skipped.Rows + few
+	skipped, err = format.Read(file, filepath.Base(path), s, how, func(_ int, row data.Row) error {
+		if row[0] > 0 && data.TimeOf(row[0]).Year() >= 1980 { // smaller numbers are counters
+			dates++
+		}
+		return nil
+	})
+	if err == nil && 2*dates <= d.Rows {
+		err = errNoDates
+	}
+	return skipped, err
+}
