@@ -115,6 +115,9 @@ func TestRunAnewAndQuietDay(t *testing.T) {
 		if s := j.jobStatus("job"); due == 0 || s.NextRunMs != due || !s.Plan.GetAnew() {
 			t.Errorf("the next run is at %d, want %d; plan %v", s.NextRunMs, due, s.Plan)
 		}
+		if notes := j.jobStatus("job").Notes; !slices.Contains(notes, review.TrialLost) {
+			t.Errorf("no note says that the trial has lost: %q", notes)
+		}
 		j.tomorrow()
 		quiet, served := j.run(false), j.state().Releases["toy"][0].Variants[0].Blob
 		if len(quiet) != 4 || state.Digest(quiet[0].Model) != served ||
