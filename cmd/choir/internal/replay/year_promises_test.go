@@ -12,7 +12,7 @@ func atShops(t trip) bool { return t.node < shops }
 // wantRMSE bounds the served RMSE of some trips on each weekday from one day to before another.
 func (y *year) wantRMSE(t *testing.T, from, to int, of func(trip) bool, most float64) {
 	t.Helper()
-	for day := from; day < to; day++ {
+	for day := from; day < min(to, len(y.days)); day++ {
 		if got := rmseOf(y.trips(day, day+1, of)); !isWeekend(day) && !(got <= most) {
 			t.Errorf("day %d: the served RMSE is %.2f, want at most %v", day, got, most)
 		}
@@ -68,21 +68,29 @@ func (y *year) renews(t *testing.T) {
 	y.wantRMSE(t, longTrips+3, buses, func(t trip) bool { return t.km > 10 }, 4)
 }
 
-func (y *year) takesBuses(t *testing.T) {
-	want := len(y.trips(buses, buses+5, isNew))
-	counted := func(day int) (n int) {
-		for _, c := range y.days[day].night.status.GetReview().GetColumns() {
-			if c.Name == "vehicle" {
-				n += int(c.LeftOutValues + c.LeftOutRows)
-			}
+// leftOut returns the number of values of vehicle that the status of a day counts as left out.
+func (y *year) leftOut(day int) (n int) {
+	for _, c := range y.days[day].night.status.GetReview().GetColumns() {
+		if c.Name == "vehicle" {
+			n += int(c.LeftOutValues + c.LeftOutRows)
 		}
-		return n
 	}
-	if got := counted(buses + 4); got < want*3/4 || got > want { // held rows need not count
+	return n
+}
+
+func (y *year) countsBuses(t *testing.T) {
+	want := len(y.trips(buses, buses+5, isNew))
+	if got := y.leftOut(buses + 4); got < want*3/4 || got > want { // held rows need not count
 		t.Errorf("the status counts %d values of vehicle as left out, and there were %d", got, want)
 	}
-	if before, after := counted(buses-3), counted(busesInJob+1); before+after > 0 {
-		t.Errorf("%d values are left out before the first bus, and %d after the update", before, after)
+	if got := y.leftOut(buses - 3); got > 0 {
+		t.Errorf("%d values are left out before the first bus", got)
+	}
+}
+
+func (y *year) takesBuses(t *testing.T) {
+	if got := y.leftOut(busesInJob + 1); got > 0 {
+		t.Errorf("%d values are left out after the update", got)
 	}
 	// one answer for both new vehicles would miss by 20
 	y.wantRMSE(t, busesInJob+7, cents, isNew, 5)

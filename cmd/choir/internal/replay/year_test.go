@@ -29,7 +29,7 @@ import (
 
 var (
 	yearSeed = flag.Uint64("year.seed", 1, "seed of the year's trips")
-	yearDays = flag.Int("year.days", daysInYear, "end the year early, to look at its log")
+	yearDays = flag.Int("year.days", daysInYear, "end the year after so many days")
 	yearLogs = flag.Bool("year.logs", false, "print the logs of nodes and coordinator")
 	// Each run lasts at least its patience, so the default one would double the test's time.
 	yearKeys = flag.String("year.job", "stop_early: {patience: 2}",
@@ -42,29 +42,39 @@ func TestAYear(t *testing.T) {
 	slow.Proof(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small, and rounds make garbage
 	y := &year{}
+	defer y.checkPromises(t) // also if the job dies
 	synctest.Test(t, y.live)
-	if t.Failed() || *yearDays < daysInYear {
-		return
-	}
+}
+
+// checkPromises checks each promise on the days that were played.
+func (y *year) checkPromises(t *testing.T) {
 	for _, promise := range []struct {
 		name  string
+		needs int // the day from which it can tell
 		check func(*testing.T)
 	}{
-		{"feedback is split", y.splitsFeedback},
-		{"it is judged on the newest rows", y.judgesOnNewest},
-		{"it forgets after a change", y.forgets},
-		{"a steady world costs one run on all rows", y.keepsAllRows},
-		{"it renews its statistics", y.renews},
-		{"new categories are counted and taken", y.takesBuses},
-		{"kiosks alone release nothing", y.needsFairShare},
-		{"most nodes outvote a shop in cents", y.outvotes},
-		{"a node refuses a worse release on few rows", y.refusesOnFewRows},
-		{"the odd node is named", y.namesCents},
-		{"a failed run is tried again", y.retries},
-		{"metrics keep their precision", y.keepsPrecision},
-		{"releases report what they serve", y.reportsWhatItServes},
+		{"feedback is split", feedbackTo - 3, y.splitsFeedback},
+		{"it is judged on the newest rows", newPrices + 7, y.judgesOnNewest},
+		{"it forgets after a change", newPrices + 3, y.forgets},
+		{"a steady world costs one run on all rows", newPrices, y.keepsAllRows},
+		{"it renews its statistics", longTrips + 3, y.renews},
+		{"new categories are counted", buses + 4, y.countsBuses},
+		{"an update takes them in", busesInJob + 7, y.takesBuses},
+		{"kiosks alone release nothing", firstDays + 6, y.needsFairShare},
+		{"most nodes outvote a shop in cents", cents + 2, y.outvotes},
+		{"a node refuses a worse release on few rows", sale + 4, y.refusesOnFewRows},
+		{"the odd node is named", cents + 1, y.namesCents},
+		{"a failed run is tried again", badLine + 1, y.retries},
+		{"metrics keep their precision", newPrices, y.keepsPrecision},
+		{"also for errors far below the label's deviation", 0, pricesCharters},
+		{"releases report what they serve", daysInYear - 1, y.reportsWhatItServes},
 	} {
-		t.Run(promise.name, promise.check)
+		t.Run(promise.name, func(t *testing.T) {
+			if len(y.days) <= promise.needs {
+				t.Skipf("the year has ended before day %d", promise.needs)
+			}
+			promise.check(t)
+		})
 	}
 }
 
@@ -131,11 +141,7 @@ func (y *year) liveDay(t *testing.T, day int, trips [][]trip) (d yearDay) {
 	d.reported = y.report(t)
 	scored, err := y.play(ctx, y.periodOf(day, trips), day >= feedbackFrom && day < feedbackTo)
 	must(t, err)
-	d.trips = slices.Concat(trips...)
-	for i := range d.trips {
-		miss := scored.served[i].said - d.trips[i].fare // in euros, whatever the till says
-		d.trips[i].loss = miss * miss
-	}
+	d.trips = withLosses(trips, scored)
 	d.validation = make([]int, len(y.nodes))
 	for i, m := range y.nodes {
 		if !m.off {
@@ -159,6 +165,16 @@ func (y *year) liveDay(t *testing.T, day int, trips [][]trip) (d yearDay) {
 		day, rmseOf(d.trips), d.reported.rmse, d.reported.rows, n.Rounds+d.morning.Rounds, n.Release,
 		n.Plans, n.Refused, oddNodes(n), n.Reason)
 	return d
+}
+
+// withLosses returns the trips of all nodes, with the losses of the answers that they got.
+func withLosses(byNode [][]trip, scored *Period) []trip {
+	trips := slices.Concat(byNode...)
+	for i := range trips {
+		miss := scored.served[i].said - trips[i].fare // in euros, whatever the till says
+		trips[i].loss = miss * miss
+	}
+	return trips
 }
 
 func (y *year) periodOf(day int, trips [][]trip) period {
