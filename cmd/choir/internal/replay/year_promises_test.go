@@ -105,11 +105,14 @@ func (y *year) needsFairShare(t *testing.T) {
 }
 
 // A model that moves towards the cents is better on the sum of all rows. If it is worse for most
-// nodes it must not be released, although they would refuse it.
+// nodes, or for both other shops, which have most rows, it must not be released. That they would
+// refuse it is not enough.
 func (y *year) outvotes(t *testing.T) {
 	end := max(y.corrected, cents+2)
 	for day := cents; day < end; day++ {
-		if n := y.days[day].night; n.Release > 0 && 2*len(n.Refused) > len(yearNodes) {
+		n := y.days[day].night
+		both := slices.Contains(n.Refused, yearNodes[0]) && slices.Contains(n.Refused, yearNodes[1])
+		if n.Release > 0 && (both || 2*len(n.Refused) > len(yearNodes)) {
 			t.Errorf("day %d: release %d was made, and %v refuse it", day, n.Release, n.Refused)
 		}
 	}
