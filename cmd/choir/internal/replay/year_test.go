@@ -63,7 +63,7 @@ func (y *year) checkPromises(t *testing.T) {
 		{"kiosks alone release nothing", firstDays + 6, y.needsFairShare},
 		{"most nodes outvote a shop in cents", cents + 2, y.outvotes},
 		{"a node refuses a worse release on few rows", sale + 4, y.refusesOnFewRows},
-		{"the odd node is named", cents + 1, y.namesCents},
+		{"the odd node is named", cents + 3, y.namesCents},
 		{"a failed run is tried again", badLine + 1, y.retries},
 		{"metrics keep their precision", newPrices, y.keepsPrecision},
 		{"also for errors far below the label's deviation", 0, pricesCharters},
