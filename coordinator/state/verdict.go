@@ -64,7 +64,6 @@ func (j *Job) whyNotByReview(m review.Model, served, own Evaluation, byFigures s
 	judge := j.task()
 	figures := fmt.Sprintf("%s %s, the new model has %s", judge.Figures()[0].Title,
 		decimal(served.first(judge)), decimal(own.first(judge)))
-	before, after := served.counts(), own.counts()
 	switch nodes := int64(m.Nodes); {
 	case 2*int64(m.WorseNodes) > nodes && 2*nodes >= own.Nodes:
 		return fmt.Sprintf("%sthe new model is clearly worse for %d of %d nodes; %s", stays,
@@ -77,10 +76,18 @@ func (j *Job) whyNotByReview(m review.Model, served, own Evaluation, byFigures s
 	case !m.Gain.Exceeds(j.Plan.Margin):
 		return fmt.Sprintf("%s%s; on the newest %d validation rows its loss is %s", stays, figures,
 			m.Gain.Count, shortOf(j.Plan.Margin))
-	case !judge.Within(&before, &after, noiseOf(own.Examples)):
+	case fallsClearly(judge, served, own):
 		return stays + figures + ", which is clearly worse, although its loss is not"
 	}
 	return ""
+}
+
+// fallsClearly reports whether a model's first figure is below the served one's by more than
+// chance. An error never is: the review's loss has judged it, and the sums of two models are in
+// different units if their statistics differ.
+func fallsClearly(judge task.Task, served, own Evaluation) bool {
+	before, after := served.counts(), own.counts()
+	return !judge.Figures()[0].Lower && !judge.Within(&before, &after, noiseOf(own.Examples))
 }
 
 // shortOf describes a loss that misses a margin, which is in tenths of a standard error.

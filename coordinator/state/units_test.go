@@ -1,0 +1,24 @@
+package state
+
+import (
+	"testing"
+
+	"choir.example/model/data"
+	"choir.example/model/task"
+)
+
+// New statistics give the label a unit of 1 in place of 16, so the better model has larger sums.
+func TestErrorsInAnotherUnitAreNoFall(t *testing.T) {
+	const examples, grid, noExponent = 100, 1 << 14, 1 << 10
+	of := func(squares, exponent int64) Evaluation {
+		return Evaluation{Examples: examples,
+			Sums: []int64{0, examples * squares, 0, 0, examples * (noExponent + exponent), 0, 0, 0}}
+	}
+	judge, served, own := task.ByKind(data.Numeric), of(grid/16, 4), of(grid, 0)
+	if served.first(judge) != 4e6 || own.first(judge) != 1e6 {
+		t.Fatalf("RMSEs of %d and %d millionths", served.first(judge), own.first(judge))
+	}
+	if fallsClearly(judge, served, own) {
+		t.Error("an RMSE of 1 counts as clearly worse than one of 4")
+	}
+}
