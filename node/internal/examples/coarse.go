@@ -49,16 +49,10 @@ func (s *rows) inCells(least, most int) (*rows, error) {
 }
 
 // coarseBandEnd returns how many of all rows are in a band or a newer one. The older ones follow
-// from the number of cells alone, so the bands of a set do not tell its members' exact sizes. A
-// small node has no rows in the newest bands: a whole cell would outweigh its share, and pass for
-// a change.
+// from the number of cells alone, so the bands of a set do not tell its members' exact sizes.
 func coarseBandEnd(part store.Part, all, band int) int {
 	cells := all / cellRows[part]
-	newer := int((int64(cells)*int64(review.BandEnd(band)) + review.Whole/2) / review.Whole)
-	if newer == 0 && band < review.Bands-1 {
-		return 0
-	}
-	return all - (cells-newer)*cellRows[part]
+	return all - (cells-shareOf(cells, review.BandEnd(band)))*cellRows[part]
 }
 
 // coarseBandStarts is bandStarts for the validation rows of a coarse reader. It is always exact.
@@ -72,8 +66,6 @@ func (r *Reader) coarseBandStarts() ([]stamp, error) {
 	for band := 0; band < review.Bands && err == nil; band++ {
 		switch n := coarseBandEnd(store.Validation, all.n, band); {
 		case n == all.n:
-		case n == 0:
-			starts[band] = latest
 		case len(m.stamps) == all.n:
 			starts[band] = m.stamps[n-1]
 		default:

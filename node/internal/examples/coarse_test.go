@@ -3,7 +3,6 @@ package examples
 import (
 	"testing"
 
-	"choir.example/internal/job/review"
 	"choir.example/node/store"
 )
 
@@ -16,14 +15,6 @@ func TestCellsKeepToTheLimit(t *testing.T) {
 	} {
 		if got := inCells(store.Train, 205, c.wanted, c.least, c.most); got != c.want {
 			t.Errorf("%+v: %d rows", c, got)
-		}
-	}
-}
-
-func TestASmallNodeHasNoRowsInTheNewestBands(t *testing.T) {
-	for band, want := range map[int]int{0: 0, 12: 0, 20: 15, review.Bands - 1: 45} {
-		if got := coarseBandEnd(store.Validation, 45, band); got != want {
-			t.Errorf("band %d ends with %d of 45 rows, want %d", band, got, want)
 		}
 	}
 }
