@@ -50,7 +50,9 @@ func (s *State) backers(j *Job, spec *choirv1.JobSpec, now int64) (b Backers, le
 	for _, x := range s.Ledger.Successions {
 		if _, backs := b.Nodes[x.From]; backs {
 			delete(b.Nodes, x.From)
-			b.Nodes[x.Node] = b.Nodes[x.Node]
+			if _, known := b.Nodes[x.Node]; !known {
+				b.Nodes[x.Node] = 0
+			}
 		}
 	}
 	sets, patience := j.setsByNode(), goneAfter(spec)
