@@ -46,6 +46,7 @@ type heard struct {
 	payloads, answers map[string][]byte
 
 	opened    *audit.RoundOpened
+	began     uint64 // of its run
 	survivors []uint64
 
 	// the nodes' payloads before masking. They only say whether the coordinator is right.
@@ -88,10 +89,13 @@ func (c *curious) note(round uint64, attempt uint32, change func(*heard)) {
 
 // read adds the records of the audit log to the attempts, and returns those that have sharers.
 func (c *curious) read() (all []*heard) {
+	began := uint64(0)
 	for _, r := range c.records() {
 		switch r := r.(type) {
+		case *audit.RunPlanned:
+			began = r.Began
 		case *audit.RoundOpened:
-			c.note(r.Round, r.Attempt, func(h *heard) { h.opened = r })
+			c.note(r.Round, r.Attempt, func(h *heard) { h.opened, h.began = r, began })
 		case *audit.SharersFixed:
 			c.note(r.Round, r.Attempt, func(h *heard) { all = append(all, h) })
 		case *audit.GroupsConfirmed:
@@ -128,7 +132,7 @@ func (c *curious) ledgers() map[string]*ledger {
 			c.must(err)
 			job.Review = review.LayoutOf(job.Schema, len(p.Scalars))
 		}
-		round := job.Round(choirv1.RoundKind(o.RoundKind), o.Round, len(o.Candidates))
+		round := job.Since(h.began).Round(choirv1.RoundKind(o.RoundKind), o.Round, len(o.Candidates))
 		for name, payload := range h.plain {
 			p, err := fedavg.DecodePayload(payload)
 			c.must(err)
