@@ -18,8 +18,8 @@ const (
 	maxLoss = 1 << 20
 )
 
-// Loss computes a model's loss row by row: the squared error for a numeric label, and otherwise the
-// cross entropy. It is not for concurrent use.
+// Loss computes a model's loss row by row: the squared error for a numeric label, the logarithm
+// of the item's rank for a recommender, and otherwise the cross entropy. It is not for concurrent use.
 type Loss struct {
 	judge     task.Task
 	predictor task.Predictor
@@ -101,11 +101,30 @@ func (l *Loss) of(outputs []float32, label float32) float64 {
 		return atMost(model.CrossEntropy(outputs, label), maxEntropy)
 	}
 	right := outputs[int(label)]
-	if math.IsInf(float64(right), -1) && l.stats.Schema().LabelColumn().Kind == data.ID {
-		return math.NaN()
+	if l.stats.Schema().LabelColumn().Kind == data.ID {
+		return logRank(outputs, right)
 	}
 	l.shares = resize(l.shares, len(outputs))
 	return atMost(max(float64(kernel.Softmax(l.shares, outputs)-right), 0), maxEntropy)
+}
+
+// logRank returns the logarithm of a score's rank, with ties against it; NaN if it is left out.
+// Customers see only the order of items. Counts of few rows give timid probabilities, so by cross
+// entropy they would lose to an outdated model that ranks far worse.
+func logRank(scores []float32, right float32) float64 {
+	switch {
+	case math.IsInf(float64(right), -1):
+		return math.NaN()
+	case right <= never || math.IsNaN(float64(right)):
+		return maxEntropy
+	}
+	rank := 0
+	for _, z := range scores {
+		if !(z < right) {
+			rank++
+		}
+	}
+	return math.Log(float64(rank))
 }
 
 // atMost returns most for NaN.

@@ -127,3 +127,12 @@ func TestItemsThatAnOwnerHasDoNotCount(t *testing.T) {
 	wantLosses(t, must(NewLossAs(old, constant{0}, job.Statistics)).Append(nil, rows, has),
 		maxEntropy, 0, math.NaN())
 }
+
+func TestAnItemCostsTheLogarithmOfItsRank(t *testing.T) {
+	scores := []float32{float32(math.Inf(-1)), 9, 2, 2, 1, never}
+	var got []float32
+	for _, score := range scores[1:] {
+		got = append(got, float32(logRank(scores, score)))
+	}
+	wantLosses(t, got, 0, math.Log(3), math.Log(3), math.Log(4), maxEntropy)
+}
