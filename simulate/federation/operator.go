@@ -139,6 +139,28 @@ func (f *Federation) WaitJob(
 	}
 }
 
+// WatchJob returns a function that waits for a job's next status, until ctx ends. A status has the
+// attempts at rounds that have changed; after the loss of a leader it repeats earlier ones.
+func (f *Federation) WatchJob(ctx context.Context, name string) func() (*choirv1.JobStatus, error) {
+	var stream choirv1.Operators_WatchJobClient
+	return func() (s *choirv1.JobStatus, err error) {
+		if stream != nil {
+			s, err = stream.Recv()
+			if status.Code(err) != codes.Unavailable {
+				return s, err
+			}
+		}
+		err = f.Retry(ctx, func(context.Context) error { // the stream outlives the attempt
+			stream, err = f.Operator().WatchJob(ctx, &choirv1.GetJobRequest{Name: name, Changes: true})
+			if err == nil {
+				s, err = stream.Recv()
+			}
+			return err
+		}, codes.NotFound) // a follower may not have the job yet
+		return s, err
+	}
+}
+
 // Blob fetches a model or variant.
 func (f *Federation) Blob(ctx context.Context, id []byte) ([]byte, error) {
 	stream, err := f.Operator().GetBlob(ctx, &choirv1.BlobRequest{Id: id})

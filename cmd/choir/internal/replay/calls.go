@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/csv"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -45,45 +46,111 @@ const requestRows = 1024
 
 // prediction is a request that a node has answered.
 type prediction struct {
-	id   string
-	rows []row
+	id       string
+	outcomes []string
 }
 
-// ask sends rows without their labels to a node's prediction server.
-func (f *fleet) ask(ctx context.Context, at int, rows []row) ([]answer, []prediction, error) {
-	var answers []answer
-	var predictions []prediction
-	for some := range slices.Chunk(rows, requestRows) {
-		var reply struct {
-			Parameters struct {
-				ID string `json:"prediction_id"`
-			}
-			Outputs []struct {
-				Name string
-				Data json.RawMessage
-			}
+// inferred is a node's reply to a request.
+type inferred struct {
+	Parameters struct {
+		ID string `json:"prediction_id"`
+	}
+	Outputs []struct {
+		Name string
+		Data json.RawMessage
+	}
+}
+
+// scored decodes the output that is scored.
+func (r *inferred) scored(into any) error {
+	for _, o := range r.Outputs {
+		if isScored(o.Name) {
+			return json.Unmarshal(o.Data, into)
 		}
-		err := f.call(ctx, at, "/infer", map[string]any{"inputs": f.table.inputs(some)}, &reply)
-		if err != nil {
+	}
+	return errors.New("no output can be scored")
+}
+
+// ask sends rows without their labels to a node's prediction server. repeats says whether a
+// recommender offers what a customer has.
+func (f *fleet) ask(
+	ctx context.Context, at int, questions []question, repeats bool,
+) (answers []answer, predictions []prediction, err error) {
+	for some := range slices.Chunk(questions, requestRows) {
+		request := map[string]any{"inputs": f.table.inputs(some)}
+		if f.table.history != nil && !repeats {
+			request["parameters"] = map[string]int{"k": itemsToAsk(some)}
+		}
+		var reply inferred
+		if err := f.call(ctx, at, "/infer", request, &reply); err != nil {
 			return nil, nil, err
 		}
-		var numbers []float64
-		for _, o := range reply.Outputs {
-			if isScored(o.Name) {
-				err = json.Unmarshal(o.Data, &numbers)
-			}
+		var more []answer
+		if f.table.history != nil {
+			more, err = reply.offers(some, repeats)
+		} else {
+			more, err = f.numbers(ctx, at, &reply, len(some))
 		}
-		labels, labelsErr := f.labelsOf(ctx, at)
-		if err != nil || labelsErr != nil || len(numbers) != len(some)*max(len(labels), 1) {
-			return nil, nil, fmt.Errorf("%s answers %d rows with %d numbers", f.nodes[at].name,
-				len(some), len(numbers))
+		if err != nil {
+			return nil, nil, fmt.Errorf("read the answer of %s: %w", f.nodes[at].name, err)
 		}
-		for own := range slices.Chunk(numbers, max(len(labels), 1)) {
-			answers = append(answers, answer{own, labels})
+		p := prediction{id: reply.Parameters.ID}
+		for _, q := range some {
+			p.outcomes = append(p.outcomes, q.row[f.table.label])
 		}
-		predictions = append(predictions, prediction{reply.Parameters.ID, some})
+		answers, predictions = append(answers, more...), append(predictions, p)
 	}
 	return answers, predictions, nil
+}
+
+// numbers returns the answers of a model that is no recommender.
+func (f *fleet) numbers(
+	ctx context.Context, at int, reply *inferred, rows int,
+) (answers []answer, _ error) {
+	var numbers []float64
+	if err := reply.scored(&numbers); err != nil {
+		return nil, err
+	}
+	labels, err := f.labelsOf(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	if len(numbers) != rows*max(len(labels), 1) {
+		return nil, fmt.Errorf("%d numbers for %d rows", len(numbers), rows)
+	}
+	for own := range slices.Chunk(numbers, max(len(labels), 1)) {
+		answers = append(answers, answer{numbers: own, classes: labels})
+	}
+	return answers, nil
+}
+
+// itemsToAsk returns the number of items to ask for, so that enough are left without those that a
+// customer has bought in this period. A request cannot exclude items row by row.
+func itemsToAsk(questions []question) int {
+	const most = 100 // that a node offers
+	spare := 0
+	for _, q := range questions {
+		spare = max(spare, q.before-q.stored)
+	}
+	return min(offered+spare, most)
+}
+
+// offers returns the answers of a recommender.
+func (r *inferred) offers(questions []question, repeats bool) (answers []answer, _ error) {
+	var items []string
+	if err := r.scored(&items); err != nil {
+		return nil, err
+	}
+	if len(items) == 0 || len(items)%len(questions) != 0 {
+		return nil, fmt.Errorf("%d items for %d rows", len(items), len(questions))
+	}
+	for own := range slices.Chunk(items, len(items)/len(questions)) {
+		if !repeats {
+			own = slices.DeleteFunc(own, questions[len(answers)].hasUnstored)
+		}
+		answers = append(answers, answer{items: slices.Clone(own[:min(len(own), offered)])})
+	}
+	return answers, nil
 }
 
 // labelsOf returns the classes of the release that a node serves; nil unless the label has classes.
@@ -100,20 +167,29 @@ func (f *fleet) labelsOf(ctx context.Context, at int) ([]string, error) {
 	return labels, err
 }
 
-// inputs returns the columns of rows, but for the label.
-func (t *table) inputs(rows []row) (all []inference.Tensor) {
+// inputs returns the columns of rows, but for the label, and a recommender's history.
+func (t *table) inputs(questions []question) (all []inference.Tensor) {
+	add := func(name string, value func(question) any) {
+		values := make([]any, len(questions))
+		for i, q := range questions {
+			values[i] = value(q)
+		}
+		all = append(all,
+			inference.Tensor{Name: name, Datatype: "BYTES", Shape: []int{len(values)}, Data: values})
+	}
 	for i, name := range t.columns {
 		if i == t.label {
 			continue
 		}
-		values := make([]any, len(rows))
-		for k, r := range rows {
-			if r[i] != "" {
-				values[k] = r[i]
+		add(name, func(q question) any {
+			if q.row[i] == "" {
+				return nil
 			}
-		}
-		all = append(all,
-			inference.Tensor{Name: name, Datatype: "BYTES", Shape: []int{len(rows)}, Data: values})
+			return q.row[i]
+		})
+	}
+	if t.history != nil {
+		add(t.history.Name, func(q question) any { return q.history(t) })
 	}
 	return all
 }
@@ -121,7 +197,7 @@ func (t *table) inputs(rows []row) (all []inference.Tensor) {
 // giveFeedback reports the outcomes of predictions.
 func (f *fleet) giveFeedback(ctx context.Context, at int, predictions []prediction) error {
 	for _, p := range predictions {
-		feedback := inference.Feedback{PredictionID: p.id, Outcome: f.table.labels(p.rows)}
+		feedback := inference.Feedback{PredictionID: p.id, Outcome: p.outcomes}
 		if err := f.call(ctx, at, "/feedback", feedback, &inference.FeedbackTaken{}); err != nil {
 			return err
 		}

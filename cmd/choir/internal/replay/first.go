@@ -11,41 +11,61 @@ import (
 )
 
 // firstModel is what the nodes would serve if the job had run only once.
-type firstModel struct{ *predict.Release }
+type firstModel struct {
+	*predict.Release
+	repeats bool // the job is a recommender that also offers what a customer has
+}
 
 // loadFirst fetches the variant of a release that nodes serve.
 func (f *fleet) loadFirst(ctx context.Context, version uint64) (*firstModel, error) {
-	r, err := f.Operator().GetRelease(ctx,
-		&choirv1.ReleaseRequest{Model: f.job.Spec.Model, Version: version})
+	var file []byte
+	err := f.Retry(ctx, func(ctx context.Context) error {
+		r, err := f.Operator().GetRelease(ctx,
+			&choirv1.ReleaseRequest{Model: f.job.Spec.Model, Version: version})
+		if err != nil {
+			return err
+		}
+		served := max(0, slices.IndexFunc(r.Variants,
+			func(v *choirv1.Variant) bool { return v.Published && v.Name == model.VariantInt8 }))
+		file, err = f.Blob(ctx, r.Variants[served].Blob)
+		return err
+	})
 	if err != nil {
 		return nil, fmt.Errorf("fetch the first model: %w", err)
 	}
-	served := max(0, slices.IndexFunc(r.Variants,
-		func(v *choirv1.Variant) bool { return v.Published && v.Name == model.VariantInt8 }))
-	file, err := f.Blob(ctx, r.Variants[served].Blob)
+	m, err := model.Decode(file)
 	if err != nil {
-		return nil, fmt.Errorf("fetch the first model: %w", err)
+		return nil, err
 	}
 	release, err := predict.Load(file)
-	return &firstModel{release}, err
+	if err != nil {
+		return nil, err
+	}
+	return &firstModel{release, m.Network.Repeats()}, nil
 }
 
-func (m *firstModel) answer(t *table, rows []row) ([]answer, error) {
-	answers := make([]answer, len(rows))
-	for k, r := range rows {
-		values := map[string]any{}
+func (m *firstModel) answer(t *table, questions []question) ([]answer, error) {
+	answers := make([]answer, len(questions))
+	for k, q := range questions {
+		values, options := map[string]any{}, predict.Options{}
 		for i, name := range t.columns {
-			if r[i] != "" && slices.Contains(m.Inputs, name) {
-				values[name] = r[i]
+			if q.row[i] != "" && slices.Contains(m.Inputs, name) {
+				values[name] = q.row[i]
 			}
 		}
-		a, err := m.Predict(values, predict.Options{})
+		if t.history != nil {
+			values[t.history.Name] = q.history(t)
+		}
+		if t.history != nil && !m.repeats {
+			options.Filter = &predict.Filter{Exclude: q.had()}
+		}
+		a, err := m.Predict(values, options)
 		if err != nil {
 			return nil, fmt.Errorf("ask the first model: %w", err)
 		}
 		for _, o := range a.Outputs {
 			if isScored(o.Name) {
-				answers[k] = answer{o.Numbers, m.Labels}
+				answers[k] = answer{o.Numbers, m.Labels, o.Texts}
 			}
 		}
 	}

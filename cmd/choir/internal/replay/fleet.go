@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,8 @@ type member struct {
 	name   string
 	off    bool
 	serves atomic.Uint64 // version of the release
+
+	customers customers // of a recommender
 }
 
 func startFleet(ctx context.Context, t *table, names []string, c Config) (_ *fleet, err error) {
@@ -42,7 +45,7 @@ func startFleet(ctx context.Context, t *table, names []string, c Config) (_ *fle
 		took: make(chan struct{}, 1)}
 	byName := map[string]*member{}
 	for _, name := range names {
-		byName[name] = &member{name: name}
+		byName[name] = &member{name: name, customers: customers{}}
 		f.nodes = append(f.nodes, byName[name])
 	}
 	if f.dir, err = scratchDir(); err != nil {
@@ -51,10 +54,14 @@ func startFleet(ctx context.Context, t *table, names []string, c Config) (_ *fle
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
+	coordinators, heartbeat := cmp.Or(c.Coordinators, 1), time.Duration(0)
+	if coordinators == 1 {
+		heartbeat = 100 * time.Millisecond // there is nobody to wait for
+	}
 	f.Federation, err = federation.Start(ctx, federation.FederationConfig{
-		Dir: f.dir, Cluster: "replay", Coordinators: 1, Names: names, Deployed: true, Log: c.Log,
+		Dir: f.dir, Cluster: "replay", Coordinators: coordinators, Names: names, Deployed: true,
 		Network: f.network, Now: f.now, NoiseSeed: &c.Job.Spec.Seed, BatchUpdates: 64,
-		Heartbeat: 100 * time.Millisecond,
+		Heartbeat: heartbeat, Log: c.Log,
 		Node: func(name string) node.Observer {
 			return f.observer(byName[name], c.sending)
 		}})
@@ -96,7 +103,7 @@ func scratchDir() (string, error) {
 
 func (f *fleet) close() error { return errors.Join(f.Close(), os.RemoveAll(f.dir)) }
 
-// now is the clock of all nodes and the coordinator. They jump together, so none distrusts its own.
+// now is the clock of all nodes and coordinators. They jump together, so none distrusts its own.
 func (f *fleet) now() time.Time { return time.Now().Add(time.Duration(f.skipped.Load())) }
 
 // Night says what the job did after a period.
@@ -163,14 +170,10 @@ func (f *fleet) watch(ctx context.Context) (n Night, err error) {
 	defer cancel(nil)
 	waiting := time.AfterFunc(patience, func() { cancel(errWaits) })
 	defer waiting.Stop()
-	stream, err := f.Operator().WatchJob(ctx,
-		&choirv1.GetJobRequest{Name: f.job.Spec.Name, Changes: true})
-	if err != nil {
-		return n, err
-	}
+	next := f.WatchJob(ctx, f.job.Spec.Name)
 	var plan string
 	for {
-		s, err := stream.Recv()
+		s, err := next()
 		if errors.Is(context.Cause(ctx), errWaits) && n.status != nil {
 			n.Failed = true
 			break

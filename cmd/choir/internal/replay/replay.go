@@ -5,8 +5,8 @@
 //	file, err := replay.Read(source)
 //	result, err := replay.Run(ctx, file, replay.Config{Job: job})
 //
-// Nodes and coordinator are the deployed ones, from package federation. On their clock every period
-// lasts a day, however long it is in the file.
+// Nodes and coordinators are the deployed ones, from package federation. On their clock every
+// period lasts a day, however long it is in the file.
 package replay
 
 import (
@@ -27,9 +27,10 @@ const Day = 24 * time.Hour
 type Config struct {
 	Job *choirv1.SubmitJobRequest // of a job that Adapt has changed
 	// scored rows arrive as feedback on their predictions, instead of as imports
-	Feedback bool
-	Log      *slog.Logger  // of nodes and coordinator
-	Progress func(*Period) // called after each scored period; may be nil
+	Feedback     bool
+	Coordinators int           // 0 means 1
+	Log          *slog.Logger  // of nodes and coordinators
+	Progress     func(*Period) // called after each scored period; may be nil
 
 	sending func(node string) // lets tests hold up a node's updates; may be nil
 }
@@ -95,6 +96,7 @@ func (p *player) begin(ctx context.Context, periods []period) (err error) {
 				return err
 			}
 			p.scorer.learn(p.table.labels(rows))
+			p.nodes[node].customers.questions(p.table, rows)
 		}
 	}
 	if p.opening, err = p.submit(ctx); err != nil {
@@ -103,8 +105,11 @@ func (p *player) begin(ctx context.Context, periods []period) (err error) {
 	if p.opening.Release == 0 {
 		return fmt.Errorf("%w: %s", ErrNoRelease, p.opening.Reason)
 	}
-	p.first, err = p.loadFirst(ctx, p.opening.Release)
-	return err
+	if p.first, err = p.loadFirst(ctx, p.opening.Release); err != nil {
+		return err
+	}
+	p.scorer.repeats = p.first.repeats
+	return nil
 }
 
 // play scores a period, and then gives the nodes its rows.
@@ -112,16 +117,16 @@ func (p *player) play(ctx context.Context, one period, feedback bool) (*Period, 
 	scored := &Period{Name: one.name, at: one.at}
 	var arrived []string
 	for node, rows := range one.rows {
-		labels := p.table.labels(rows)
-		served, predictions, err := p.ask(ctx, node, rows)
+		labels, questions := p.table.labels(rows), p.nodes[node].customers.questions(p.table, rows)
+		served, predictions, err := p.ask(ctx, node, questions, p.first.repeats)
 		if err != nil {
 			return nil, err
 		}
-		first, err := p.first.answer(p.table, rows)
+		first, err := p.first.answer(p.table, questions)
 		if err != nil {
 			return nil, err
 		}
-		scored.add(p.scorer, labels, served, first)
+		scored.add(p.scorer, questions, labels, served, first)
 		if feedback {
 			err = p.giveFeedback(ctx, node, predictions)
 		} else {
@@ -143,6 +148,9 @@ type table struct {
 	schema  *data.Schema // of the nodes' tables
 	columns []string     // those of the schema that files have
 	label   int          // index in columns
+
+	history *data.Column // that a recommender reads; nil for other labels
+	owner   int          // index in columns of the customer, if there is a history
 }
 
 // row has a text for each column of a table, written so that it needs no flags. A missing value is
@@ -151,9 +159,15 @@ type row []string
 
 func newTable(s *data.Schema) *table {
 	t := &table{schema: s}
+	if s.LabelColumn().Kind == data.ID {
+		t.history = historyOf(s)
+	}
 	for _, c := range s.Columns {
 		if c.Name == s.Label {
 			t.label = len(t.columns)
+		}
+		if t.history != nil && c.Name == t.history.By {
+			t.owner = len(t.columns)
 		}
 		if c.Of == "" {
 			t.columns = append(t.columns, c.Name)

@@ -1,15 +1,18 @@
 package replay
 
+import "choir.example/model/data"
+
 // Result is the outcome of a replay. Scripts rely on its JSON form.
 type Result struct {
-	Label    string `json:"label"`
-	Time     string `json:"time"`  // the column that orders the rows
-	Every    string `json:"every"` // length of a period
-	Nodes    int    `json:"nodes"`
-	NodesBy  string `json:"nodes_by,omitempty"`
-	Feedback bool   `json:"feedback"`
-	Seed     uint64 `json:"seed"`
-	Metric   string `json:"metric"` // key of the loss among the figures, such as log_loss
+	Label        string `json:"label"`
+	Time         string `json:"time"`  // the column that orders the rows
+	Every        string `json:"every"` // length of a period
+	Nodes        int    `json:"nodes"`
+	Coordinators int    `json:"coordinators"`
+	NodesBy      string `json:"nodes_by,omitempty"`
+	Feedback     bool   `json:"feedback"`
+	Seed         uint64 `json:"seed"`
+	Metric       string `json:"metric"` // key of the main figure, such as log_loss
 
 	FirstRows int   `json:"first_rows"` // before the first scored period
 	FirstRun  Night `json:"first_run"`  // which learnt from them
@@ -23,6 +26,7 @@ type Result struct {
 
 	Periods []*Period `json:"periods"`
 
+	kind    data.Kind // of the label
 	figures []figure
 	axis    string
 }
@@ -38,39 +42,46 @@ type Period struct {
 
 // Scores compares three ways to answer the same rows.
 type Scores struct {
-	Rows    int     `json:"rows"`
-	Served  Figures `json:"served"`
-	First   Figures `json:"first_model"`
-	Trivial Figures `json:"trivial"`
+	Rows int `json:"rows"`
+	// rows that do not count, because a recommender without repeats never offers their item
+	Repeated int     `json:"repeated,omitempty"`
+	Served   Figures `json:"served"`
+	First    Figures `json:"first_model"`
+	Trivial  Figures `json:"trivial"`
 
 	served, first, trivial []mark
 }
 
 // add marks the answers for some rows.
-func (s *Scores) add(by *scorer, labels []string, served, first []answer) {
-	trivial := by.trivial()
+func (s *Scores) add(by *scorer, questions []question, labels []string, served, first []answer) {
 	for i, label := range labels {
+		if by.rulesOut(questions[i], label) {
+			s.Repeated++
+			continue
+		}
 		s.served = append(s.served, by.mark(label, served[i]))
 		s.first = append(s.first, by.mark(label, first[i]))
-		s.trivial = append(s.trivial, by.mark(label, trivial))
+		s.trivial = append(s.trivial, by.mark(label, by.trivial(questions[i])))
 	}
 }
 
 // summarise computes the figures.
 func (s *Scores) summarise(by *scorer) {
-	s.Rows = len(s.served)
+	s.Rows = len(s.served) + s.Repeated
 	s.Served, s.First, s.Trivial = by.figures(s.served), by.figures(s.first), by.figures(s.trivial)
 }
 
 func (p *player) result(f *File, c Config) *Result {
 	r := &Result{Label: f.table.schema.Label, Time: f.source.Time, Every: f.calendar.every,
 		Nodes: len(f.nodes), NodesBy: f.source.NodesBy, Feedback: c.Feedback, Seed: f.source.Seed,
+		Coordinators: len(p.Coordinators()), kind: p.scorer.kind,
 		FirstRun: p.opening, Periods: p.periods, Releases: int(p.release),
 		figures: figures[p.scorer.kind], axis: f.calendar.axis(f.source.Time)}
 	r.Metric = r.figures[0].key
 	r.count(p.opening)
 	for _, one := range p.periods {
 		r.count(one.Night)
+		r.Repeated += one.Repeated
 		r.served = append(r.served, one.served...)
 		r.first = append(r.first, one.first...)
 		r.trivial = append(r.trivial, one.trivial...)

@@ -11,23 +11,29 @@ import (
 	"choir.example/model/data"
 )
 
-// answer is what a model says about one row: a probability, a value, or a probability for each of
-// some classes.
+// answer is what a model says about one row: a probability, a value, a probability for each of
+// some classes, or items.
 type answer struct {
 	numbers []float64
 	classes []string
+	items   []string // the best first
 }
 
-// isScored reports whether an output of a prediction has the numbers of its answer.
+// offered is the number of items in a recommender's answer.
+const offered = 10
+
+// isScored reports whether an output of a prediction has its answer.
 func isScored(output string) bool {
-	return output == "probability" || output == "probabilities" || output == "value"
+	return output == "probability" || output == "probabilities" || output == "value" ||
+		output == "items"
 }
 
 // mark is an answer beside the truth.
 type mark struct {
 	loss  float64 // log loss, or the squared error of a number
 	said  float64 // the probability of yes, or the number
-	right bool    // the label is yes, or the likeliest class
+	right bool    // the label is yes, the likeliest class, or among the items
+	gain  float64 // 1/log2(1+rank) if the label is among the items
 }
 
 // Figures has the figures of some answers by their keys. One that the rows do not give is absent.
@@ -43,31 +49,32 @@ var (
 	logLoss = figure{"log_loss", "log loss", meanLoss}
 	rmse    = figure{"rmse", "RMSE", func(m []mark) float64 { return math.Sqrt(meanLoss(m)) }}
 
-	// figures has the figures for each kind of label. The first is a loss, which the page draws.
+	// figures has the figures for each kind of label. The page lists the first by period.
 	figures = map[data.Kind][]figure{
 		data.Boolean:  {logLoss, {"auc", "AUC", auc}},
 		data.Category: {logLoss, {"accuracy", "accuracy", accuracy}},
 		data.Numeric:  {rmse, {"mae", "MAE", meanError}},
+		data.ID:       {{"hr@10", "HR@10", accuracy}, {"ndcg@10", "NDCG@10", meanGain}},
 	}
 )
 
-// scorer marks answers. It also gives the trivial one: the mean of the labels that have arrived, or
-// the shares of their classes.
+// scorer marks answers. It also gives the trivial one: the mean of the labels that have arrived,
+// the shares of their classes, or the most popular items.
 type scorer struct {
 	kind      data.Kind
 	rows, sum float64
-	classes   []string
-	counts    []float64
+	counts    map[string]float64 // of classes or items
+	classes   []string           // the keys of counts, the most frequent first
+	repeats   bool               // a recommender also offers what a customer has
 }
 
 func newScorer(s *data.Schema) (*scorer, error) {
 	kind := s.LabelColumn().Kind
-	if figures[kind] == nil {
-		return nil, cli.WithHint(
-			fmt.Errorf("a replay scores yes or no, classes and numbers, but %s holds ids", s.Label),
-			"choir try compares recommenders")
+	if kind == data.ID && historyOf(s) == nil {
+		return nil, cli.WithHint(fmt.Errorf("label %s holds ids, and has no history", s.Label),
+			"add a column of kind sequence, with of: "+s.Label+" and by: the column of its owner")
 	}
-	return &scorer{kind: kind}, nil
+	return &scorer{kind: kind, counts: map[string]float64{}}, nil
 }
 
 // number returns the value of a boolean or numeric label.
@@ -83,33 +90,53 @@ func number(label string) float64 {
 func (s *scorer) learn(labels []string) {
 	for _, label := range labels {
 		s.rows++
-		if s.kind != data.Category {
+		if s.kind != data.Category && s.kind != data.ID {
 			s.sum += number(label)
 			continue
 		}
-		at := slices.Index(s.classes, label)
-		if at < 0 {
-			at, s.classes, s.counts = len(s.classes), append(s.classes, label), append(s.counts, 0)
+		if s.counts[label] == 0 {
+			s.classes = append(s.classes, label)
 		}
-		s.counts[at]++
+		s.counts[label]++
 	}
+	slices.SortStableFunc(s.classes,
+		func(a, b string) int { return cmp.Compare(s.counts[b], s.counts[a]) })
 }
 
-func (s *scorer) trivial() answer {
-	if s.kind != data.Category {
-		return answer{numbers: []float64{s.sum / s.rows}}
-	}
-	a := answer{classes: s.classes}
-	for _, n := range s.counts {
-		a.numbers = append(a.numbers, n/s.rows)
+func (s *scorer) trivial(q question) (a answer) {
+	switch s.kind {
+	case data.Category:
+		a.classes = s.classes
+		for _, class := range s.classes {
+			a.numbers = append(a.numbers, s.counts[class]/s.rows)
+		}
+	case data.ID:
+		for i := 0; i < len(s.classes) && len(a.items) < offered; i++ {
+			if !s.rulesOut(q, s.classes[i]) {
+				a.items = append(a.items, s.classes[i])
+			}
+		}
+	default:
+		a.numbers = []float64{s.sum / s.rows}
 	}
 	return a
+}
+
+// rulesOut reports whether a recommender may not offer an item, because the customer has it.
+func (s *scorer) rulesOut(q question, item string) bool {
+	return s.kind == data.ID && !s.repeats && q.has(item)
 }
 
 // leastProbability bounds the log loss of one row, such as one of a new class.
 const leastProbability = 1e-6
 
 func (s *scorer) mark(label string, a answer) mark {
+	if s.kind == data.ID {
+		if at := slices.Index(a.items, label); at >= 0 {
+			return mark{right: true, gain: 1 / math.Log2(float64(at+2))}
+		}
+		return mark{}
+	}
 	m, p := mark{said: a.numbers[0]}, 0.
 	switch s.kind {
 	case data.Numeric:
@@ -148,6 +175,8 @@ func mean(marks []mark, of func(mark) float64) (sum float64) {
 }
 
 func meanLoss(marks []mark) float64 { return mean(marks, func(m mark) float64 { return m.loss }) }
+
+func meanGain(marks []mark) float64 { return mean(marks, func(m mark) float64 { return m.gain }) }
 
 func meanError(marks []mark) float64 {
 	return mean(marks, func(m mark) float64 { return math.Sqrt(m.loss) })

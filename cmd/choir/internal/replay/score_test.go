@@ -9,7 +9,7 @@ import (
 
 func TestFiguresByHand(t *testing.T) {
 	one := func(x float64) answer { return answer{numbers: []float64{x}} }
-	abc := answer{[]float64{.5, .25, .25}, []string{"a", "b", "c"}}
+	abc := answer{[]float64{.5, .25, .25}, []string{"a", "b", "c"}, nil}
 	for _, c := range []struct {
 		kind    data.Kind
 		labels  []string
@@ -24,9 +24,9 @@ func TestFiguresByHand(t *testing.T) {
 			Figures{"log_loss": -math.Log(.5*.25*1e-6) / 3, "accuracy": 1. / 3}},
 		{data.Numeric, []string{"1", "10"}, []answer{one(2), one(3)}, Figures{"rmse": 5, "mae": 4}},
 	} {
-		s, scores := &scorer{kind: c.kind}, Scores{}
+		s, scores := &scorer{kind: c.kind, counts: map[string]float64{}}, Scores{}
 		s.learn(c.labels)
-		scores.add(s, c.labels, c.answers, c.answers)
+		scores.add(s, make([]question, len(c.labels)), c.labels, c.answers, c.answers)
 		scores.summarise(s)
 		for key, want := range c.want {
 			if math.Abs(scores.Served[key]-want) > 1e-9 || len(scores.Served) != len(c.want) {

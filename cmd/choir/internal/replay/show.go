@@ -3,7 +3,6 @@ package replay
 import (
 	_ "embed"
 	"fmt"
-	"html/template"
 	"io"
 	"math"
 	"strconv"
@@ -12,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/format"
 	"choir.example/internal/plot"
+	"choir.example/model/data"
 )
 
 // Setting says in a sentence how the rows were played.
@@ -25,6 +25,23 @@ func (r *Result) Setting() string {
 		r.Label, format.Count(r.FirstRows, "row"), format.Count(r.Rows, "row"),
 		format.Count(len(r.Periods), "period"), r.Time, r.Periods[0].Name, r.Every, way,
 		format.Count(r.Nodes, "node"))
+}
+
+// TrivialWords says what the trivial answer is.
+func (r *Result) TrivialWords() string {
+	if r.kind == data.ID {
+		return "the most popular items so far"
+	}
+	return "the mean of all earlier labels"
+}
+
+// Unscored says how many rows do not count; it is empty if all do.
+func (r *Result) Unscored() string {
+	if r.Repeated == 0 {
+		return ""
+	}
+	return fmt.Sprintf("not scored: %s, which only a job with repeats: true offers",
+		format.Count(r.Repeated, "repeat purchase"))
 }
 
 // Work says what the job did.
@@ -71,7 +88,7 @@ var wayNames = [3]string{"served", "first model", "trivial answer"}
 
 func (s *Scores) ways() [3]Figures { return [3]Figures{s.Served, s.First, s.Trivial} }
 
-// Losses returns the loss of each way to answer, for people.
+// Losses returns a figure of each way to answer, for people.
 func (s *Scores) Losses(metric string) (texts []string) {
 	for _, of := range s.ways() {
 		texts = append(texts, of.text(metric))
@@ -103,27 +120,22 @@ func (r *Result) Print(w io.Writer) error {
 	if err := table.Print(w, ""); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "\n%s\n", r.Work())
+	_, err := fmt.Fprintf(w, "\n%s\n", strings.TrimSpace(r.Unscored()+"\n"+r.Work()))
 	return err
 }
 
 //go:embed page.html
 var pageText string
 
-var page = template.Must(template.New("page").Parse(pageText))
+var page = plot.MustPage(pageText)
 
 // WritePage writes the result as one HTML file that loads nothing.
 func (r *Result) WritePage(w io.Writer) error {
-	var charts []template.HTML
+	var charts []plot.Chart
 	for _, f := range r.figures {
-		charts = append(charts, template.HTML(r.chart(f).SVG())) // its texts are escaped
+		charts = append(charts, r.chart(f))
 	}
-	err := page.Execute(w, map[string]any{"R": r, "Charts": charts,
-		"Style": template.CSS(plot.PageStyle + plot.Style)})
-	if err != nil {
-		return fmt.Errorf("write page: %w", err)
-	}
-	return nil
+	return page.Write(w, map[string]any{"R": r, "Charts": charts})
 }
 
 // chart draws a figure by period. A release is marked at the first period that it could answer.

@@ -3,7 +3,6 @@ package tryout
 import (
 	_ "embed"
 	"fmt"
-	"html/template"
 	"io"
 	"math"
 
@@ -102,11 +101,11 @@ func (r *Result) Remarks() (all []string) {
 //go:embed page.html
 var pageText string
 
-var page = template.Must(template.New("page").Parse(pageText))
+var page = plot.MustPage(pageText)
 
 // WritePage writes the result as one HTML file that loads nothing.
 func (r *Result) WritePage(w io.Writer) error {
-	var charts []template.HTML
+	var charts []plot.Chart
 	for _, m := range r.Models {
 		if len(m.federatedCurve) == 0 {
 			continue // it has one round
@@ -115,14 +114,9 @@ func (r *Result) WritePage(w io.Writer) error {
 			XLabel: "round", Marks: []plot.Mark{{X: float64(m.Released), Text: "released"}},
 			Lines: []plot.Line{curve("federated", m.federatedCurve),
 				curve("all rows pooled", m.pooledCurve)}}
-		charts = append(charts, template.HTML(c.SVG())) // our own markup, with its texts escaped
+		charts = append(charts, c)
 	}
-	err := page.Execute(w, map[string]any{"R": r, "Best": r.best, "Charts": charts,
-		"Style": template.CSS(plot.PageStyle + plot.Style)})
-	if err != nil {
-		return fmt.Errorf("write page: %w", err)
-	}
-	return nil
+	return page.Write(w, map[string]any{"R": r, "Best": r.best, "Charts": charts})
 }
 
 func curve(name string, rounds []simulate.Validation) plot.Line {

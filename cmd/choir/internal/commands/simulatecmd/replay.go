@@ -29,20 +29,22 @@ type replayCommand struct {
 	Feedback bool   `help:"Scored rows arrive as feedback on their predictions, instead of as imports."`
 	Nodes    *int   `help:"Number of nodes. Default: 4, or one for each value of --nodes-by." placeholder:"N"`
 	NodesBy  string `help:"The column that says which node holds a row, such as the shop. Default: rows are dealt at random." placeholder:"COLUMN"`
-	Model    string `help:"The model, with default settings: network or trees. Default: network." enum:"network,trees," default:""`
+	Model    string `help:"The model, with default settings: network, trees, or for a recommender counts. Default: network." enum:"network,trees,counts," default:""`
 	Job      string `help:"Use this job's settings instead. It runs after each period, whatever its every says." placeholder:"FILE" type:"path"`
 	Schema   string `help:"Use this schema. Default: the one that --job names, or a draft from the whole file." placeholder:"FILE" type:"path"`
 	Seed     uint64 `help:"Random seed, for the nodes' rows and for the job." placeholder:"N"`
 	Out      string `help:"Write the files into DIR. Default: the file's name with -replay." placeholder:"DIR"`
 	Force    bool   `help:"Write over the files of an earlier replay."`
-	Verbose  bool   `help:"Print the logs of the nodes and the coordinator."`
+	Verbose  bool   `help:"Print the logs of nodes and coordinators."`
 	Format   string `help:"Format of the file: csv or jsonl. Default: detected, as Parquet and .xlsx always are." enum:"csv,jsonl," default:""`
 	rowsfile.Flags
+
+	Coordinators int `help:"Number of coordinators, 1 to 7. One is the fastest." default:"1"`
 }
 
 // Help is the text of --help.
 func (replayCommand) Help() string {
-	return `Plays a dated file through real nodes, a coordinator and a recurring job, in virtual time. Each
+	return `Plays a dated file through real nodes, coordinators and a recurring job, in virtual time. Each
 period is scored from the answers that the nodes serve. Then its rows arrive, and the job runs.
 Nothing leaves this machine.
 
@@ -65,6 +67,8 @@ func (c *replayCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return cli.Usage("both --job and --model say what to train", "leave out one of them")
 	case c.Nodes != nil && (*c.Nodes < 2 || *c.Nodes > replay.MostNodes):
 		return cli.Usage(fmt.Sprintf("--nodes is %d, want 2 to %d", *c.Nodes, replay.MostNodes), "")
+	case c.Coordinators < 1 || c.Coordinators > 7:
+		return cli.Usage(fmt.Sprintf("--coordinators is %d, want 1 to 7", c.Coordinators), "")
 	}
 	out := rowsfile.NewOutput(c.File, c.Out, "-replay", c.Force)
 	if err := cli.CheckNew(out.Path(replayPage), c.Force); err != nil {
@@ -160,8 +164,11 @@ func (c *replayCommand) job(
 ) (*choirv1.SubmitJobRequest, error) {
 	if c.Job == "" {
 		text := "name: replay\nschema: " + rowsfile.SchemaFile + "\nevery: 24h\n"
-		if c.Model == "trees" {
+		switch c.Model {
+		case "trees":
 			text += "architecture: {name: trees}\n"
+		case "counts":
+			text += "recommend: counts\n"
 		}
 		if err := out.Keep(replayJob, []byte(text)); err != nil {
 			return nil, err
@@ -197,10 +204,11 @@ func (c *replayCommand) play(
 	ctx context.Context, t *cli.Terminal, file *replay.File, request *choirv1.SubmitJobRequest,
 ) (*replay.Result, error) {
 	meter, done := cli.NewMeter(t.Err, "replay"), 0
-	cfg := replay.Config{Job: request, Feedback: c.Feedback, Progress: func(p *replay.Period) {
+	cfg := replay.Config{Job: request, Feedback: c.Feedback, Coordinators: c.Coordinators}
+	cfg.Progress = func(p *replay.Period) {
 		done++
 		meter.Count(int64(done), int64(file.Scored()), "periods, up to "+p.Name)
-	}}
+	}
 	if c.Verbose {
 		cfg.Log = slog.New(slog.NewTextHandler(t.Err, nil))
 	}

@@ -1,0 +1,58 @@
+package replay
+
+import (
+	"reflect"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// The leader is lost in the first night. Then the coordinator that the replay follows is lost in
+// the second, whether it leads or not.
+func TestThreeCoordinatorsReplayLikeOneThoughLeadersChange(t *testing.T) {
+	play := func(t *testing.T, coordinators int) (periods []Period) {
+		ctx := t.Context()
+		schema, job := readJob(t, visitsSchema("kind: boolean"),
+			"rounds: 2\narchitecture: {name: logistic}\nlocal: {learning_rate: 0.1}")
+		f, err := Read(Source{File: strings.NewReader(visits(3, "yes", "no")), Schema: schema,
+			Time: "day", Nodes: 2})
+		must(t, err)
+		var p *player
+		var doomed atomic.Pointer[string]
+		p, err = newPlayer(ctx, f.table, f.nodes, Config{Job: job, Coordinators: coordinators,
+			sending: func(string) {
+				if name := doomed.Swap(nil); name != nil {
+					p.Kill(*name)
+				}
+			}})
+		must(t, err)
+		defer time.Sleep(time.Minute) // in virtual time, for the last probes of gossip
+		defer func() { must(t, p.close()) }()
+		must(t, p.begin(ctx, f.periods[:1]))
+		for i, one := range f.periods[1:] {
+			scored, err := p.play(ctx, one, false)
+			must(t, err)
+			victim := []string{p.Leader(ctx), "c1"}[i]
+			if coordinators > 1 {
+				doomed.Store(&victim)
+			}
+			night, err := p.night(ctx)
+			must(t, err)
+			if coordinators > 1 {
+				must(t, p.Restart(victim)) // an error if it was not killed
+			}
+			periods = append(periods, Period{
+				Scores: Scores{Served: scored.Served, First: scored.First},
+				Night:  Night{Runs: night.Runs, Release: night.Release, Failed: night.Failed}})
+		}
+		return periods
+	}
+	var one, three []Period
+	synctest.Test(t, func(t *testing.T) { one = play(t, 1) })
+	synctest.Test(t, func(t *testing.T) { three = play(t, 3) })
+	if !reflect.DeepEqual(one, three) || one[0].Release != 2 {
+		t.Errorf("one coordinator gives\n%+v, and three\n%+v", one, three)
+	}
+}
