@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"sync/atomic"
+	"time"
 
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
@@ -74,6 +75,9 @@ func (sn *Snapshot) Err() error { return context.Cause(sn.era.over) }
 func (sn *Snapshot) AfterErase(f func()) (stop func() bool) {
 	return context.AfterFunc(sn.era.over, f)
 }
+
+// Now returns the time that a row gets as Meta.Arrived if it arrives now.
+func (sn *Snapshot) Now() time.Time { return sn.s.now() }
 
 // Schema returns the schema of the rows, nil if the store had none. Callers must not change it.
 func (sn *Snapshot) Schema() *data.Schema { return sn.state.schema }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"time"
 
 	"choir.example/model/data"
 	"choir.example/node/store"
@@ -74,7 +73,7 @@ func (o *order) follow(sn *store.Snapshot) {
 		blocks[i] = sn.Version(i)
 	}
 	var horizon int64
-	if now := time.Now().Unix(); now >= clockSet {
+	if now := sn.Now().Unix(); now >= clockSet {
 		horizon = now + day
 	}
 	switch {

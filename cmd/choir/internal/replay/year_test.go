@@ -105,6 +105,8 @@ type report struct {
 const lineDelay = 15 * time.Second
 
 func (y *year) live(t *testing.T) {
+	// Virtual time begins in 2000, which nodes take for a clock that was never set.
+	time.Sleep(time.Until(time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC)))
 	ctx, rng := t.Context(), rand.New(rand.NewPCG(*yearSeed, 0))
 	schema, job := yearJob(t, "car, van")
 	c := Config{Job: job, sending: func(string) {
