@@ -69,8 +69,8 @@ func (j *Job) whyNotByReview(m review.Model, served, own Evaluation, byFigures s
 		return fmt.Sprintf("%sthe new model is clearly worse for %d of %d nodes; %s", stays,
 			m.WorseNodes, m.Nodes, figures)
 	case 2*m.WorseRows > max(m.Gain.Count, own.Examples):
-		return fmt.Sprintf("%sthe new model is clearly worse for %d of %d nodes, which have %d of %d "+
-			"judged rows; %s", stays, m.WorseNodes, m.Nodes, m.WorseRows, m.Gain.Count, figures)
+		return fmt.Sprintf("%sthe new model is clearly worse for %d of %d nodes, which have most "+
+			"of the %d judged rows; %s", stays, m.WorseNodes, m.Nodes, m.Gain.Count, figures)
 	case 4*nodes < 3*own.Nodes || 4*m.Gain.Count < 3*own.Examples:
 		return byFigures
 	case !m.Gain.Exceeds(j.Plan.Margin):

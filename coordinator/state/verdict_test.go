@@ -44,7 +44,7 @@ func TestTheReviewDecidesARelease(t *testing.T) {
 		{30, 0, reviewOf(8, 4, 100, 3), released, ""},
 		{30, 0, reviewOf(8, 5, 100, 3), lost, "clearly worse for 5 of 8 nodes"},
 		{30, 0, withWorseRows(reviewOf(8, 2, 100, 3), 50), released, ""},
-		{30, 0, withWorseRows(reviewOf(8, 2, 100, 3), 51), lost, "2 of 8 nodes, which have 51 of 100"},
+		{30, 0, withWorseRows(reviewOf(8, 2, 100, 3), 51), lost, "2 of 8 nodes, which have most of"},
 		// a review of few nodes or rows decides nothing
 		{19, 0, reviewOf(2, 0, 100, 3), lost, "0.5000, the new model has 0.4750"},
 		{19, 0, reviewOf(8, 0, 50, 3), lost, "0.5000, the new model has 0.4750"},

@@ -19,6 +19,7 @@ import (
 	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/model/data"
+	"choir.example/node"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -310,4 +311,26 @@ func TestUpdateOfAPrivateJob(t *testing.T) {
 			t.Errorf("the node has paid for %d rounds", paid)
 		}
 	}, keyed)
+}
+
+// One shop begins to write other amounts. A masked job renews its statistics, and names no column.
+func TestAMaskedJobNamesNoColumnThatMisfits(t *testing.T) {
+	slow.Test(t)
+	withShops(t, 1, 1, 3, func(s *shops) {
+		s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(sales(1e5), func(d *job.Description) {
+			d.Privacy.Updates, d.Architecture.Name, d.Rounds = "masked", "logistic", 1
+		})})
+		s.rests()
+		_, err := s.Node(far).Store().Import(s.t.Context(),
+			strings.NewReader("offer,sold\n"+strings.Repeat("0,12000\n1,42000\n", 50)),
+			node.Source{Name: "cents", CSV: data.CSV{AsIs: true}})
+		s.must(err)
+		status := s.rests()
+		if !slices.ContainsFunc(s.records(), func(r audit.Record) bool {
+			plan, ok := r.(*audit.RunPlanned)
+			return ok && plan.Why == "the statistics no longer fit the rows"
+		}) {
+			t.Errorf("no such renewal; the last plan is %v", status.Plan)
+		}
+	}, withTable(sales(1e5), saleRow))
 }

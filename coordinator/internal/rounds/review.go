@@ -53,5 +53,8 @@ func (rs *Rounds) reviewOf(
 	if err != nil {
 		return nil, &abandonError{err.Error()}
 	}
+	if p.Declared.Masks.On {
+		read.HideNodes()
+	}
 	return read.Message(), nil
 }

@@ -86,8 +86,12 @@ func (p Past) renewal(now int64) (Plan, bool) {
 		p.Renewal.Lost && !p.fresh(p.Renewal, p.Review.CheckedRows) {
 		return Plan{}, false
 	}
+	what := "column " + column
+	if column == "" { // see HideNodes
+		what = "the rows"
+	}
 	return Plan{Train: p.Train, Judge: p.newest(now), Margin: renewMargin,
-		Why: "the statistics no longer fit column " + column}, true
+		Why: "the statistics no longer fit " + what}, true
 }
 
 // otherWindow plans a run on the rows since the last change, if those are far fewer or far more

@@ -42,7 +42,9 @@ const MostNamed = 5
 func Of(r *choirv1.Review, odd []*choirv1.OddNode) *Job {
 	j := &Job{LeftOutRows: r.GetLeftOutRows(), CheckedRows: r.GetCheckedRows()}
 	for _, c := range r.GetColumns() {
-		j.Columns = append(j.Columns, Column{c.Name, c.LeftOutRows, c.LeftOutValues, c.Beyond})
+		if c.Name != "" { // a masked job does not say which column is beyond its statistics
+			j.Columns = append(j.Columns, Column{c.Name, c.LeftOutRows, c.LeftOutValues, c.Beyond})
+		}
 	}
 	for _, n := range odd {
 		for _, c := range n.Columns {

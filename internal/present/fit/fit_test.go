@@ -8,7 +8,7 @@ import (
 )
 
 func TestLines(t *testing.T) {
-	got := Of(&choirv1.Review{CheckedRows: 9}, nil)
+	got := Of(&choirv1.Review{CheckedRows: 9, Columns: []*choirv1.ColumnReview{{Beyond: 9}}}, nil)
 	if got != nil || got.Lines("j", "t", true) != nil {
 		t.Errorf("rows that fit: %+v", got)
 	}
