@@ -26,6 +26,8 @@ type Backers struct {
 	Count int64 `json:",omitempty"`
 	// the time of the first run that was held since the last one that was not
 	Short int64 `json:",omitempty"`
+	// the time of the last judged run. If the next comes late, the times above move forward.
+	Judged int64 `json:",omitempty"`
 }
 
 // DefaultSeen is how long a node counts as recently seen, unless a job says otherwise.
@@ -38,6 +40,11 @@ func goneAfter(spec *choirv1.JobSpec) int64 {
 	return max(14*seen, 3*int64(spec.EveryMs))
 }
 
+// longestGap returns the most that the time between two judged runs adds to an absence, in
+// milliseconds. So a node misses at least four runs before it is gone, however long the job has
+// lacked an approval, has failed or was on hold, and however far the leader's clock has jumped.
+func longestGap(spec *choirv1.JobSpec) int64 { return (goneAfter(spec) + 2) / 3 }
+
 // backers returns a copy of a model's backers at a time, without those that are gone. Members of a
 // job's fixed sets never go by themselves: their absence silences others, until a person regroups.
 // left is the number of revoked ones that it has dropped.
@@ -47,6 +54,9 @@ func (s *State) backers(j *Job, spec *choirv1.JobSpec, now int64) (b Backers, le
 		b = s.assumedBackers(spec)
 	}
 	b.Nodes = maps.Clone(b.Nodes)
+	if b.Judged > 0 {
+		b.excuse(max(now-b.Judged-longestGap(spec), 0))
+	}
 	for _, x := range s.Ledger.Successions {
 		if _, backs := b.Nodes[x.From]; backs {
 			delete(b.Nodes, x.From)
@@ -67,6 +77,18 @@ func (s *State) backers(j *Job, spec *choirv1.JobSpec, now int64) (b Backers, le
 	}
 	b.Count = min(b.Count, int64(len(b.Nodes)))
 	return b, left
+}
+
+// excuse shortens all absences by so many milliseconds.
+func (b *Backers) excuse(ms int64) {
+	for _, name := range slices.Sorted(maps.Keys(b.Nodes)) {
+		if b.Nodes[name] > 0 {
+			b.Nodes[name] += ms
+		}
+	}
+	if b.Short > 0 {
+		b.Short += ms
+	}
 }
 
 // assumedBackers stands in for the backers of releases from before protocol V4. Those say how many
@@ -195,7 +217,8 @@ func (t *transition) callBackers(j *Job, spec *choirv1.JobSpec, now, measured in
 	}
 	q.there = min(q.there, count)
 	held := spec.EveryMs > 0 && !q.reached()
-	next := Backers{Nodes: map[string]int64{}, Count: max(b.Count, count)}
+	next := Backers{Nodes: map[string]int64{}, Count: max(b.Count, count),
+		Judged: cmp.Or(now, b.Judged)}
 	if held {
 		next.Count, next.Short = b.Count, cmp.Or(b.Short, now)
 	}
@@ -230,7 +253,8 @@ func (s *State) startsAfresh(j *Job, spec *choirv1.JobSpec) bool {
 
 // WhyTooFew says why a job whose last run was held would be held again with the present nodes,
 // empty if it would not. The leader then saves them the training. Only the end of a run notes who
-// is absent, so one takes place after every_ms if a missing backer has not been noted.
+// is absent, so one takes place after every_ms if a missing backer has not been noted, and after
+// longestGap if one can become gone.
 func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool) string {
 	if j.Wakes == 0 || j.Ending.Outcome != RunHeld {
 		return ""
@@ -240,7 +264,9 @@ func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool)
 	there := slices.DeleteFunc(s.Eligible(spec), func(name string) bool { return !present(name) })
 	q := s.quorum(b, spec, j.inWholeSets(there))
 	unnoted := slices.ContainsFunc(q.missing, func(name string) bool { return b.Nodes[name] == 0 })
-	if q.reached() || unnoted && now.UnixMilli()-j.Ending.Time >= int64(spec.EveryMs) {
+	sets, waited := j.setsByNode(), now.UnixMilli()-j.Ending.Time
+	mayGo := slices.ContainsFunc(q.missing, func(name string) bool { return sets[name] == nil })
+	if q.reached() || unnoted && waited >= int64(spec.EveryMs) || mayGo && waited >= longestGap(spec) {
 		return ""
 	}
 	return fmt.Sprintf("%sonly %d of the %d nodes behind it could judge a new model, and half "+

@@ -25,6 +25,19 @@ func (d *recurring) tooFew(present string) string {
 		func(node string) bool { return strings.Contains(present, node) })
 }
 
+// wait lets hours pass as the leader does while a job is held, and returns the number of its runs.
+func (d *recurring) wait(hours int, present string) (runs int) {
+	d.Helper()
+	for range hours {
+		if d.now >= d.job().Wakes && d.tooFew(present) == "" {
+			d.run(present, state.RunHeld)
+			runs++
+		}
+		d.after(time.Hour)
+	}
+	return runs
+}
+
 func TestGuardKiosksDoNotReplaceTheFleetsRelease(t *testing.T) {
 	d := backedByAll(t, "")
 	d.run(kiosks, state.RunHeld, "only 2 of the 8 nodes", "a, b, c, d, e, f", "after 14 days",
@@ -53,13 +66,27 @@ func TestGoneNodesStopCounting(t *testing.T) {
 	d.after(60 * day)
 	d.must(d.control("resume", 0))
 	d.run(kiosks, state.RunHeld)
-	d.after(14*day - time.Second)
+	if runs := d.wait(14*24-1, kiosks); runs != 2 {
+		t.Errorf("it trains %d times in vain, want 2", runs)
+	}
+	d.after(time.Hour - time.Second)
 	d.run(kiosks, state.RunHeld)
 	d.after(time.Second)
 	if why := d.tooFew(kiosks); why != "" {
 		t.Error(why)
 	}
 	d.run(kiosks, state.RunReleased)
+}
+
+// The shops may have been there all the time that the job lacked an approval or was on hold.
+func TestGuardNodesDoNotGoWhileNoRunIsJudged(t *testing.T) {
+	for _, idle := range []string{"", "abcdef"} {
+		d, present := backedByAll(t, ""), kiosks+idle
+		d.idle = idle
+		d.run(present, state.RunHeld)
+		d.after(60 * day)
+		d.run(present, state.RunHeld, "only 2 of the 8 nodes")
+	}
 }
 
 func TestRevokedNodesStopCountingAtOnce(t *testing.T) {
@@ -104,7 +131,11 @@ func TestNodesThatLoseTheirValidationRowsStopCounting(t *testing.T) {
 	d := backedByAll(t, "")
 	d.idle = "abcdef"
 	d.run(everybody, state.RunHeld, "only 2 of the 8 nodes", "no validation rows")
-	d.after(14 * day)
+	for range 13 {
+		d.after(day)
+		d.run(everybody, state.RunHeld)
+	}
+	d.after(day)
 	d.run(everybody, state.RunReleased)
 }
 
@@ -165,6 +196,7 @@ func TestNodesThatLeaveAfterAHeldRunStopCounting(t *testing.T) {
 	if d.tooFew("ah") == "" {
 		t.Error("it trains in vain, although all absences are noted")
 	}
-	d.after(12 * day)
+	d.wait(10*24, "ah")
+	d.after(2 * day)
 	d.run("ah", state.RunReleased)
 }
