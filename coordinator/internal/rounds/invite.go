@@ -11,7 +11,6 @@ import (
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
-	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -113,7 +112,7 @@ func inWholeGroups(j *state.Job, nodes []string, able func(node string) bool) (n
 			n += len(group)
 		}
 	}
-	if len(fixed) > 0 && newcomers < secagg.MinGroup {
+	if len(fixed) > 0 && newcomers < j.SmallestSet() {
 		return n
 	}
 	return n + newcomers

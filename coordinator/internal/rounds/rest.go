@@ -136,10 +136,19 @@ func (rs *Rounds) DescribeRun(
 // WhyUnplanned says why a recurring job does not follow the newest rows, and the cure. It returns
 // nothing if the job does, or never can.
 func WhyUnplanned(s *state.State, j *state.Job, all presence.Statuses) []string {
-	if !s.RunsByPlan(j) || j.Ended() {
+	spec := j.MustSpec()
+	switch {
+	case j.Ended():
+		return nil
+	case spec.EveryMs > 0 && len(spec.Validation) > 0 && len(spec.Schema) > 0 &&
+		!j.Declared().Privacy.Protects():
+		return []string{"it is judged on its public validation rows and not by the nodes, so it " +
+			"trains on all rows, keeps its statistics and does not count what its schema leaves out; " +
+			"to follow the newest rows, take validation out of its file and run choir job update " +
+			j.Name + " FILE"}
+	case !s.RunsByPlan(j):
 		return nil
 	}
-	spec := j.MustSpec()
 	switch older := olderNodes(s, spec, all); {
 	case yieldsTo(s, spec, older):
 		return []string{"it trains on all rows and keeps its statistics, because some nodes are too " +

@@ -63,3 +63,17 @@ func TestOlderNodesAndPlans(t *testing.T) {
 		}
 	})
 }
+
+func TestPublicValidationRowsAreNoted(t *testing.T) {
+	for algorithm, want := range map[string]int{`{}`: 1, `{"privacy":{"protect":"example"}}`: 0} {
+		spec, err := proto.Marshal(&choirv1.JobSpec{Schema: []byte("{}"), EveryMs: 86400e3,
+			Validation: []byte("rows"), Algorithm: []byte(algorithm)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		j := &state.Job{Name: testJob, Spec: spec, State: state.JobRunning}
+		if notes := WhyUnplanned(&state.State{Protocol: protocol.V4}, j, nil); len(notes) != want {
+			t.Errorf("with %s the notes are %q", algorithm, notes)
+		}
+	}
+}

@@ -1,10 +1,12 @@
 package rounds
 
 import (
+	"strings"
 	"testing"
 
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
+	"choir.example/internal/job/review"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -84,6 +86,34 @@ func TestWhatAJobWaitsFor(t *testing.T) {
 		}
 		if got := WaitReason(s, j, present); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+// Node a is away. The newcomers x, y and z are too few for a set of this job.
+func TestARunAnewThatLacksWholeSetsNamesTheRegrouping(t *testing.T) {
+	spec, err := proto.Marshal(&choirv1.JobSpec{Name: "mine", Rounds: 9, EveryRounds: 4,
+		EveryMs: 86400e3, MinimumCohort: 3, Schema: []byte("{}"),
+		Algorithm: []byte(`{"privacy":{"updates":"masked","hide_among":4}}`)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	j := &state.Job{Name: "mine", State: state.JobRunning, Spec: spec, Grouping: 1, Began: 5,
+		Plan: review.Plan{Anew: true}, Fixed: [][]string{{"a", "b", "c", "d", "e"}},
+		Rounds: []*state.Round{
+			{Number: 4, Kind: choirv1.RoundKind_ROUND_KIND_EVALUATE, Phase: state.PhaseClosed}}}
+	if _, kind, _ := next(j); kind != choirv1.RoundKind_ROUND_KIND_STATISTICS {
+		t.Fatalf("its next round is of kind %v", kind)
+	}
+	for _, nodes := range []string{"b c d e", "b c d e x y z"} {
+		s := &state.State{Nodes: map[string]state.Node{"a": {}}, Jobs: map[string]*state.Job{"mine": j}}
+		present := presence.Statuses{}
+		for _, name := range strings.Fields(nodes) {
+			s.Nodes[name], present[name] = state.Node{}, presence.Status{Protocol: protocol.V4}
+		}
+		got := WaitReason(s, j, present)
+		if !strings.HasPrefix(got, "waits for nodes: a;") || !strings.HasSuffix(got, "regroup mine") {
+			t.Errorf("with %s: %q", nodes, got)
 		}
 	}
 }
