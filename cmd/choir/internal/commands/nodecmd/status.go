@@ -23,14 +23,18 @@ import (
 type statusCommand struct {
 	localnode.Flag
 	cli.OutputFlag
+	All bool `help:"List all recorded updates and declined tasks, not only the last 10."`
 }
+
+// recentLines is the length of a list without --all, so that what needs a person stays in sight.
+const recentLines = 10
 
 // Help is the text of --help.
 func (statusCommand) Help() string {
-	return `Shows what the node holds, what it does, and the last 1,000 updates that left this machine: job,
-round, size, time, digest, privacy policy, and whether the update counted. It also compares, on the
-node's own validation rows, the released models with ones trained alone. If the node does not run,
-the command reads its directory.
+	return `Shows what the node holds, what it does, and the last updates that left this machine: job,
+round, size, time, digest, privacy policy, and whether the update counted. The node records 1,000.
+It also compares, on the node's own validation rows, the released models with ones trained alone.
+If the node does not run, the command reads its directory.
 
 Example: choir node status --config n1.yaml`
 }
@@ -48,10 +52,10 @@ func (c *statusCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, s)
 	}
-	return printNode(t, s)
+	return c.printNode(t, s)
 }
 
-func printNode(t *cli.Terminal, s *node.Status) error {
+func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	state := "does not run"
 	switch {
 	case s.NotReady != "":
@@ -123,7 +127,7 @@ func printNode(t *cli.Terminal, s *node.Status) error {
 				"predicted right\n",
 			x.Model, x.Version, x.Requests, x.Failed, x.Examples, x.Correct)
 	}
-	return printSent(t, s)
+	return c.printSent(t, s)
 }
 
 // printMasks says what the owner demands of secure aggregation, and which masked rounds are under
@@ -162,11 +166,11 @@ func printShares(out io.Writer, sent []node.Sent) {
 }
 
 // printSent lists the updates that left the machine, and the declined tasks.
-func printSent(t *cli.Terminal, s *node.Status) error {
+func (c *statusCommand) printSent(t *cli.Terminal, s *node.Status) error {
 	fmt.Fprintf(t.Out, "%d updates wait for an answer\n\nwhat left this machine\n", s.Waiting)
 	tab := cli.NewTable("TIME", "JOB", "ROUND", "KIND", "BYTES", "POLICY", "NOISE", "CLIP", "OUTCOME",
 		"DIGEST")
-	for _, x := range s.Sent {
+	for _, x := range s.Sent[c.skip(t.Out, len(s.Sent)):] {
 		if x.Among > 0 {
 			x.Policy += fmt.Sprintf(" among %d, threshold %d", x.Among, x.Threshold)
 		}
@@ -188,11 +192,20 @@ func printSent(t *cli.Terminal, s *node.Status) error {
 	}
 	fmt.Fprintln(t.Out, "\nwhat it declined")
 	tab = cli.NewTable("TIME", "JOB", "ROUND", "REASON")
-	for _, x := range s.Declined {
+	for _, x := range s.Declined[c.skip(t.Out, len(s.Declined)):] {
 		tab.Add(x.Time.UTC().Format(time.RFC3339), x.Job, fmt.Sprintf("%d.%d", x.Round, x.Attempt),
 			x.Reason)
 	}
 	return tab.Print(t.Out, "nothing")
+}
+
+// skip returns how many of a list's oldest lines are left out, and says how to see them.
+func (c *statusCommand) skip(out io.Writer, lines int) int {
+	if c.All || lines <= recentLines {
+		return 0
+	}
+	fmt.Fprintf(out, "the last %d of %d; --all lists the others\n", recentLines, lines)
+	return lines - recentLines
 }
 
 // printLocalEvaluations prints how good released models are on the node's own rows, and which it
