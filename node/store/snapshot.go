@@ -114,6 +114,11 @@ func (sn *Snapshot) CountIn(i int, part Part) int {
 	return int(sn.state.inOrder()[i].counts[part.code()])
 }
 
+// IsFeedback reports whether block i belongs to the import FeedbackID.
+func (sn *Snapshot) IsFeedback(i int) bool {
+	return sn.state.byID(sn.state.inOrder()[i].owner).Feedback
+}
+
 // Read reads the rows of block i, of all parts. There are at most 1,024, and there may be none.
 func (sn *Snapshot) Read(i int, into *Batch) error {
 	b := sn.state.inOrder()[i]

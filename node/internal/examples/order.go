@@ -150,7 +150,8 @@ func (r *Reader) arrivalBefore(block int, rows *store.Batch, i int) int64 {
 // stampOf returns the stamp of row i of a block. A time near 1970 is a counter or a placeholder,
 // and one that follows the arrival by more than any zone is wrong. Unlike expiry, the order trusts
 // other old times: those of an archive must not count as today's. A row that arrived by a wrong
-// clock follows the one that was stored before it.
+// clock follows the one that was stored before it. Feedback is no older than its arrival, since its
+// time may be that of something else, such as the customer's first visit.
 func (r *Reader) stampOf(block int, rows *store.Batch, i int) stamp {
 	o, m := r.order, &rows.Meta[i]
 	at, plausible := o.arrivalOf(m)
@@ -166,6 +167,9 @@ func (r *Reader) stampOf(block int, rows *store.Batch, i int) stamp {
 	ahead := own > m.Arrived+day && m.Arrived >= clockSet || own > o.horizon+day && o.horizon > 0
 	if !t.IsZero() && max(own, -own) > 366*day && !ahead {
 		s.time = own
+	}
+	if s.time < at && r.snapshot.IsFeedback(block) {
+		s.time = at
 	}
 	return s
 }

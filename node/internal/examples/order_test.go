@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/model/data"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
 )
@@ -31,4 +32,21 @@ func TestRowsFromAWrongClockFollowThoseBeforeThem(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The only date may be that of a customer's first visit. Today's outcome is new all the same.
+func TestFeedbackCountsFromItsArrival(t *testing.T) {
+	inYear2027(t, func(t *testing.T) {
+		d := newDiary(t, timeColumn)
+		d.add(0, numbers(100, 400))
+		var outcomes []store.Outcome
+		for n := range 100 {
+			outcomes = append(outcomes, store.Outcome{ID: fmt.Sprint(n),
+				Rows: []data.Row{{float64(n), float64(year1996 + 60*n), 1}}})
+		}
+		_, err := d.table.AddOutcomes(outcomes, false, time.Now())
+		check(t, err)
+		time.Sleep(time.Hour)
+		d.want(newest(50), append(numbers(0, 100), numbers(300, 400)...))
+	})
 }
