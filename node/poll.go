@@ -18,7 +18,9 @@ import (
 func (n *Node) request(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 	req := n.requestDuringTask(finished)
 	n.worker.AddToPoll(req)
-	req.Keeps = n.cache.Jobs()
+	req.Keeps = append(n.cache.Jobs(), n.trainer.Columns.Running()...)
+	slices.Sort(req.Keeps)
+	req.Keeps = slices.Compact(req.Keeps)
 	return req
 }
 
@@ -65,6 +67,7 @@ func (n *Node) forgetEnded(req *choirv1.PollRequest, reply *choirv1.PollReply) {
 	for _, job := range reply.Forget {
 		if slices.Contains(req.Keeps, job) {
 			n.cache.Forget(job)
+			n.trainer.Columns.End(job)
 		}
 	}
 }

@@ -58,6 +58,7 @@ type followed struct {
 	Digest     [32]byte // of the schema and the statistics
 	Schema     json.RawMessage
 	Usual      map[string]usual `json:",omitempty"`
+	Ended      time.Time        `json:",omitzero"` // when the node heard of the job's end
 
 	schema *data.Schema
 	found  Findings
@@ -79,6 +80,8 @@ const (
 	restPerRead = 100
 	// smallTable is the most values that a round or a status waits for.
 	smallTable = 200_000
+	// afterEnd is how long a job is followed after its end, while people look at what it made.
+	afterEnd = 7 * 24 * time.Hour
 )
 
 // Open reads the jobs that were followed. hides reports whether the node's rows are protected.
@@ -140,7 +143,7 @@ func (w *Watch) follow(job Job, stats *data.Statistics) *followed {
 		j.Usual, j.found = w.jobs[last].Usual, w.jobs[last].found
 	}
 	switch {
-	case at >= 0 && at == last && w.jobs[at].Plain == j.Plain:
+	case at >= 0 && at == last && w.jobs[at].Plain == j.Plain && w.jobs[at].Ended.IsZero():
 		old := w.jobs[at]
 		w.jobs = slices.Insert(slices.Delete(w.jobs, at, at+1), 0, old)
 		return nil
@@ -160,13 +163,45 @@ func (w *Watch) follow(job Job, stats *data.Statistics) *followed {
 		return kept[one.Model] > versions
 	})
 	w.jobs = w.jobs[:min(len(w.jobs), mostJobs)]
-	if err := w.file.WriteJSON(w.jobs); err != nil {
-		w.log.Warn("what the node knows of a job's columns is not saved", "job", j.Job, "error", err)
-	}
+	w.save(j.Job)
 	return j
 }
 
-// latest returns the latest job of each model, by name.
+// save writes the jobs after one has changed. w.mu must be held.
+func (w *Watch) save(job string) {
+	if err := w.file.WriteJSON(w.jobs); err != nil {
+		w.log.Warn("what the node knows of a job's columns is not saved", "job", job, "error", err)
+	}
+}
+
+// Running returns the jobs whose end the node has not heard of.
+func (w *Watch) Running() (jobs []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, j := range w.jobs {
+		if j.Ended.IsZero() {
+			jobs = append(jobs, j.Job)
+		}
+	}
+	return jobs
+}
+
+// End notes that a job has ended. A further task of it undoes that.
+func (w *Watch) End(job string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	changed := false
+	for _, j := range w.jobs {
+		if j.Job == job && j.Ended.IsZero() {
+			j.Ended, changed = time.Now(), true
+		}
+	}
+	if changed {
+		w.save(job)
+	}
+}
+
+// latest returns the latest job of each model, by name, unless it has ended long ago.
 func (w *Watch) latest() (all []*followed) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -175,6 +210,8 @@ func (w *Watch) latest() (all []*followed) {
 			all = append(all, j)
 		}
 	}
+	all = slices.DeleteFunc(all,
+		func(j *followed) bool { return !j.Ended.IsZero() && time.Since(j.Ended) > afterEnd })
 	slices.SortStableFunc(all, func(a, b *followed) int { return strings.Compare(a.Job, b.Job) })
 	return all
 }
