@@ -13,6 +13,8 @@ type LocalEvaluation struct {
 	Alone *float64 `json:"alone,omitempty"`
 	// newest release that does worse here and is therefore not served
 	Refused *RefusedRelease `json:"refused,omitempty"`
+	// why the node's validation rows do not judge the model's releases, with the cure
+	Unjudged string `json:"unjudged,omitempty"`
 }
 
 // String says it in a line, such as
@@ -33,7 +35,7 @@ type RefusedRelease = compare.RefusedRelease
 func localEvaluations(results []compare.Result) (all []LocalEvaluation) {
 	for _, r := range results {
 		all = append(all, LocalEvaluation{Model: r.Model, Figure: r.Metric, Release: r.Release,
-			Others: r.Federated, Alone: r.Alone, Refused: r.Refused})
+			Others: r.Federated, Alone: r.Alone, Refused: r.Refused, Unjudged: r.Unjudged})
 	}
 	return all
 }

@@ -185,7 +185,8 @@ func (n *Node) openReleases() {
 		releases.Deps{
 			Server: n.server, Client: n.client, Witness: n.witness, Recalls: n.orders.Recalls,
 			Cache: n.cache, Trainer: n.trainer, Evaluator: n.evaluator,
-			Log: n.deps.Log, Refusals: n.metrics.refusedReleases, Released: n.deps.Observe.Released,
+			Rests: func() bool { return n.schedule.Rests() != "" },
+			Log:   n.deps.Log, Refusals: n.metrics.refusedReleases, Released: n.deps.Observe.Released,
 		})
 	n.orders.Obey[audit.OrderRecall] = n.releases.ObeyRecall
 }

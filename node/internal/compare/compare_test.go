@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"choir.example/fedavg"
@@ -198,5 +199,23 @@ func TestAlone(t *testing.T) {
 	_, err = Alone(ctx, &job, spec, rows(200, 100), stop)
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("stopped: %v", err)
+	}
+}
+
+// A recommender's figures are small, and so are their standard errors.
+func TestASmallShareThatVanishesIsRefused(t *testing.T) {
+	const rows = 30
+	at := func(key string, loss float32, share float64) measured {
+		return measured{figure: task.Figure{Key: key}, value: &share,
+			losses: slices.Repeat([]float32{loss, loss + .1}, rows/2)}
+	}
+	for _, c := range []struct {
+		key         string
+		before, now float64
+		want        bool
+	}{{"ndcg@10", .08, 0, true}, {"ndcg@10", .08, .06, false}, {"auc", 1, .92, false}} {
+		if got := refuses(at(c.key, 6, c.now), at(c.key, 3, c.before)); got != c.want {
+			t.Errorf("%+v: refused %v", c, got)
+		}
 	}
 }

@@ -79,10 +79,18 @@ func (e *Evaluator) SetLargest(model string, size Size) {
 	}
 }
 
-// Serving notes the basis of the release that is about to be served.
-func (e *Evaluator) Serving(model string, b Basis) {
-	if e.results.of(model).Basis != b {
-		e.change(model, func(w *savedResult) { w.Basis = b })
+// Serving notes the basis of the release that is about to be served, and whether any rows judge it.
+func (e *Evaluator) Serving(m *model.Model, b Basis) {
+	var why string
+	if rows, err := e.rowsFor(m.Schema, b); err == nil {
+		lowpriority.Run(func() { why = b.whyUnjudged(rows) })
+		rows.Close()
+	}
+	if known := e.results.of(m.Name); known.Basis != b || known.Unjudged != why {
+		e.change(m.Name, func(w *savedResult) {
+			w.Basis = b
+			w.setUnjudged(why)
+		})
 	}
 }
 
@@ -123,32 +131,38 @@ func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 }
 
 // whyWorse says how much worse a model does than the one in use. It is empty unless that is so many
-// standard errors. tells is false if the node has too few rows, or cannot read them.
+// standard errors. tells is false if the node cannot read its rows, or has too few. After a change
+// that tells, too: the rows behind an earlier refusal no longer count.
 func (e *Evaluator) whyWorse(m *model.Model, b Basis, margin float64) (why string, tells bool) {
 	old, version := e.Server.Model(m.Name)
 	if old == nil {
 		return "", true
 	}
 	b.Private = b.Private || e.results.of(m.Name).Basis.Private
-	var before, now measured
-	err := store.ErrErased
-	for tries := 0; errors.Is(err, store.ErrErased) && tries < examples.ErasureTries; tries++ {
-		var rows *examples.Reader
-		if rows, err = e.rowsFor(m.Schema, b); err == nil {
-			before, now, err = measureBoth(old, e.Server.Predictor(old), m, rows)
-			rows.Close()
-		}
-	}
-	title, was, is, worse := now.clearlyWorse(before, margin)
-	if err != nil || !worse { // the status names damage
-		return "", err == nil && len(now.losses) >= leastRows && len(now.losses) == len(before.losses)
-	}
 	which := "validation"
 	if !b.Judge.All() {
 		which = "newest validation"
 	}
-	return fmt.Sprintf("its %s on this node's %s rows is %s, that of release %d in use is %s", title,
-		which, FormatMetric(is), version, FormatMetric(was)), true
+	for range examples.ErasureTries {
+		rows, err := e.rowsFor(m.Schema, b)
+		if err != nil { // it has no table for the model
+			return "", false
+		}
+		before, now, err := measureBoth(old, e.Server.Predictor(old), m, rows)
+		if title, was, is, worse := now.clearlyWorse(before, margin); worse && err == nil {
+			why = fmt.Sprintf("its %s on this node's %s rows is %s, that of release %d in use is %s%s",
+				title, which, FormatMetric(is), version, FormatMetric(was), b.ageNote(rows))
+		}
+		rows.Close()
+		if err == nil {
+			return why, len(now.losses) >= leastRows || b.FollowsChange()
+		}
+		if !errors.Is(err, store.ErrErased) {
+			e.Log.Warn("release not compared with the one in use", "model", m.Name, "error", err)
+			break
+		}
+	}
+	return "", false
 }
 
 // rowsFor returns the rows that a model of a schema takes, as many as a round uses.

@@ -15,8 +15,8 @@ import (
 const (
 	compareLook  = 5 * time.Second  // how often to look for a new release and for new rows
 	compareAgain = 10 * time.Minute // pause after an error
-	// restFactor is how many times as long as a measurement took the next one waits for new rows.
-	restFactor = 100
+	// RestFactor is how many times as long as a measurement took the next one waits for new rows.
+	RestFactor = 100
 )
 
 // look is what the figure of a model was last measured on.
@@ -90,7 +90,7 @@ func (e *Evaluator) isDue(name string, last, now look) bool {
 func (e *Evaluator) refresh(ctx context.Context, name string) (rest time.Time, err error) {
 	start := time.Now()
 	version, judged, err := e.measureServed(name)
-	rest = time.Now().Add(restFactor * time.Since(start))
+	rest = time.Now().Add(RestFactor * time.Since(start))
 	known := e.results.of(name)
 	moved := 4*max(judged-known.Judged, known.Judged-judged) > known.Judged
 	if err != nil || known.isDone(version) && !moved || judged+known.Judged == 0 {
@@ -125,14 +125,18 @@ func (e *Evaluator) measureServed(name string) (version uint64, judged int, _ er
 	if err != nil {
 		return 0, 0, err
 	}
+	why := known.Basis.whyUnjudged(rows)
 	note := func(w *savedResult) {
 		w.Metric, w.Release, w.Federated = served.figure.Title, version, served.value
+		w.setUnjudged(why)
 	}
-	was := known.String()
+	was := known.String() + known.Unjudged
 	note(&known)
-	if known.String() != was { // most new rows change no digit, and cost no write
+	if known.String()+why != was { // most new rows change no digit, and cost no write
 		e.change(name, note)
 	}
-	judged, err = rows.Count(store.Validation)
+	if why == "" {
+		judged, err = rows.Count(store.Validation)
+	}
 	return version, judged, err
 }

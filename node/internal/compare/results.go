@@ -25,6 +25,8 @@ type Result struct {
 	Alone     *float64 `json:"alone,omitempty"`  // metric of a model trained on this node's rows alone
 	// newest release that does worse here and is therefore not served
 	Refused *RefusedRelease `json:"refused,omitempty"`
+	// why the node's validation rows do not judge the model's releases, with the cure
+	Unjudged string `json:"unjudged,omitempty"`
 }
 
 // RefusedRelease is a release that a node does not serve.
@@ -46,6 +48,14 @@ type savedResult struct {
 
 	Basis        Basis `json:"basis,omitzero"` // of the release in use
 	RefusedBasis Basis `json:"refused_basis,omitzero"`
+}
+
+// setUnjudged drops the figures if there is a reason, because their rows no longer count.
+func (w *savedResult) setUnjudged(why string) {
+	w.Unjudged = why
+	if why != "" {
+		w.Federated, w.Alone, w.Trained = nil, nil, ""
+	}
 }
 
 // isDone reports whether a release was compared with everything that the node can train.
@@ -93,12 +103,12 @@ func (w *results) change(model string, how func(*savedResult)) error {
 	return w.file.WriteJSON(w.byModel)
 }
 
-// all returns what is known about models that were measured or refused, sorted by name.
+// all returns the results that say something, sorted by name.
 func (w *results) all() (all []Result) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for one := range maps.Values(w.byModel) {
-		if one.Federated != nil || one.Refused != nil {
+		if one.Federated != nil || one.Refused != nil || one.Unjudged != "" {
 			all = append(all, one.Result)
 		}
 	}

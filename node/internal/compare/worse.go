@@ -29,22 +29,6 @@ const (
 	mostRows = 1 << 16
 )
 
-// Basis says on which of a node's rows a release is judged.
-type Basis struct {
-	Train review.Window `json:"train,omitzero"` // the rows that it has learnt from
-	Judge review.Window `json:"judge,omitzero"`
-	// whether a private job made it from this node's rows, which include some validation rows
-	Private bool `json:"private,omitempty"`
-}
-
-func (b Basis) apply(rows *examples.Reader) {
-	rows.Within(b.Train, b.Judge)
-	rows.AtLeast(store.Validation, leastRows)
-	if b.Private {
-		rows.Unread()
-	}
-}
-
 // measured is how a model does on rows.
 type measured struct {
 	figure task.Figure
@@ -88,6 +72,7 @@ func measureBoth(
 			return before, now, err
 		}
 		oldRows.Limit(store.Validation, mostRows)
+		oldRows.Common(rows)
 		terms, newLoss = old, review.NewLoss
 	}
 	loss, err := newLoss(old, p, m.Statistics)
@@ -109,7 +94,7 @@ func (r measured) clearlyWorse(
 	than measured, errors float64,
 ) (title string, before, now float64, worse bool) {
 	if len(r.losses) != len(than.losses) {
-		return // one schema leaves out rows that the other takes
+		return // they are not of the same rows
 	}
 	c := r.blank
 	for i, loss := range r.losses {
@@ -126,7 +111,12 @@ func (r measured) clearlyWorse(
 	if r.figure.Lower { // an error, which the loss has tested
 		return r.figure.Title, before, now, now > before
 	}
-	// A share may fall by chance. Its standard error is at most 1/(2√n).
-	chance := errors / leastErrors / (2 * math.Sqrt(float64(c.Rows())))
+	// A share p may fall by chance. Its standard error is at most √(p(1−p)/n). An AUC is a share of
+	// pairs, and may rest on a few rows of one label, so it takes the largest such error.
+	p := (before + now) / 2
+	if r.figure.Key == "auc" {
+		p = .5
+	}
+	chance := errors / leastErrors * math.Sqrt(p*(1-p)/float64(c.Rows()))
 	return r.figure.Title, before, now, before-now > chance
 }

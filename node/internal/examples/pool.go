@@ -114,7 +114,7 @@ func (r *Reader) reserve(stay, passing int64) {
 // keptFor returns what is kept for the reader's rows with these statistics.
 func (r *Reader) keptFor(stats *data.Statistics) *kept {
 	key := string(r.digest[:]) + string(stats.Encode()) +
-		fmt.Sprint(r.limits, r.least, r.train, r.judge, r.unread, r.coarse)
+		fmt.Sprint(r.limits, r.least, r.train, r.judge, r.arrived, r.also.digest, r.unread, r.coarse)
 	k, revision := r.kept, r.snapshot.Revision()
 	if key == k.key && revision == k.revision {
 		return k

@@ -28,26 +28,36 @@ type Reader struct {
 	pool     *Pool
 	snapshot *store.Snapshot
 	schema   *data.Schema
-	terms    *data.Terms // nil if the table has this schema
-	values   int         // of a row
-	gathers  bool
-	room     int64 // bytes
-	kept     *kept
-	shared   bool               // whether kept is the pool's
-	limits   map[store.Part]int // see Limit
-	least    map[store.Part]int // see AtLeast
-	digest   [32]byte           // of schema
+	conversion
+	also    conversion // see Common
+	values  int        // of a row
+	gathers bool
+	room    int64 // bytes
+	kept    *kept
+	shared  bool               // whether kept is the pool's
+	limits  map[store.Part]int // see Limit
+	least   map[store.Part]int // see AtLeast
 
 	train, judge review.Window
 	since        int64 // see NewSince
+	arrived      int64 // see ArrivedSince
 	unread       bool  // see Unread
 	coarse       bool  // see Coarse
 	order        *order
 	bands        []stamp // see bandStarts
 
-	batch     store.Batch
+	batch store.Batch
+}
+
+// conversion puts a table's rows in terms of a schema.
+type conversion struct {
+	digest    [32]byte    // of that schema
+	terms     *data.Terms // nil if the table has it
 	converted data.Row
 }
+
+// isLossy reports whether the schema may leave out rows.
+func (c *conversion) isLossy() bool { return c.terms != nil && !c.terms.Keep() }
 
 // set has the examples of a part: as features, or else as rows, or else not at all.
 type set struct {
@@ -72,9 +82,10 @@ func (p *Pool) reader(sn *store.Snapshot, schema *data.Schema, room int64) (*Rea
 // closes both.
 func (r *Reader) As(schema *data.Schema) (*Reader, error) {
 	other := &Reader{pool: r.pool, snapshot: r.snapshot, schema: schema, values: schema.Values(),
-		gathers: schema.Gathers(), room: r.room, kept: &kept{}, digest: schema.Digest(),
+		gathers: schema.Gathers(), room: r.room, kept: &kept{},
 		least: maps.Clone(r.least), train: r.train, judge: r.judge, unread: r.unread,
-		since: r.since, coarse: r.coarse, order: r.order}
+		since: r.since, arrived: r.arrived, coarse: r.coarse, order: r.order}
+	other.digest = schema.Digest()
 	switch own := r.snapshot.Schema(); {
 	case own == nil:
 		return nil, &ReadError{store.ErrNoSchema}
@@ -87,6 +98,9 @@ func (r *Reader) As(schema *data.Schema) (*Reader, error) {
 	}
 	return other, nil
 }
+
+// Common makes two readers of a snapshot use only the rows that both of their schemas keep.
+func (r *Reader) Common(other *Reader) { r.also, other.also = other.conversion, r.conversion }
 
 // Close ends the snapshot.
 func (r *Reader) Close() { r.snapshot.Close() }

@@ -28,6 +28,7 @@ type rows struct {
 type filter struct {
 	part  store.Part // or both; empty: those of a private job
 	from  stamp      // of the oldest
+	first int64      // the first arrival
 	until int64      // the last arrival
 	raw   bool       // also those that the job's schema leaves out, and in the table's terms
 }
@@ -37,7 +38,7 @@ const (
 	always int64      = math.MaxInt64
 )
 
-func (f filter) cuts() bool { return f.from != earliest || f.until != always }
+func (f filter) cuts() bool { return f.from != earliest || f.first > 0 || f.until != always }
 
 // selection is a filter with the counts of its rows.
 type selection struct {
@@ -49,6 +50,8 @@ type selection struct {
 // choice is what decides a selection.
 type choice struct {
 	schema      [32]byte
+	also        [32]byte
+	first       int64
 	part        store.Part
 	window      review.Window
 	least, most int
@@ -61,7 +64,10 @@ const keptChoices = 16
 
 // rowsOf returns the rows of a part in a window: all, or the newest if there are more than most.
 func (r *Reader) rowsOf(part store.Part, w review.Window, most int) (*rows, error) {
-	c := choice{r.digest, part, w, max(r.least[part], 1), most, r.unread, r.coarse}
+	c := choice{r.digest, r.also.digest, 0, part, w, max(r.least[part], 1), most, r.unread, r.coarse}
+	if part == store.Validation {
+		c.first = r.arrived
+	}
 	if known := r.order.chosen[c]; known != nil {
 		return &rows{Reader: r, selection: *known}, nil
 	}
@@ -69,7 +75,7 @@ func (r *Reader) rowsOf(part store.Part, w review.Window, most int) (*rows, erro
 	if err != nil {
 		return nil, err
 	}
-	f := filter{part: part, from: from, until: always}
+	f := filter{part: part, from: from, first: c.first, until: always}
 	s, err := r.count(f)
 	switch {
 	case err != nil:
@@ -97,7 +103,7 @@ func (r *Reader) rowsOf(part store.Part, w review.Window, most int) (*rows, erro
 // count returns the rows of a filter. It reads only the blocks that it must.
 func (r *Reader) count(f filter) (*rows, error) {
 	s := &rows{Reader: r, selection: selection{filter: f, counts: make([]int32, r.snapshot.Blocks())}}
-	lossy := r.terms != nil && !r.terms.Keep() && !f.raw
+	lossy := (r.isLossy() || r.also.isLossy()) && !f.raw
 	for block := range s.counts {
 		n, whole := r.countIn(block, f.part), !lossy
 		if n > 0 && f.cuts() {
@@ -105,10 +111,10 @@ func (r *Reader) count(f filter) (*rows, error) {
 			if err != nil {
 				return nil, err
 			}
-			if span.newest.before(f.from) || span.first > f.until {
+			if span.newest.before(f.from) || span.first > f.until || span.last < f.first {
 				continue
 			}
-			whole = whole && !span.oldest.before(f.from) && span.last <= f.until
+			whole = whole && !span.oldest.before(f.from) && span.first >= f.first && span.last <= f.until
 		}
 		if n > 0 && !whole {
 			n = 0
@@ -155,7 +161,7 @@ func (s *rows) read(block int, each func(row data.Row, mine bool)) error {
 		mine := part == s.part && !barred || either && part != store.Held
 		if mine && stamped {
 			s.at = s.stampOf(block, &s.batch, i)
-			mine = !s.at.before(s.from) && s.at.arrived <= s.until
+			mine = !s.at.before(s.from) && s.at.arrived >= s.first && s.at.arrived <= s.until
 		}
 		if !mine && !others {
 			continue
@@ -163,6 +169,9 @@ func (s *rows) read(block int, each func(row data.Row, mine bool)) error {
 		row := s.batch.Row(i)
 		if s.days != nil && !s.days.hold(row, &s.batch.Meta[i]) {
 			continue
+		}
+		if s.also.terms != nil && !s.raw {
+			mine = mine && s.also.terms.Into(s.also.converted, row)
 		}
 		if s.terms != nil && !s.raw {
 			mine, row = s.terms.Into(s.converted, row) && mine, s.converted

@@ -3,6 +3,7 @@ package examples
 import (
 	"math"
 	"slices"
+	"time"
 
 	"choir.example/internal/job/review"
 	"choir.example/model/data"
@@ -29,6 +30,10 @@ func (r *Reader) AtLeast(part store.Part, rows int) {
 	}
 	r.least[part] = rows
 }
+
+// ArrivedSince makes the reader leave out the validation rows that the node had before a time,
+// whatever AtLeast says. It is not for a coarse reader.
+func (r *Reader) ArrivedSince(t time.Time) { r.arrived = max(t.Unix(), 0) }
 
 // Unread makes the reader leave out the validation rows that private jobs train on.
 func (r *Reader) Unread() { r.unread = true }

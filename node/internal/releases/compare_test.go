@@ -2,12 +2,14 @@ package releases
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
+	"choir.example/model/data"
 	"choir.example/node/internal/compare"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
@@ -142,6 +144,27 @@ func TestReleasesOfOtherSchemasAreServed(t *testing.T) {
 			s.release(t, n, m, uint64(i+2))
 			serves(t, n, m, uint64(i+2))
 		}
+	})
+}
+
+// The new schema drops a column, and leaves out rows that the old one keeps.
+func TestReleasesAreComparedOnTheRowsThatBothTake(t *testing.T) {
+	t.Parallel()
+	good, _ := fedtest.GoodAndBadModel(t)
+	narrow := nodetest.Schema(t)
+	narrow.Columns[1].Max = 150
+	blind := nodetest.ModelOf(t, nodetest.Schema(t), "toy", 1)
+	narrow.Columns = slices.Delete(narrow.Columns, 3, 4)
+	blind.Schema = narrow
+	blind.Statistics = fedtest.Must(data.NewStatistics(narrow,
+		data.Collect(narrow, []data.Row{{20, 100, 0, 1}, {40, 50, 1, 0}})))
+	blind.Network = fedtest.Must(model.MLP(narrow.Features(), 4).Compile())
+	blind.Params = blind.Network.Initial(1)
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 200, good)
+		n := s.start(false)
+		s.release(t, n, blind, 2)
+		keeps(t, n, 1)
 	})
 }
 

@@ -40,6 +40,7 @@ type Deps struct {
 	Cache     *blobs.Cache
 	Trainer   *training.Trainer // runs external models, and knows whether rows are protected
 	Evaluator *compare.Evaluator
+	Rests     func() bool // reports whether the owner wants no work now
 
 	Log      *slog.Logger
 	Refusals interface{ Inc() }                                 // counts refused releases
@@ -59,15 +60,15 @@ type Follower struct {
 	sizes      map[[32]byte]size // of downloaded files, by blob
 	loading    map[string]int64  // by model: Loading of the size that counts for it
 
-	refusedOn map[string]compare.Rows // by model: those on which its refused release did worse
-	retried   time.Time               // when retryRefused last looked at them
+	compared map[string]comparison // by model: the last one of its refused release
+	retried  time.Time             // when retryRefused last looked for new rows
 }
 
 // New returns a follower that does not run yet.
 func New(cfg Config, deps Deps) *Follower {
 	f := &Follower{Config: cfg, Deps: deps, fetched: map[string][]byte{},
 		sizes: map[[32]byte]size{}, loading: map[string]int64{},
-		refusedOn: map[string]compare.Rows{}}
+		compared: map[string]comparison{}}
 	f.offers = newOffers(f.serves)
 	return f
 }

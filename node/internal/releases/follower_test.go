@@ -60,7 +60,7 @@ func (p *testFederation) follower(s *fedtest.Publisher, dir string, addresses ..
 	evaluator.Open(dir, box)
 	n.Follower = New(Config{Dir: dir, Variant: "float32"}, Deps{Server: server, Client: c, Witness: w,
 		Recalls: func() []*audit.Order { return nil }, Cache: blobs.NewCache(dir, box, true),
-		Trainer: trainer, Evaluator: evaluator, Log: log,
+		Trainer: trainer, Evaluator: evaluator, Log: log, Rests: func() bool { return false },
 		Refusals: prometheus.NewCounter(prometheus.CounterOpts{Name: "refusals"})})
 	p.T.Cleanup(func() { _ = n.Close() })
 	if len(s.Coordinators) > 0 {

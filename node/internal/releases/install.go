@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"time"
 
 	"choir.example/internal/canon/blob"
 	"choir.example/internal/job/review"
@@ -226,8 +227,9 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 			return err
 		}
 		defer os.Remove(staged)
+		// Not for a kept file: a later release may be verified, and a step back would tell of a refusal.
+		f.offers.verify(ref)
 	}
-	f.offers.verify(ref)
 	hidden := !c.rollback && f.countCandidate(m.Name, s)
 	rows := f.Evaluator.RowsOf(m.Name)
 	worse := f.verify(m, c, s)
@@ -238,11 +240,11 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 		return errors.Join(err, shred.File(staged))
 	}
 	if worse != nil {
-		f.refusedOn[m.Name] = rows
+		f.compared[m.Name] = comparison{rows: rows, at: time.Now()}
 		_ = osfile.Rename(staged, f.refusedPath(m.Name)) // retry does without it
 		return worse
 	}
-	f.Evaluator.Serving(m.Name, c.basis)
+	f.Evaluator.Serving(m, c.basis)
 	// If a crash undoes the rename, the node fetches again.
 	if err := osfile.Rename(staged, path); err != nil {
 		return err

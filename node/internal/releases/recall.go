@@ -56,7 +56,8 @@ func (f *Follower) ObeyRecall(ctx context.Context, o *audit.Order, _ []byte) (st
 }
 
 // stopServing takes a recalled release out of the prediction server. The node then takes a release
-// that it had refused as worse, unless that would tell something about protected rows.
+// that it had refused as worse. It asks for that again, unless that would tell something about
+// protected rows; then retryRefused has its file.
 func (f *Follower) stopServing(o *audit.Order) {
 	if f.Server == nil || !f.Server.Recall(o) {
 		return

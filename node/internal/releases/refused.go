@@ -22,32 +22,56 @@ const retryLook = 10 * time.Minute
 // refusedPath is where the refused release of a model is kept, in the form of a saved one.
 func (f *Follower) refusedPath(model string) string { return f.releasePath(model) + ".refused" }
 
+// comparison is a try of a refused release.
+type comparison struct {
+	rows compare.Rows
+	at   time.Time     // when it ended
+	rest time.Duration // before the next; tasks may wait for the memory of each
+}
+
+// isOutdated reports whether a comparison on some rows may end otherwise now. After a change, rows
+// also cease to count as they age.
+func (c comparison) isOutdated(rows compare.Rows, b compare.Basis) bool {
+	age := time.Since(c.at)
+	return age >= c.rest && (rows != c.rows || b.FollowsChange() && age >= 24*time.Hour)
+}
+
 // retryRefused compares the refused releases again whose rows have changed, unless it has looked a
-// moment ago. It returns when to call it again.
+// moment ago, or rests. If a recall has left the node without a release, it takes the refused one
+// at once. It returns when to call it again.
 func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 	wait = lastRefetch
 	due := time.Since(f.retried) >= retryLook
 	if due {
 		f.retried = time.Now()
 	}
-	for _, used := range f.Server.InUse() {
-		r := f.Evaluator.Refused(used.Name)
-		if r == nil || r.Release <= used.Version || f.Evaluator.ServeWorse {
+	for _, known := range f.Evaluator.Results() {
+		name, r := known.Model, known.Refused
+		used, version := f.Server.Model(name)
+		if r == nil || r.Release <= version || f.Evaluator.ServeWorse || !f.serves(name) {
 			continue
 		}
 		wait = retryLook - time.Since(f.retried)
-		if rows := f.Evaluator.RowsOf(used.Name); due && rows != f.refusedOn[used.Name] {
-			ref := &choirv1.ReleaseRef{Model: used.Name, Version: r.Release}
-			err := f.retry(ctx, ref)
-			if err == nil || transport.IsFinal(err) {
-				f.refusedOn[used.Name] = rows
-			}
-			if err != nil && !errors.Is(err, compare.ErrWorse) && ctx.Err() == nil {
-				f.complain(ref, "a refused release was not compared again", "error", err)
-			}
+		last, tried := f.compared[name]
+		rows := f.Evaluator.RowsOf(name)
+		lost := used == nil && (!tried || rows != last.rows) // once: no rows belong to no release
+		if lost || due && last.isOutdated(rows, f.Evaluator.RefusedBasis(name)) && !f.Rests() {
+			f.compareAgain(ctx, &choirv1.ReleaseRef{Model: name, Version: r.Release}, rows)
 		}
 	}
 	return wait
+}
+
+// compareAgain is retry, with its record and its warning.
+func (f *Follower) compareAgain(ctx context.Context, ref *choirv1.ReleaseRef, rows compare.Rows) {
+	start := time.Now()
+	err := f.retry(ctx, ref)
+	if err == nil || transport.IsFinal(err) {
+		f.compared[ref.Model] = comparison{rows, time.Now(), compare.RestFactor * time.Since(start)}
+	}
+	if err != nil && !errors.Is(err, compare.ErrWorse) && ctx.Err() == nil {
+		f.complain(ref, "a refused release was not compared again", "error", err)
+	}
 }
 
 // retry serves a refused release unless it still does worse.

@@ -215,6 +215,9 @@ func printLocalEvaluations(t *cli.Terminal, all []node.LocalEvaluation) {
 		if w.Others != nil {
 			fmt.Fprintln(t.Out, w)
 		}
+		if w.Unjudged != "" {
+			fmt.Fprintf(t.Out, "takes releases of %s without comparing them: %s\n", w.Model, w.Unjudged)
+		}
 		if w.Refused != nil {
 			fmt.Fprintf(t.Out, "does not serve release %d of %s: %s\n", w.Refused.Release, w.Model,
 				w.Refused.Reason)

@@ -26,3 +26,13 @@ func TestStatusListsTheLastUpdates(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusSaysThatReleasesAreNotCompared(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	printLocalEvaluations(&cli.Terminal{Out: &out},
+		[]node.LocalEvaluation{{Model: "toy", Unjudged: "no rows"}})
+	if got := out.String(); got != "takes releases of toy without comparing them: no rows\n" {
+		t.Error(got)
+	}
+}

@@ -1,0 +1,87 @@
+package releases
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/node/internal/compare"
+	"choir.example/node/internal/fedtest"
+	"choir.example/node/store"
+	"choir.example/privacy/audit"
+)
+
+// A protected node must not ask for the release again, and need not.
+func TestARefusedReleaseReplacesARecalledOne(t *testing.T) {
+	t.Parallel()
+	good, bad := fedtest.GoodAndBadModel(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 200, good)
+		n := s.start(false)
+		n.Trainer.Policy.Epsilon = 8
+		s.release(t, n, bad, 2)
+		calls := s.Asked + s.Fetched
+		defer n.Start(t.Context())()
+		synctest.Wait()
+		fedtest.Must(n.ObeyRecall(t.Context(),
+			&audit.Order{Action: audit.OrderRecall, Model: "toy", Version: 1}, nil))
+		synctest.Wait()
+		serves(t, n, bad, 2)
+		if more := s.Asked + s.Fetched - calls; more > 0 {
+			t.Errorf("%d further calls", more)
+		}
+	})
+}
+
+func TestARestingNodeComparesNothingAgain(t *testing.T) {
+	t.Parallel()
+	before, after := fedtest.GoodAndBadModel(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 20, before)
+		n := s.start(false)
+		var works atomic.Bool
+		n.Rests = func() bool { return !works.Load() }
+		s.release(t, n, after, 2)
+		defer n.Start(t.Context())()
+		change(t, n, store.Validation, 100)
+		time.Sleep(time.Hour)
+		keeps(t, n, 1)
+		works.Store(true)
+		time.Sleep(retryLook + time.Second)
+		serves(t, n, after, 2)
+	})
+}
+
+func TestALongComparisonIsFollowedByARest(t *testing.T) {
+	t.Parallel()
+	c := comparison{at: time.Now().Add(-2 * day), rest: 3 * day}
+	var changed compare.Basis
+	changed.Train.Newest = 1
+	if c.isOutdated(compare.Rows{}, changed) {
+		t.Error("it does not rest")
+	}
+	c.rest = day
+	if !c.isOutdated(compare.Rows{}, changed) {
+		t.Error("it rests for ever")
+	}
+}
+
+// Only a node whose rows refused a release compares it again, so its report must not change.
+func TestAComparisonDoesNotLowerTheVerifiedRelease(t *testing.T) {
+	t.Parallel()
+	good, bad := fedtest.GoodAndBadModel(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 200, good)
+		n := s.start(false)
+		n.Trainer.Policy.Epsilon = 8
+		s.release(t, n, bad, 2)
+		n.offers.verify(fedtest.Ref("toy", 3)) // and then it failed its self-test
+		defer n.Start(t.Context())()
+		change(t, n, store.Validation, 1)
+		time.Sleep(time.Hour)
+		if got := n.ModelReports()[0].Version; got != 3 {
+			t.Errorf("coordinators hear of release %d", got)
+		}
+	})
+}
