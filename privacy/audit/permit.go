@@ -15,10 +15,13 @@ type ProtocolAdopted struct{ Version uint32 }
 
 func (r *ProtocolAdopted) visit(v visitor) { v.uint32(&r.Version) }
 
+// errNewer ends the errors about what a later release may have written.
+var errNewer = errors.New("verify it with a newer program")
+
 func (h *history) adopt(r *ProtocolAdopted) error {
 	switch {
 	case r.Version > protocol.Current:
-		return fmt.Errorf("the log follows protocol %d; verify it with a newer program", r.Version)
+		return fmt.Errorf("the log follows protocol %d; %w", r.Version, errNewer)
 	case r.Version <= max(h.protocol, protocol.V2):
 		return fmt.Errorf("protocol %d was adopted, which is no newer than the one in force", r.Version)
 	}

@@ -383,13 +383,13 @@ func Encode(r Record) []byte {
 func Decode(b []byte) (Record, error) {
 	r := canon.NewReader(b)
 	if v := r.Uint(); r.Err() == nil && v != recordVersion {
-		return nil, fmt.Errorf("decode record: version %d is not known", v)
+		return nil, fmt.Errorf("decode record: version %d is not known; %w", v, errNewer)
 	}
 	k := Kind(r.Uint())
 	var rec Record
 	if r.Err() == nil {
 		if !k.known() {
-			return nil, fmt.Errorf("decode record: %v is not known", k)
+			return nil, fmt.Errorf("decode record: %v is not known; %w", k, errNewer)
 		}
 		rec = kinds[k].blank()
 		rec.visit(&reader{r})

@@ -19,7 +19,10 @@ type Report struct {
 	OK bool // whether every check passed and the root matches the fingerprint
 	// whether every check passed, but without a fingerprint to compare the root with: the bundle is
 	// only self-consistent
-	Self    bool
+	Self bool
+	// whether the log has records that this program does not know, as a later release may write.
+	// Nothing from there on was checked, so they may be forged, too.
+	Newer   bool
 	Cluster string
 	Records int
 	Rounds  int // closed rounds
@@ -82,6 +85,7 @@ func Verify(file []byte, fingerprint string, now time.Time) Report {
 	}
 	r.Records = len(b.Records)
 	h, err := replay(b.Records)
+	r.Newer = errors.Is(err, errNewer)
 	r.Rounds, r.Roots, r.Officers = h.closed, h.roots, h.countedOfficers()
 	r.root(b, h, fingerprint)
 	r.add("tree", checkTree(b), fmt.Sprintf("root of %d records is the head's", len(b.Records)))

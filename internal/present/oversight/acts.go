@@ -17,13 +17,17 @@ type Act struct {
 	Time string `json:"time,omitempty"` // RFC 3339, to the second; absent before protocol 3
 	By   string `json:"by,omitempty"`   // such as "operator ada"; often absent before protocol 3
 	Text string `json:"text"`
+	// of an update: how it differs from the terms that the job has until it takes effect
+	Changes []Change `json:"changes,omitempty"`
 }
 
 // Acts lists what people did, oldest first.
 func Acts(records []audit.Record) []Act {
 	acts, day, holders := []Act{}, "", map[[32]byte]string{}
 	var before audit.Record
+	jobs := Jobs{}
 	for i, record := range records {
+		jobs.Read(record)
 		person, _ := before.(*audit.Acted)
 		a := Act{Record: i, Day: day}
 		switch r := record.(type) {
@@ -46,6 +50,7 @@ func Acts(records []audit.Record) []Act {
 				after = records[i+1]
 			}
 			a.Text = plaintext.Line(describe(record, after, holders))
+			a.addChanges(record, jobs)
 			if a.By == "" {
 				a.By = plaintext.Line(olderPerson(record, after))
 			}
@@ -54,6 +59,17 @@ func Acts(records []audit.Record) []Act {
 		before = record
 	}
 	return acts
+}
+
+// addChanges says what an update changes, if the records had the job's earlier terms.
+func (a *Act) addChanges(record audit.Record, jobs Jobs) {
+	r, ok := record.(*audit.JobUpdated)
+	if !ok || jobs[r.Terms.Job] == nil {
+		return
+	}
+	t := jobs[r.Terms.Job]
+	a.Changes = t.Changes(t.Update)
+	a.Text += ": " + DescribeChanges(a.Changes)
 }
 
 // Person names who acted, such as "operator ada".

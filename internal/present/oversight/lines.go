@@ -36,19 +36,13 @@ func (t *Terms) Lines() []Line {
 }
 
 func (t *Terms) own() []Line {
-	scoped := func(text string) string {
-		if !t.Complete {
-			return unrecorded
-		}
-		return text
-	}
 	lines := []Line{
-		{"Purpose", cmp.Or(t.Purpose, "none stated")},
-		{"Columns", scoped(t.columns())},
-		{"Label", scoped(cmp.Or(t.Label, "that of the examples") + ", for model " + t.Model)},
+		{"Purpose", t.purpose()},
+		{"Columns", t.scoped(t.columns())},
+		{"Label", t.scoped(cmp.Or(t.Label, "that of the examples") + ", for model " + t.Model)},
 		{"Nodes", t.nodes()},
 		{"Rounds", t.rounds()},
-		{"Recurrence", scoped(t.recurrence())},
+		{"Recurrence", t.scoped(t.recurrence())},
 		{"Protection", t.protection()},
 		{"End date", t.end()},
 	}
@@ -59,8 +53,8 @@ func (t *Terms) own() []Line {
 		lines = append(lines, Line{"Trainer", t.trainer()})
 	}
 	if t.Updates > 0 {
-		lines = append(lines, Line{"Updates", fmt.Sprintf("%d; runs before the last had other terms, "+
-			"which the audit log has", t.Updates)})
+		lines = append(lines, Line{"Updates", fmt.Sprintf("%d; earlier rounds may have had other terms, "+
+			"and choir audit log shows each change", t.Updates)})
 	}
 	if t.Start != "" {
 		lines = append(lines, Line{"First model", t.Start})
@@ -79,6 +73,16 @@ func (t *Terms) String() string {
 	}
 	return b.String()
 }
+
+// scoped returns a text about the job's scope, if the log has that.
+func (t *Terms) scoped(text string) string {
+	if !t.Complete {
+		return unrecorded
+	}
+	return text
+}
+
+func (t *Terms) purpose() string { return cmp.Or(t.Purpose, "none stated") }
 
 func (t *Terms) columns() string {
 	if t.Table == "" {
@@ -161,8 +165,26 @@ func (t *Terms) protection() string {
 	return text + "; " + audit.Masks{HideAmong: t.HideAmong, Colluders: t.Colluders}.String()
 }
 
+// sums says how masks group the nodes. An update that changes it needs a new approval.
+func (t *Terms) sums() string {
+	switch {
+	case t.HideAmong == 0:
+		return "not masked"
+	case t.record.FixedGroups:
+		return "over fixed sets of nodes"
+	case t.record.Repeats:
+		return "of figures that repeat from round to round"
+	}
+	return "over the groups of each round"
+}
+
 func (t *Terms) renewal() string {
-	if t.Epsilon > 0 {
+	switch {
+	case t.record.MayRenew() && !t.Renews:
+		return "may be gathered again"
+	case !t.Renews:
+		return "gathered once"
+	case t.Epsilon > 0:
 		return "gathered again when an update needs them, within the same epsilon"
 	}
 	return "may be gathered again, over the same sets; if only one member's rows have changed, " +
@@ -170,6 +192,9 @@ func (t *Terms) renewal() string {
 }
 
 func (t *Terms) trainer() string {
+	if t.Trainer == "" {
+		return "none"
+	}
 	text := "gets the settings " + t.Trainer
 	if t.Trainer == "{}" {
 		text = "gets no settings"

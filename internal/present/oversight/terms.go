@@ -151,5 +151,19 @@ func (t *Terms) Decide(d *audit.Decision) {
 	t.Until, t.Unlimited = d.Limits.LastDay(), t.approved && !d.Limits.Set
 }
 
+// InForce returns a copy of the terms that later records do not change, without a pending update.
+// t may be nil.
+func (t *Terms) InForce() *Terms {
+	if t == nil {
+		return nil
+	}
+	now := *t
+	now.Update = nil
+	return &now
+}
+
+// CoversUpdate reports whether an approval of the terms holds for their pending update.
+func (t *Terms) CoversUpdate() bool { return t.record.Covers(t.Update.record) }
+
 // Digest names the terms in an approval.
 func (t *Terms) Digest() [32]byte { return t.record.Digest() }

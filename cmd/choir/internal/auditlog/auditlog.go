@@ -26,6 +26,10 @@ func FailedChecks(r audit.Report) string {
 	return strings.Join(names, ", ")
 }
 
+// NewerHint is the cure for a log that this program cannot read to its end.
+const NewerHint = "the log has records that this program does not know; use the coordinators' " +
+	"release of choir, and rely on the log only if that verifies it"
+
 // Log is a coordinator's audit log, verified with the context's root.
 type Log struct {
 	Bundle  []byte
@@ -67,7 +71,11 @@ func FetchFrom(
 func Verify(name string, b []byte, root string) (*Log, error) {
 	r := audit.Verify(b, root, clock.Now())
 	if !r.OK {
-		return nil, fmt.Errorf("%s does not verify: %s", name, FailedChecks(r))
+		err := fmt.Errorf("%s does not verify: %s", name, FailedChecks(r))
+		if r.Newer {
+			err = cli.WithHint(err, NewerHint)
+		}
+		return nil, err
 	}
 	bundle, err := audit.DecodeBundle(b)
 	if err != nil {

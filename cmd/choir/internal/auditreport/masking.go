@@ -105,7 +105,7 @@ func (m *Masking) fix(r *audit.GroupsFixed) {
 func newGroups(j *Job, i int) (lines []string) {
 	now, before := j.Rounds[i].Masking, &Masking{}
 	for _, r := range slices.Backward(j.Rounds[:i]) {
-		if len(r.Masking.Groups) > 0 {
+		if r.Masking != nil && len(r.Masking.Groups) > 0 {
 			before = r.Masking
 			break
 		}

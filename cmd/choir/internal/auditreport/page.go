@@ -33,7 +33,7 @@ func (r *Report) render(d detail) ([]byte, error) {
 
 		"names": d.names, "spending": d.spending, "jobs": d.jobs, "events": d.events, "acts": d.acts,
 		"nodes": d.nodes, "periods": d.periods, "orders": d.orders, "outstanding": d.outstanding,
-		"advice": advice, "spans": d.spans, "participants": d.participants,
+		"advice": advice, "spans": d.spans, "participants": d.participants, "earlier": d.earlier,
 	}).Parse(page)
 	if err != nil {
 		return nil, err

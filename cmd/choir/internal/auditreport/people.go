@@ -37,20 +37,6 @@ func (r *reader) readPeople(record audit.Record) {
 	}
 }
 
-// settle notes the end of a job's pending update. The report shows the job's latest terms.
-func (r *reader) settle(j *Job, x *audit.UpdateSettled) {
-	if x.Withdrawn {
-		r.add(&j.Events, "its update was withdrawn")
-		return
-	}
-	t := r.terms[x.Job]
-	j.Purpose = t.Purpose
-	if t.HideAmong > 0 {
-		j.Masks = &Masks{HideAmong: t.HideAmong, Colluders: t.Colluders}
-	}
-	r.add(&j.Events, "its update took effect; earlier rounds had earlier terms")
-}
-
 func until(l audit.Limits) string {
 	if l.Until == 0 {
 		return ""

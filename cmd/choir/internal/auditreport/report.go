@@ -72,13 +72,16 @@ type Job struct {
 	Privacy    *fedavg.Privacy  `json:"privacy"` // nil without protection
 	Unit       string           `json:"unit,omitempty"`
 	Masks      *Masks           `json:"masks,omitempty"` // nil with plain updates
-	ApprovedBy []string         `json:"approved_by"`
+	ApprovedBy []string         `json:"approved_by"`     // who approved these terms
+	Earlier    []*Earlier       `json:"earlier_terms,omitempty"`
 	Events     []Event          `json:"events"` // all up to the period's end
 	Rounds     []*Round         `json:"rounds"` // attempts that opened in the period
 	Shared     *Shared          `json:"shared_noise,omitempty"`
 
-	active bool   // in the period
-	last   *Round // in the period or not
+	active  bool     // in the period
+	last    *Round   // in the period or not
+	present *Earlier // the period's rounds under its present terms; nil before the first
+	update  pendingUpdate
 }
 
 // Masks are the thresholds of a job's secure aggregation.
@@ -120,6 +123,7 @@ type Round struct {
 	// with shared noise, the same if peers were honest
 	HonestPeers map[string]float64 `json:"epsilon_honest_peers,omitempty"`
 	Masking     *Masking           `json:"masking,omitempty"`
+	Updates     int                `json:"updates,omitempty"` // of the job before it, as in its terms
 
 	most float64 // of Epsilon
 }
@@ -234,8 +238,7 @@ func (r *reader) decision(d *audit.Decision) {
 		r.Delta = protect.TotalsDelta(d.Delta)
 	case audit.DecideApprove:
 		j := r.job(d.Job)
-		j.ApprovedBy = including(j.ApprovedBy, d.Officer)
-		r.add(&j.Events, "approved%s %s", until(d.Limits), by)
+		r.add(&j.Events, "approved%s%s %s", j.approve(d), until(d.Limits), by)
 	case audit.DecideHalt:
 		r.add(&r.job(d.Job).Events, "halted %s", by)
 	}
@@ -259,7 +262,7 @@ func (r *reader) readJob(record audit.Record) {
 		r.add(&j.Events, "submitted by %s; rounds: %d, minimum cohort: %d",
 			x.By, x.Rounds, x.MinimumCohort)
 	case *audit.JobUpdated:
-		r.add(&r.job(x.Terms.Job).Events, "updated by %s, from its next run", x.Terms.By)
+		r.update(r.job(x.Terms.Job), x)
 	case *audit.UpdateSettled:
 		r.settle(r.job(x.Job), x)
 	case *audit.StartModel:
@@ -313,6 +316,7 @@ func (r *reader) open(j *Job, x *audit.RoundOpened) {
 		HonestPeers: map[string]float64{}, Masking: r.maskings[j.Name]}
 	if r.inside {
 		j.Rounds = append(j.Rounds, j.last)
+		j.noteTerms(j.last)
 	}
 	account, byRounds := r.ledger.Accounts[j.Name], map[int64]float64{}
 	for _, node := range x.Cohort {

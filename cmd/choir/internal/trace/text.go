@@ -88,8 +88,21 @@ func (j Job) write(b *strings.Builder) {
 			fmt.Fprintf(b, "  %s\n", strings.TrimSpace(line))
 		}
 	}
+	for _, e := range j.Earlier {
+		changes := e.Terms.Changes(j.Terms)
+		if len(changes) > 0 {
+			fmt.Fprintf(b, "  rounds %s had earlier terms:\n", ranges(e.Rounds))
+		}
+		for _, c := range changes {
+			fmt.Fprintf(b, "    %-12s %s\n", c.Name+":", c.From)
+		}
+	}
 	for _, d := range j.Decisions {
-		fmt.Fprintf(b, "  %s by %q at %s", d.Action, d.Officer, d.Time.Format(time.RFC3339))
+		b.WriteString("  ")
+		if d.Later {
+			b.WriteString("later: ")
+		}
+		fmt.Fprintf(b, "%s by %q at %s", d.Action, d.Officer, d.Time.Format(time.RFC3339))
 		if d.Until != "" {
 			fmt.Fprintf(b, ", until %s", d.Until)
 		}
@@ -99,7 +112,7 @@ func (j Job) write(b *strings.Builder) {
 		b.WriteString("\n")
 	}
 	if len(j.Decisions) == 0 {
-		b.WriteString("  no officer decided on it\n")
+		b.WriteString("  no officer decided on it under these terms\n")
 	}
 	if j.Private {
 		fmt.Fprintf(b, "  epsilon spent in this job: %.2f at delta %g\n", j.Epsilon, j.Delta)

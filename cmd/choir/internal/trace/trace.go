@@ -24,7 +24,9 @@ type Log struct {
 	capDelta  string // of the last policy; empty without a cap
 	terms     map[string]*audit.JobTerms
 	stated    oversight.Jobs
-	decisions map[string][]Decision // by job
+	decisions map[string][]Decision   // by job
+	attempts  map[string][]attempt    // by job
+	released  map[*audit.Released]int // numbers of their records
 	nodes     map[string]bool
 	recalls   []*audit.Order
 	records   []audit.Record
@@ -34,13 +36,17 @@ type Log struct {
 func New(records []audit.Record) *Log {
 	l := &Log{lineage: audit.LineageOf(records), terms: map[string]*audit.JobTerms{},
 		decisions: map[string][]Decision{}, nodes: map[string]bool{}, records: records,
-		stated: oversight.Jobs{}}
-	for _, record := range records {
+		stated: oversight.Jobs{}, attempts: map[string][]attempt{}, released: map[*audit.Released]int{}}
+	for i, record := range records {
 		l.ledger.Read(record)
 		l.stated.Read(record)
 		switch r := record.(type) {
 		case *audit.JobTerms:
 			l.terms[r.Job] = r
+		case *audit.RoundOpened:
+			l.open(i, r)
+		case *audit.Released:
+			l.released[r] = i
 		case *audit.Enrolled:
 			l.nodes[r.Node] = true
 		case *audit.Order:
@@ -51,32 +57,25 @@ func New(records []audit.Record) *Log {
 			if r.Action == audit.DecidePolicy {
 				l.capDelta = r.Delta
 			}
-			l.decisions[r.Job] = append(l.decisions[r.Job], Decision{r.Action, r.Officer,
-				time.UnixMilli(r.TimeMS).UTC().Truncate(time.Second), r.Reason, r.Limits.LastDay()})
+			l.decisions[r.Job] = append(l.decisions[r.Job], Decision{Action: r.Action, Officer: r.Officer,
+				Time: time.UnixMilli(r.TimeMS).UTC().Truncate(time.Second), Reason: r.Reason,
+				Until: r.Limits.LastDay(), record: i, terms: r.Terms})
 		}
 	}
 	return l
 }
 
-// Job is what the log says about a job as a whole.
+// Job is what the log says about a job, for the traced rounds.
 type Job struct {
 	Name        string           `json:"job"`
-	Terms       *oversight.Terms `json:"terms"`
+	Terms       *oversight.Terms `json:"terms"` // of the last of these rounds
+	Earlier     []Earlier        `json:"earlier_terms,omitempty"`
 	SubmittedBy string           `json:"submitted_by,omitempty"`
 	Decisions   []Decision       `json:"decisions"`
 	Private     bool             `json:"private"`
 	// of a private job: the most that a row of the traced nodes has spent in it, up to the log's end
 	Epsilon float64 `json:"epsilon,omitempty"`
 	Delta   float64 `json:"delta,omitempty"`
-}
-
-// Decision is an officer's approval or halt.
-type Decision struct {
-	Action  string    `json:"action"`
-	Officer string    `json:"officer"`
-	Time    time.Time `json:"time"`
-	Reason  string    `json:"reason,omitempty"`
-	Until   string    `json:"until,omitempty"` // last day of an approval
 }
 
 func (l *Log) job(name string, nodes []string) Job {
@@ -190,6 +189,7 @@ func (l *Log) release(r *audit.Released) Release {
 	for _, t := range l.lineage.Trainings(r) {
 		x := Training{Job: l.job(t.Job, slices.Collect(maps.Keys(t.Nodes))), Nodes: t.Nodes,
 			Rounds: append([]uint64{}, t.Rounds...), FirstDay: t.From.String(), LastDay: t.To.String()}
+		x.during(l.closed(t.Job, t.Rounds), l.released[r])
 		if s := t.Start; s != nil && s.Model != "" {
 			x.StartRelease = name(s.Model, s.Version)
 		} else if s != nil {
@@ -252,7 +252,11 @@ func (l *Log) Node(node string) (*Node, error) {
 
 func (l *Log) jobsOf(node string) []NodeJob {
 	jobs, index := []NodeJob{}, map[string]int{}
+	open, accepted := map[string]int{}, map[string][]attempt{} // by job
 	for _, record := range l.records {
+		if r, ok := record.(*audit.RoundOpened); ok {
+			open[r.Job]++
+		}
 		b, ok := record.(*audit.BatchAccepted)
 		if !ok || !slices.ContainsFunc(b.Accepted,
 			func(a audit.Accepted) bool { return a.Node == node }) {
@@ -264,6 +268,10 @@ func (l *Log) jobsOf(node string) []NodeJob {
 		if j := &jobs[index[b.Job]]; len(j.Rounds) == 0 || j.Rounds[len(j.Rounds)-1] != b.Round {
 			j.Rounds = append(j.Rounds, b.Round)
 		}
+		accepted[b.Job] = append(accepted[b.Job], l.attempts[b.Job][open[b.Job]-1])
+	}
+	for i := range jobs {
+		jobs[i].during(accepted[jobs[i].Name], 0)
 	}
 	return jobs
 }

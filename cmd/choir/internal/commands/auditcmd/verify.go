@@ -76,9 +76,12 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 		return cli.WithHint(fmt.Errorf("%s does not extend %s", c.Bundle, failed[audit.VerdictBehind]),
 			"give the older file to --since; if a fresh export fails too, records were dropped")
 	}
-	return cli.WithHint(fmt.Errorf("%s does not verify: %s", c.Bundle, auditlog.FailedChecks(r)),
-		"do not rely on this bundle: export it again, and compare the root's fingerprint with one "+
-			"from another source")
+	hint := "do not rely on this bundle: export it again, and compare the root's fingerprint with " +
+		"one from another source"
+	if r.Newer {
+		hint = auditlog.NewerHint
+	}
+	return cli.WithHint(fmt.Errorf("%s does not verify: %s", c.Bundle, auditlog.FailedChecks(r)), hint)
 }
 
 func (c *verifyCommand) verify(root string) (audit.Report, error) {

@@ -1,13 +1,17 @@
 package auditcmd
 
 import (
+	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"choir.example/cmd/choir/internal/auditlog"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/longlog"
+	"choir.example/privacy/audit"
 )
 
 func TestVerifyShowsEpsilonByPeriod(t *testing.T) {
@@ -26,6 +30,25 @@ func TestVerifyShowsEpsilonByPeriod(t *testing.T) {
 		err := c.Run(&cli.Terminal{Out: &said, Err: &said})
 		if err != nil || !strings.Contains(said.String(), want) {
 			t.Errorf("%v; want %q in\n%s", err, want, &said)
+		}
+	}
+}
+
+func TestABundleOfALaterReleaseAsksForThatRelease(t *testing.T) {
+	for _, record := range [][]byte{audit.Encode(&audit.ProtocolAdopted{Version: 99}), {1, 127}} {
+		b, root := longlog.Make(t, longlog.Config{Nodes: 1})
+		b.Records = append(b.Records, record)
+		path := filepath.Join(t.TempDir(), "bundle")
+		if err := os.WriteFile(path, b.Encode(), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		term := &cli.Terminal{Out: io.Discard, Err: io.Discard}
+		_, reading := (&logSource{Bundle: path, Root: root}).log(t.Context(), term)
+		for _, err := range []error{(&verifyCommand{Bundle: path, Root: root}).Run(term), reading} {
+			var hinted *cli.Hinted
+			if !errors.As(err, &hinted) || hinted.Hint != auditlog.NewerHint {
+				t.Errorf("record %x: %#v", record, err)
+			}
 		}
 	}
 }
