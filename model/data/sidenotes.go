@@ -8,7 +8,8 @@ import (
 // sideNotes are the cells to the right of a table that stand under no name, such as remarks that
 // somebody typed beside it. They are left out, and named.
 type sideNotes struct {
-	from        int // the first field that may hold one; 0 if none may
+	from        int             // the first field that may hold one; 0 if none may
+	last        map[string]bool // the shapes in the table's last column, in rows without notes
 	cells       int
 	line, field int // of the first
 }
@@ -32,14 +33,43 @@ func (t *table) expectNotes(rows [][]string) {
 			break
 		}
 	}
-	t.notes.from = from
+	t.notes.from, t.notes.last = from, map[string]bool{}
+	for _, row := range rows {
+		if from > 0 && from <= len(row) && blank(row[from:]) {
+			t.notes.last[shapeOfCell(row[from-1])] = true
+		}
+	}
 }
 
-// dropNotes empties the notes in a row. A line of CSV with more fields than the header keeps
-// them, since a separator without quotes may have moved its values.
+// shapeOfCell is the same for cells that could stand in one column: all that have digits, all
+// missing values, and equal words.
+func shapeOfCell(text string) string {
+	switch text = strings.TrimSpace(text); {
+	case strings.ContainsAny(text, "0123456789"):
+		return "0"
+	case isMissingWord(text):
+		return ""
+	}
+	return strings.ToLower(text)
+}
+
+// mayHaveMoved reports whether a separator without quotes may have moved the values of a line of
+// CSV to the right: it is longer than the header, or the cell beside the table could be the last
+// column's, or the last column's cell could not.
+func (t *table) mayHaveMoved(fields []string) bool {
+	if len(fields) > len(t.header) {
+		return true
+	}
+	n := &t.notes
+	last, beside := shapeOfCell(fields[n.from-1]), shapeOfCell(fields[n.from])
+	return !blank(fields[n.from:n.from+1]) &&
+		(beside == "" || n.last[beside] || last != "" && !n.last[last])
+}
+
+// dropNotes empties the notes in a row, unless they may be values.
 func (t *table) dropNotes(fields []string) {
 	n := &t.notes
-	if n.from == 0 || n.from >= len(fields) || t.typed == nil && len(fields) > len(t.header) {
+	if n.from == 0 || n.from >= len(fields) || t.typed == nil && t.mayHaveMoved(fields) {
 		return
 	}
 	for i, text := range fields[n.from:] {

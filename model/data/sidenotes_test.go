@@ -62,6 +62,11 @@ func TestValuesThatMayHaveMovedAreNoNotes(t *testing.T) {
 			return map[bool]string{true: "1,,", false: fmt.Sprint(i+1, ",,")}[i == 30]
 		}),
 		"f:3: column 5 has the value": beside(inRow(1, "x,,,")),
+		// a decimal comma, in a line that is no longer than the header
+		`f:42: column 5 has the value "1"`:  beside(inRow(-1, "")) + "c1,1,12,50,1,,\n",
+		`f:42: column 5 has the value "NA"`: beside(inRow(-1, "")) + "c1,1,12,50,NA,,\n",
+		`f:42: column 4 has the value "debit"`: "id,amount,paid,\n" +
+			strings.Repeat("1,5,cash,\n2,7,card,\n", 20) + "3,12,50,debit\n",
 	} {
 		_, err := FormatCSV.Draft(strings.NewReader(text), "f", CSV{})
 		if !strings.HasPrefix(fmt.Sprint(err), want) {
