@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"choir.example/internal/errkind"
@@ -275,12 +276,19 @@ func checkNoOutcome(label *Column, word string) error {
 	case "NULL", `\N`, "NAN", "#N/A": // only programs write these
 		return nil
 	case "NA", "N/A": // no class among numbers, as in a draft
-		if !slices.ContainsFunc(label.Categories, func(c string) bool { return !plainNumber(c) }) {
+		if !slices.ContainsFunc(label.Categories, isNoNumber) {
 			return nil
 		}
 	}
 	return fmt.Errorf("%s may be a new class or no outcome; if it is a class, add it to the "+
 		"label's categories", core.Quoted(word))
+}
+
+// isNoNumber reports whether a class has letters, other than an exponent's, or no digit.
+func isNoNumber(class string) bool {
+	_, err := strconv.ParseFloat(class, 64)
+	return err != nil && strings.ContainsFunc(class, unicode.IsLetter) ||
+		!strings.ContainsAny(class, "0123456789")
 }
 
 // mayLack reports whether a row can do without a column that its file lacks, or without a value
