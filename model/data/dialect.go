@@ -20,6 +20,9 @@ type Dialect struct {
 	Missing   string `json:"missing,omitempty"`   // words for a missing value
 	Positive  string `json:"positive,omitempty"`  // a boolean label's word for true
 	Negative  string `json:"negative,omitempty"`  // and its word for false
+	// A schema without a zone takes the hours of a Parquet file in the zone of Arrow's schema. Tables
+	// of formats up to 3 hold the hours of UTC from such files, and go on that way.
+	ArrowZones bool `json:"arrow_zones,omitempty"`
 }
 
 // flags returns the names and values of the flags that say the same.

@@ -122,8 +122,7 @@ func (c CSV) openParquet(t *table, file grid.File, s *Schema) error {
 		name = cmp.Or(name, s.Zone())
 	}
 	zone, _ := parseZone(name) // Check reports the error
-	// A schema that stays without a zone has always had the hours of UTC from pyarrow and Polars.
-	zones := parquet.Zones{In: zone, Arrow: s == nil || c.SetsZone}
+	zones := parquet.Zones{In: zone, Arrow: s == nil || c.SetsZone || c.earlier().ArrowZones}
 	r, err := parquet.OpenTable(file, zones, sameColumn(s))
 	if err != nil {
 		return t.typed.wrong(err)

@@ -59,6 +59,11 @@ func (s *Store) recall(src *Source, served bool) (data.CSV, error) {
 
 func (s *Store) takesFirstFile(src *Source) bool { return !src.batch && s.state.Load().isEmpty() }
 
+// hasFile reports whether a file was imported. Feedback and batches may have brought rows before.
+func (st *state) hasFile() bool {
+	return slices.ContainsFunc(st.imports, func(r *record) bool { return !r.Feedback && !r.Open })
+}
+
 func (st *state) isEmpty() bool {
 	return !slices.ContainsFunc(Parts(), func(p Part) bool { return st.count(p) > 0 })
 }
@@ -102,6 +107,15 @@ func (c *change) leaveZone(next *data.Schema) error {
 			d.Zone = ""
 		}
 	})
+}
+
+// takeHoursAsWritten prepares a change of the schema. A table that starts without a zone takes the
+// hours of all Parquet files as a request would write them.
+func (c *change) takeHoursAsWritten(next *data.Schema) error {
+	if next.Zone() != "" || !hasParts(next) || !c.base.state.isEmpty() {
+		return nil
+	}
+	return c.editDialect(func(d *data.Dialect) { d.ArrowZones = true })
 }
 
 func (c *change) editDialect(edit func(*data.Dialect)) error {

@@ -46,8 +46,9 @@ func TestTableRemembersItsFilesAfterRestartAndRestore(t *testing.T) {
 	dir := t.TempDir()
 	s := openTestStore(t, dir)
 	must(t, s.SetSchema(timedSchema(t, "")))
+	before, _ := s.Dialect()
 	_, err := importOrder(t, s, data.CSV{Dates: data.DatesMonthFirst, Zone: "Asia/Tokyo"}, "x;1;1")
-	if d, _ := s.Dialect(); err == nil || d != (data.Dialect{}) || s.Schema().Zone() != "" {
+	if d, _ := s.Dialect(); err == nil || d != before || s.Schema().Zone() != "" {
 		t.Errorf("after the error %v it remembers %v and zone %q", err, d, s.Schema().Zone())
 	}
 	how := data.CSV{Numbers: data.NumbersGroupedByPoint, Zone: "Europe/Berlin",

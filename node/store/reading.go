@@ -13,7 +13,8 @@ import (
 func (s *Store) readRows(in *input, g *data.Growth, add rowAdder) (data.Skipped, error) {
 	schema := g.Schema()
 	release, served := "", false
-	if s.takesFirstFile(in.src) && hasParts(schema) {
+	st := s.state.Load()
+	if !in.src.batch && hasParts(schema) && (st.isEmpty() || !st.hasFile()) {
 		release, served = s.tables.servedZone(schema.Name)
 	}
 	how, err := s.recall(in.src, served)

@@ -12,7 +12,7 @@ import (
 // starts with the zone of the release, and gets another one only if a person names it.
 
 // SetServed tells the tables where to find the schemas of the releases that the node serves. They
-// ask only while a table has no rows. Call it before the tables are used.
+// ask only until a table has its first file. Call it before the tables are used.
 func (t *Tables) SetServed(schemas func() []*data.Schema) { t.served = schemas }
 
 // servedZone returns the zone of the first served release that takes hours or days from the times

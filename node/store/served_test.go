@@ -75,6 +75,46 @@ func TestAZoneThatAFileHasNotedMovesNoAnswers(t *testing.T) {
 	}
 }
 
+// The file has 23:00 in UTC, and notes Tokyo. A request would write 08:00+09:00.
+func TestATableWithoutAZoneTakesParquetHoursAsWritten(t *testing.T) {
+	t.Parallel()
+	file, err := os.ReadFile("../../model/data/testdata/typed/zone-order.parquet")
+	must(t, err)
+	for _, first := range []bool{true, false} {
+		f, schema := newForgetful(t), timedSchema(t, "")
+		f.SetServed(func() []*data.Schema { return []*data.Schema{schema} })
+		s, err := f.SetSchema("", schema)
+		must(t, err)
+		if !first {
+			wantOrder(t, s, data.CSV{}, "2025-12-01 21:00;1;1", "12-01 21:00", 1, 21)
+		}
+		_, err = s.Import(t.Context(), bytes.NewReader(file), Source{Name: "day.parquet", Part: Train})
+		must(t, err)
+		rows, err := s.RowsAs(s.Schema(), Train)
+		must(t, err)
+		if hour := rows[len(rows)-1][3]; hour != 8 {
+			t.Errorf("first file: %v; the hour is %v", first, hour)
+		}
+	}
+}
+
+func TestTheFirstFileSaysThatAnswersMoveAlsoAfterOtherRows(t *testing.T) {
+	t.Parallel()
+	f := newForgetful(t)
+	f.SetServed(func() []*data.Schema { return []*data.Schema{timedSchema(t, "Asia/Tokyo")} })
+	s, err := f.SetSchema("", timedSchema(t, "Europe/Berlin"))
+	must(t, err)
+	_, err = s.Append(t.Context(), strings.NewReader("at,price,back\n2025-12-01T12:00:00Z,1,1\n"),
+		Source{}, "")
+	must(t, err)
+	for night, row := range []string{"2025-12-02T12:00:00Z;1;1", "2025-12-03T12:00:00Z;1;1"} {
+		notes, err := importOrder(t, s, data.CSV{}, row)
+		if err != nil || strings.Contains(notes, "answers move") != (night == 0) {
+			t.Errorf("night %d says %q, %v", night, notes, err)
+		}
+	}
+}
+
 // A nightly command gives its schema file again, also after all rows have expired.
 func TestASchemaWithoutAZoneKeepsThatOfAnEmptyTable(t *testing.T) {
 	t.Parallel()

@@ -107,7 +107,8 @@ func (c *change) stageSchema(next *schemaChange) (err error) {
 		err = c.putJSON(declaredName, next.declared)
 	}
 	if err == nil && next.schema != nil {
-		err = cmp.Or(c.changeKey(next.schema), c.noteGained(next.schema), c.leaveZone(next.schema))
+		err = cmp.Or(c.changeKey(next.schema), c.noteGained(next.schema), c.leaveZone(next.schema),
+			c.takeHoursAsWritten(next.schema))
 		c.setSchema(next.schema)
 	}
 	return err
