@@ -66,10 +66,11 @@ func (rs *Rounds) ordinaryPlan(
 	return plan
 }
 
-// mayPlan reports whether a job's next run may have another plan than the zero one.
+// mayPlan reports whether a job's next run may have another plan than the zero one. Sums over
+// windows can be subtracted like renewed statistics, so a masked job needs the same term for both.
 func (rs *Rounds) mayPlan(ctx context.Context, s *state.State, j *state.Job) bool {
 	spec := j.MustSpec()
-	return s.RunsByPlan(j) && !yieldsTo(s, spec,
+	return s.RunsByPlan(j) && j.MayRenew() && !yieldsTo(s, spec,
 		olderNodes(s, spec, rs.presence.Survey(ctx, s, j.Name, SeenWindow(spec))))
 }
 
@@ -148,6 +149,10 @@ func WhyUnplanned(s *state.State, j *state.Job, all presence.Statuses) []string 
 			j.Name + " FILE"}
 	case !s.RunsByPlan(j):
 		return nil
+	case !j.MayRenew():
+		return []string{"its terms allow no new statistics, windows or trials, so it trains on all " +
+			"rows and keeps its first statistics; allow them with choir job update " + j.Name +
+			" FILE --renew-statistics"}
 	}
 	switch older := olderNodes(s, spec, all); {
 	case yieldsTo(s, spec, older):
@@ -156,9 +161,6 @@ func WhyUnplanned(s *state.State, j *state.Job, all presence.Statuses) []string 
 	case len(older) > 0:
 		return []string{"it learns from the newest rows only, and leaves out nodes that are too old " +
 			"for that; upgrade " + some(older)}
-	case !s.PastOf(j).Renews:
-		return []string{"its terms allow no new statistics, so it keeps its first ones; " +
-			"allow them with choir job update " + j.Name + " FILE --renew-statistics"}
 	}
 	return nil
 }

@@ -64,6 +64,27 @@ func TestOlderNodesAndPlans(t *testing.T) {
 	})
 }
 
+func TestAMaskedJobNeedsATermForWindowsAndTrials(t *testing.T) {
+	withLeader(t, "a b c", func(t *testing.T, l *testLeader) {
+		l.arrive("a b c")
+		for _, renews := range []bool{false, true} {
+			s, j := l.resting(review.Window{At: 1, Newest: 50_000})
+			spec := j.MustSpec()
+			spec.Algorithm = []byte(`{"privacy":{"updates":"masked"}}`)
+			masked, err := proto.Marshal(spec)
+			l.must(err)
+			j.Spec, j.Renews = masked, renews
+			_, tries := l.trialOf(t.Context(), s, j, 2)
+			plan := l.ordinaryPlan(t.Context(), s, j, 2)
+			notes := strings.Join(WhyUnplanned(s, j, nil), "\n")
+			if tries != renews || (plan != review.Plan{}) != renews ||
+				strings.Contains(notes, "--renew-statistics") == renews {
+				t.Errorf("with the term %v: trial %v, plan %+v, notes %q", renews, tries, plan, notes)
+			}
+		}
+	})
+}
+
 func TestPublicValidationRowsAreNoted(t *testing.T) {
 	for algorithm, want := range map[string]int{`{}`: 1, `{"privacy":{"protect":"example"}}`: 0} {
 		spec, err := proto.Marshal(&choirv1.JobSpec{Schema: []byte("{}"), EveryMs: 86400e3,

@@ -189,8 +189,11 @@ func (rs *Rounds) DescribeUpdate(
 		return nil, err
 	}
 	if j.Update.Renews && !j.MayRenew() {
-		out.Changes = append(out.Changes,
-			&choirv1.JobChange{Key: "terms", How: "the job may gather its statistics again"})
+		how := "the job may gather its statistics again"
+		if !j.Declared().Privacy.Protects() {
+			how += ", read windows of the newest rows, and run trials"
+		}
+		out.Changes = append(out.Changes, &choirv1.JobChange{Key: "terms", How: how})
 	}
 	out.Waits, out.BeginsMs = rs.whyUpdateWaits(ctx, s, j), rs.updateBegins(ctx, s, j)
 	return out, nil

@@ -148,7 +148,14 @@ func (t *Terms) recurrence() string {
 	}
 	every := (time.Duration(t.EverySeconds) * time.Second).String()
 	every = strings.Replace(strings.Replace(every, "m0s", "m", 1), "h0m", "h", 1)
-	return fmt.Sprintf("every %s; rounds each time: at most %d", every, t.EveryRounds)
+	text := fmt.Sprintf("every %s; rounds each time: at most %d", every, t.EveryRounds)
+	if t.record.Protects() {
+		return text + "; a failed run may be finished later"
+	}
+	if t.Table != "" && t.record.MayRenew() {
+		text += fmt.Sprintf("; up to %d trials of as many rounds may follow a run", audit.MostTrials)
+	}
+	return text + "; a run that fails, or that too few nodes judge, is repeated sooner"
 }
 
 func (t *Terms) protection() string {
@@ -187,8 +194,8 @@ func (t *Terms) renewal() string {
 	case t.Epsilon > 0:
 		return "gathered again when an update needs them, within the same epsilon"
 	}
-	return "may be gathered again, over the same sets; if only one member's rows have changed, " +
-		"the difference is that member's"
+	return "may be gathered again, and runs may read windows of the newest rows, over the same " +
+		"sets; if only one member's rows differ between two sums, the difference is that member's"
 }
 
 func (t *Terms) trainer() string {
