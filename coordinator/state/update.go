@@ -203,15 +203,19 @@ func (j *Job) BetweenRuns() bool {
 	if j.Active() != nil || j.Wakes > 0 {
 		return j.Wakes > 0
 	}
-	spec, closed := j.MustSpec(), j.lastClosed()
-	if closed == nil { // only its own first round can name the model of a trainer's file
+	if j.lastClosed() == nil { // only its own first round can name the model of a trainer's file
 		return !j.Declared().Family.Has(capability.Trainer) || !j.Statistics.IsZero()
 	}
-	first := j.firstRound()
+	return !j.runHasClosedRound() || j.Update != nil && j.Update.Interrupts
+}
+
+// runHasClosedRound reports whether a job's latest run has closed a round.
+func (j *Job) runHasClosedRound() bool {
+	spec, closed, first := j.MustSpec(), j.lastClosed(), j.firstRound()
 	if first == 0 && spec.Rounds > spec.EveryRounds {
 		first = spec.Rounds - spec.EveryRounds + 1
 	}
-	return closed.Number < first || j.Update != nil && j.Update.Interrupts
+	return closed != nil && closed.Number >= first
 }
 
 // lastClosed returns the job's last closed round, nil if it has none.
@@ -247,7 +251,7 @@ func BeginUpdate(job string, time int64, term uint64) *choirv1.Command {
 }
 
 // beginUpdate gives a job the specification and the terms of its update. A private job keeps to its
-// calendar.
+// calendar: if the update ends a run that has closed a round, that was the period's run.
 func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	u := j.Update
 	if u == nil || c.Term != t.term || t.WhyUpdateWaits(j) != "" || !j.BetweenRuns() ||
@@ -258,6 +262,8 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 		return err
 	}
 	was, spec := j.MustSpec(), u.MustSpec()
+	spent := j.Declared().Privacy.Protects() && (j.Wakes == 0 || j.Ending.Resumes) &&
+		j.runHasClosedRound()
 	served, _ := t.Baseline(spec)
 	j.Updated = &Updated{Over: served.Version,
 		NeedsPlan: j.UpdateNeedsPlan() || j.Updated != nil && j.Updated.NeedsPlan}
@@ -278,6 +284,10 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 		j.Ending.Owed = c.TimeMs
 	}
 	j.Wakes, j.Reason, j.Replaces = c.TimeMs, "", 0
+	if spent {
+		j.Wakes += int64(spec.EveryMs)
+		j.Reason = "an update ended its run, and a private job has one run in each period"
+	}
 	j.Runs.MayTry, j.Runs.Due, j.Ending.Resumes = false, 0, false
 	j.Voids, j.Unjudged, j.Steps = 0, false, nil
 	j.startOver(j.Model)

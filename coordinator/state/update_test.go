@@ -1,0 +1,51 @@
+package state_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/coordinator/state"
+)
+
+func (d *recurring) beginUpdate() error {
+	return d.try(`control_job { job: "j" action: "update" term: 1 time_ms: %d }`, d.now)
+}
+
+func TestGuardAnUpdateGivesAPrivateJobNoSecondRunInAPeriod(t *testing.T) {
+	const job = `spec { name: "j" model: "m" minimum_cohort: %d algorithm: "windowed"
+		every_ms: 86400000 every_rounds: 2 rounds: 2 validation: @set %s } by: "otto" time_ms: 1
+		reads {} prices { entry: $price(1) round: $price(10) budget: $price(95) }`
+	interrupt := func(d *recurring) { d.must(d.control("stop", 0)); d.must(d.control("continue", 0)) }
+	for name, c := range map[string]struct {
+		run   func(*recurring)
+		pause time.Duration
+	}{
+		"no round":    {interrupt, 0},
+		"interrupted": {func(d *recurring) { d.trainPrivately(); interrupt(d) }, day},
+		"failed": {func(d *recurring) { d.trainPrivately(); d.failRound(); d.after(time.Minute) },
+			day},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, e := stateAt(t, "groups", "enrolled")
+			d := &recurring{fleet: &fleet{t, telling{e, s}, "ada"}, now: noon.UnixMilli()}
+			d.adopt(4)
+			d.tell(`submit_job { `+job+` }`, 2, given)
+			d.tell(`submit_job { update: true terms: %s `+job+` }`, quoted(d.job().Terms[:]), 3, given)
+			c.run(d)
+			d.must(d.beginUpdate())
+			d.wantPause(c.pause)
+			d.wake()
+		})
+	}
+}
+
+// trainPrivately runs the next round of a job whose nodes evaluate nothing.
+func (d *recurring) trainPrivately() {
+	d.Helper()
+	r := d.begin(everybody)
+	d.must(d.send(strings.Join(r.Cohort[:r.Goal], "")))
+	d.tell(`cut_round { KEY }`)
+	d.tell(`charge { KEY mechanism: %q }`, state.Mechanism(d.job().MustSpec()))
+	d.tell(`close_round { KEY sum: @sum model: @model-%d evaluations { updates: %d } }`, r.Number, r.Goal)
+}
