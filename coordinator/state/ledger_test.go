@@ -24,7 +24,8 @@ var privacyForm = regexp.MustCompile(`\$(price|officer|decide)\(([^)]*)\)`)
 // key; and $decide(olga 1 approve JOB), her decision 1. Others are "halt JOB", "cap 25", "officer
 // optional", "misread JOB", which approves other terms, and "forged JOB", a halt made an approval.
 // "masks 3+1" requires hide_among 3 and one colluder, until "masks optional".
-// "approve JOB +2..9" covers two added rounds, and ends with day 9.
+// "approve JOB +2..9" covers two added rounds, and ends with day 9. "update JOB" approves the
+// job's pending update.
 func (e *telling) privacy(text string) string {
 	price := func(text string) []int64 {
 		n, _ := strconv.ParseInt(text, 10, 64)
@@ -53,6 +54,8 @@ func (e *telling) privacy(text string) string {
 				d.Limits.Set = true
 				fmt.Sscanf(w[4], "+%d..%d", &d.Limits.Added, &d.Limits.Until)
 			}
+		case "update":
+			d.Action, d.Job, d.Terms = audit.DecideApprove, w[3], e.before.Jobs[w[3]].Update.Terms
 		case "misread":
 			d.Action, d.Job = audit.DecideApprove, w[3]
 		case "halt", "forged":

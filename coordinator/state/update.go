@@ -27,6 +27,7 @@ type Update struct {
 	Renews   bool `json:",omitempty"` // as in the scope of its terms
 	Reshapes bool `json:",omitempty"` // the job's models and statistics do not fit it
 	Beyond   bool `json:",omitempty"` // an approval of the job's terms does not hold for it
+	Narrows  bool `json:",omitempty"` // the job's terms allow something that its own do not
 	Approved bool `json:",omitempty"` // the latest decision about the job approves it
 	// an operator has continued the job in the middle of a run, which the update then ends
 	Interrupts bool `json:",omitempty"`
@@ -40,6 +41,10 @@ func UpdateOf(c *choirv1.SubmitJob) *Update {
 
 // MustSpec is as Job.MustSpec.
 func (u *Update) MustSpec() *choirv1.JobSpec { return (&Job{Spec: u.Spec}).MustSpec() }
+
+// binds reports whether an officer may have approved the job only because of this update, which may
+// be nil. Operators cannot take it back: the wider terms would go on under that signature.
+func (u *Update) binds() bool { return u != nil && u.Approved && u.Narrows }
 
 // Specs returns the job's specification, and that of its pending update if it has one.
 func (j *Job) Specs() []*choirv1.JobSpec {
@@ -86,6 +91,11 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 		return fmt.Errorf("update job %s: %w: an earlier update has just taken effect; try again",
 			j.Name, ErrState)
 	}
+	if j.Update.binds() {
+		return fmt.Errorf("update job %s: %w: an officer has approved its pending update, which "+
+			"narrows its terms; let that take effect first, or ask an officer to run "+
+			"choir job approve %[1]s --without-update", j.Name, ErrState)
+	}
 	if j.HasSettings(c) {
 		if j.Update != nil {
 			t.record(&audit.UpdateSettled{Job: j.Name, Withdrawn: true, Spec: sha256.Sum256(j.Spec)})
@@ -102,7 +112,7 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 	if err := t.permitRounds(next, c.Spec); err != nil {
 		return err
 	}
-	u.Terms, u.Beyond = terms.Digest(), !was.Covers(terms)
+	u.Terms, u.Beyond, u.Narrows = terms.Digest(), !was.Covers(terms), was.NarrowedBy(terms)
 	u.Interrupts = j.Update != nil && j.Update.Interrupts
 	j.Update = u
 	t.record(&audit.JobUpdated{Terms: *terms})

@@ -49,3 +49,34 @@ func (d *recurring) trainPrivately() {
 	d.tell(`charge { KEY mechanism: %q }`, state.Mechanism(d.job().MustSpec()))
 	d.tell(`close_round { KEY sum: @sum model: @model-%d evaluations { updates: %d } }`, r.Number, r.Goal)
 }
+
+// An officer halts a job in mid-run, and approves it only with a higher minimum cohort.
+func TestGuardOperatorsCannotUndoTheUpdateThatLiftedAHalt(t *testing.T) {
+	update := func(d *recurring, cohort int) error {
+		return d.try(`submit_job { update: true terms: %s spec { name: "j" model: "m" protocol: 3
+			minimum_cohort: %d every_ms: 86400000 every_rounds: 1 } prices {} reads {} by: "otto"
+			time_ms: %d }`, quoted(d.job().Terms[:]), cohort, d.now)
+	}
+	lifted := func() *recurring {
+		d := backedByAll(t, "")
+		d.wake()
+		d.train(everybody)
+		d.tell(`decide { record: $decide(olga 1 halt j) }`)
+		d.must(update(d, 3))
+		d.tell(`decide { record: $decide(olga 2 update j) }`)
+		return d
+	}
+	d := lifted()
+	d.refuses(update(d, 2), "choir job approve j --without-update")
+	d.refuses(update(d, 4), "choir job approve j --without-update")
+	d.must(d.control("continue", 5))
+	d.must(d.beginUpdate())
+	d.run(everybody, state.RunReleased)
+
+	d = lifted()
+	d.tell(`decide { record: $decide(olga 3 approve j) }`)
+	d.must(update(d, 2))
+	if d.job().Update != nil {
+		t.Error("the update is not withdrawn")
+	}
+}

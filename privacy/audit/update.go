@@ -18,7 +18,8 @@ const (
 )
 
 // JobUpdated has the terms that a recurring job is to have from its next run. It replaces a pending
-// update. An approval of these terms covers the job's present ones, too.
+// update. An approval of these terms covers the job's present ones, too, until the update takes
+// effect. So while it is approved, an update that narrows them is neither replaced nor withdrawn.
 type JobUpdated struct{ Terms JobTerms }
 
 // Kind returns the kind of the record.
@@ -106,6 +107,12 @@ func (r *JobTerms) Covers(next *JobTerms) bool {
 		now.Trainer == was.Trainer && (r.MayRenew() || !next.MayRenew())
 }
 
+// NarrowedBy reports whether these terms allow something that those of an update do not. Apply
+// refuses by it, so its rules must never change.
+func (r *JobTerms) NarrowedBy(next *JobTerms) bool {
+	return next.CheckUpdate(r) != nil || !next.Covers(r)
+}
+
 // asRecorded makes an empty list nil.
 func asRecorded(where []Condition) []Condition { return append([]Condition(nil), where...) }
 
@@ -113,6 +120,7 @@ func asRecorded(where []Condition) []Condition { return append([]Condition(nil),
 type pendingUpdate struct {
 	terms  *JobTerms
 	beyond bool // the job's approval does not hold for it
+	binds  bool // the latest decision approves it, and it narrows the job's terms
 }
 
 func (h *history) update(r *JobUpdated) error {
@@ -123,7 +131,10 @@ func (h *history) update(r *JobUpdated) error {
 	if err := cmp.Or(j.terms.CheckUpdate(&r.Terms), r.Terms.checkPrices()); err != nil {
 		return fmt.Errorf("update of job %s: %w", r.Terms.Job, err)
 	}
-	j.update = &pendingUpdate{&r.Terms, !j.terms.Covers(&r.Terms)}
+	if j.update != nil && j.update.binds {
+		return fmt.Errorf("an approved update that narrows the terms of job %s was replaced", r.Terms.Job)
+	}
+	j.update = &pendingUpdate{terms: &r.Terms, beyond: !j.terms.Covers(&r.Terms)}
 	return nil
 }
 
@@ -144,6 +155,7 @@ func (j *jobHistory) approvesUpdate(d *Decision) bool {
 func (j *jobHistory) judgeUpdate(d *Decision) {
 	if u := j.update; u != nil {
 		u.beyond = !j.approvesUpdate(d) && !j.terms.Covers(u.terms)
+		u.binds = j.approvesUpdate(d) && j.terms.NarrowedBy(u.terms)
 	}
 }
 
@@ -155,6 +167,9 @@ func (h *history) settleUpdate(r *UpdateSettled) error {
 	u := j.update
 	j.update = nil
 	if r.Withdrawn {
+		if u.binds {
+			return fmt.Errorf("an approved update that narrows the terms of job %s was withdrawn", r.Job)
+		}
 		if r.Spec != j.spec || r.EndsApproval {
 			return fmt.Errorf("job %s changed by an update that was withdrawn", r.Job)
 		}

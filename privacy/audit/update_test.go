@@ -62,16 +62,24 @@ func TestWhatAnUpdateMayChange(t *testing.T) {
 func TestVerifyFollowsUpdates(t *testing.T) {
 	f, _, approve := overseen(t)
 	terms, wider, weaker := recurringTerms(), recurringTerms(), recurringTerms()
-	wider.Scope.Columns, weaker.MinimumCohort = []string{"c"}, 2
+	wider.Scope.Columns, weaker.MinimumCohort = []string{"a", "b", "c"}, 2
+	narrower, masked := recurringTerms(), recurringTerms()
+	narrower.Scope.Columns, masked.Masks.HideAmong = []string{"a"}, 4
+	narrow, withdrawn := &JobUpdated{*narrower}, &UpdateSettled{"j", true, dig(1), false}
 	update, limits := &JobUpdated{*wider}, Limits{Set: true}
 	approved, unapproved := &UpdateSettled{"j", false, dig(2), false}, &UpdateSettled{"j", false, dig(2), true}
 	for name, c := range map[string]struct {
 		records []Record
 		want    string
 	}{
-		"approved":        {[]Record{update, approve(2, limits, wider), approved}, ""},
-		"not approved":    {[]Record{update, unapproved}, ""},
-		"withdrawn":       {[]Record{update, &UpdateSettled{"j", true, dig(1), false}}, ""},
+		"approved":            {[]Record{update, approve(2, limits, wider), approved}, ""},
+		"not approved":        {[]Record{update, unapproved}, ""},
+		"withdrawn":           {[]Record{update, approve(2, limits, wider), withdrawn}, ""},
+		"narrowed, withdrawn": {[]Record{narrow, approve(2, limits, narrower), withdrawn}, "was withdrawn"},
+		"narrowed, replaced":  {[]Record{narrow, approve(2, limits, narrower), update}, "was replaced"},
+		"masked, withdrawn": {[]Record{&JobUpdated{*masked}, approve(2, limits, masked), withdrawn},
+			"was withdrawn"},
+		"set free":        {[]Record{narrow, approve(2, limits, narrower), approve(3, limits, terms), withdrawn}, ""},
 		"said to be":      {[]Record{update, approved}, "misstates"},
 		"the old terms":   {[]Record{update, approve(2, limits, terms), approved}, "misstates"},
 		"replaced since":  {[]Record{update, approve(2, limits, wider), update, approved}, "misstates"},

@@ -24,13 +24,14 @@ type updateCommand struct {
 	Name string `arg:"" help:"The job's name."`
 	File string `arg:"" help:"The job's YAML file, with the changes." type:"path"`
 
-	RenewStatistics bool `help:"Ask for terms that let a masked or private job gather its statistics again. An update that trains anew asks for them anyway."`
+	RenewStatistics bool `help:"Ask for terms that let a masked or private job gather its statistics again, and a masked one use windows and trials. An update that trains anew asks for them anyway."`
 }
 
 // Help is the text of --help.
 func (updateCommand) Help() string {
 	return `Reads the file as choir job submit does, and prints what changes. A run under way ends under its old
-settings. A second update replaces a pending one, and the job's present file withdraws it.
+settings. A second update replaces a pending one, and the job's present file withdraws it, unless
+it narrows the terms and an officer has approved it.
 
 With another schema or architecture the next run trains anew. Its model must still beat the served
 one. Name, model, table and label stay, and protection cannot get weaker. If the update goes beyond
