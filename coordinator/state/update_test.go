@@ -59,6 +59,7 @@ func TestGuardOperatorsCannotUndoTheUpdateThatLiftedAHalt(t *testing.T) {
 	}
 	lifted := func() *recurring {
 		d := backedByAll(t, "")
+		d.plan = `plan { why: "due" }` // so added rounds belong to the halted run
 		d.wake()
 		d.train(everybody)
 		d.tell(`decide { record: $decide(olga 1 halt j) }`)
