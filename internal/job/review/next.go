@@ -100,7 +100,7 @@ func (p Past) otherWindow(now int64) (Plan, bool) {
 	band, used := p.lastChange(), p.ServedRows
 	rows, w := p.Review.rowsTo(band), Window{now, BandEnd(band)}
 	switch {
-	case 4*rows <= 3*used && (!p.Window.Lost || p.fresh(p.Window, rows)):
+	case p.forgets(band) && (!p.Window.Lost || p.fresh(p.Window, rows)):
 		return Plan{Train: w, Judge: Window{now, BandEnd(p.inside(band))}, Margin: forgetMargin,
 			Why: fmt.Sprintf("the newest %d rows differ from older ones", rows)}, true
 	case 2*rows >= 3*used && p.fresh(p.Window, used):
@@ -112,6 +112,10 @@ func (p Past) otherWindow(now int64) (Plan, bool) {
 	}
 	return Plan{}, false
 }
+
+// forgets reports whether a band and all newer ones have far fewer rows than the served release has
+// learnt from.
+func (p Past) forgets(band int) bool { return 4*p.Review.rowsTo(band) <= 3*p.ServedRows }
 
 // inside returns the band before the one in which a change lies, unless that leaves too few rows.
 func (p Past) inside(band int) int {
@@ -134,8 +138,17 @@ func (p Past) lastChange() int {
 	if p.Served && (!p.Plan.Trial || !p.Released) {
 		band = steadySince(models[len(models)-1].Ages)
 	}
-	if band == Bands-1 && p.Winner >= 0 && p.Winner < len(models) {
+	if p.Winner < 0 || p.Winner >= len(models) {
+		return band
+	}
+	if band == Bands-1 {
 		band = steadySince(models[p.Winner].Ages)
+	}
+	if !p.Served || p.Plan.Trial || p.forgets(band) {
+		return band
+	}
+	if at, ok := gainedSince(models[len(models)-1], models[p.Winner], band); ok && p.forgets(at) {
+		return at
 	}
 	return band
 }

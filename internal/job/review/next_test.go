@@ -9,25 +9,35 @@ import (
 // world is a fleet's rows in the order of time, and a job that follows Next on them.
 type world struct {
 	random *rand.Rand
-	losses []float64 // of the served model; NaN for a training row
+	luck   *rand.Rand // of training
+	losses []float64  // of the served model; NaN for a training row
+	winner []float64  // the same of the run's model
 	past   Past
 	forgot int // rows before the served release's window
 	trials []Plan
 }
 
 func newWorld(seed uint64) *world {
-	return &world{random: rand.New(rand.NewPCG(seed, 0)), past: Past{Renews: true, Restarts: true}}
+	return &world{random: rand.New(rand.NewPCG(seed, 0)), luck: rand.New(rand.NewPCG(seed, 1)),
+		past: Past{Renews: true, Restarts: true}}
 }
 
-// day adds rows whose loss has a mean and a long tail, and runs the job. A trial wins if wins is set.
+// day adds rows whose loss has a mean and a long tail, and runs the job. The run's model answers
+// otherwise than the served one, but no better.
 func (w *world) day(rows int, mean float64, wins bool) (trial Plan) {
 	for range rows {
-		loss := math.NaN()
+		off := math.NaN()
 		if w.random.IntN(5) == 0 {
-			loss = mean * math.Pow(w.random.NormFloat64(), 2)
+			off = w.random.NormFloat64()
 		}
-		w.losses = append(w.losses, loss)
+		other := .96*off + .28*w.luck.NormFloat64()
+		w.losses, w.winner = append(w.losses, mean*off*off), append(w.winner, mean*other*other)
 	}
+	return w.night(rows, wins)
+}
+
+// night runs the job after so many new rows. A trial wins if wins is set.
+func (w *world) night(rows int, wins bool) (trial Plan) {
 	p := &w.past
 	plan, _ := Next(*p, 1, true)
 	w.run(plan, w.review(rows), false)
@@ -56,17 +66,24 @@ func (w *world) run(plan Plan, r *Review, released bool) {
 
 func (w *world) review(added int) *Review {
 	all := len(w.losses)
-	r := &Review{Rows: make([]int64, Bands), Models: []Model{{Ages: make([]Moments, Bands)}},
-		WindowRows: int64(all - w.forgot), NewRows: int64(added)}
+	r := &Review{Rows: make([]int64, Bands), WindowRows: int64(all - w.forgot), NewRows: int64(added),
+		Models: []Model{{Ages: make([]Moments, Bands)}, {Ages: make([]Moments, Bands)}}}
+	winner, served := &r.Models[0], &r.Models[1]
+	add := func(m *Moments, x float64) { *m = m.Plus(Moments{1, int64(x * Grid), int64(x * x * Grid)}) }
 	band := 0
 	for age := range all {
 		for age >= all*int(BandEnd(band))/1e6 {
 			band++
 		}
 		r.Rows[band]++
-		if loss := w.losses[all-1-age]; !math.IsNaN(loss) {
-			sums := &r.Models[0].Ages[band]
-			*sums = sums.Plus(Moments{1, int64(loss * Grid), int64(loss * loss * Grid)})
+		before, now := w.losses[all-1-age], w.winner[all-1-age]
+		if math.IsNaN(before) {
+			continue
+		}
+		add(&served.Ages[band], before)
+		add(&winner.Ages[band], now)
+		if age < max(leastJudged, all/8) {
+			add(&winner.Gain, before-now)
 		}
 	}
 	return r
@@ -123,6 +140,7 @@ func TestForgottenRowsComeBackIfTheyAreLikeTheNewest(t *testing.T) {
 	}
 	for i := len(w.losses) - 600; i < len(w.losses); i++ {
 		w.losses[i] /= 4 // the rows were wrong, and have been corrected
+		w.winner[i] /= 4
 	}
 	w.day(600, 1, true)
 	if w.past.Train != (Window{}) {

@@ -38,7 +38,7 @@ func clearestStep(ages []Moments) (band int, ok bool) {
 	clearest := 0.0
 	for i, m := range ages {
 		newer = newer.Plus(m)
-		older := Moments{all.Count - newer.Count, all.Sum - newer.Sum, all.Squares - newer.Squares}
+		older := all.minus(newer)
 		if !isStep(newer, older, all) {
 			continue
 		}

@@ -66,6 +66,10 @@ func (m Moments) Plus(o Moments) Moments {
 	return Moments{m.Count + o.Count, m.Sum + o.Sum, m.Squares + o.Squares}
 }
 
+func (m Moments) minus(o Moments) Moments {
+	return Moments{m.Count - o.Count, m.Sum - o.Sum, m.Squares - o.Squares}
+}
+
 // Mean is 0 without rows.
 func (m Moments) Mean() float64 { return float64(m.Sum) / Grid / float64(max(m.Count, 1)) }
 
