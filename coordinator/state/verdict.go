@@ -87,7 +87,21 @@ func (j *Job) whyNotByReview(m review.Model, served, own Evaluation, byFigures s
 // different units if their statistics differ.
 func fallsClearly(judge task.Task, served, own Evaluation) bool {
 	before, after := served.counts(), own.counts()
-	return !judge.Figures()[0].Lower && !judge.Within(&before, &after, noiseOf(own.Examples))
+	return !judge.Figures()[0].Lower && !judge.Within(&before, &after, noiseOf(own.telling()))
+}
+
+// telling returns the number of examples that the first figure's precision depends on. For an AUC
+// these are the examples of the rarer answer (Birnbaum and Klose, "Bounds for the variance of the
+// Mann-Whitney statistic", 1957).
+func (e *Evaluation) telling() int64 {
+	if len(e.Positives) == 0 {
+		return e.Examples
+	}
+	var positives int64
+	for _, n := range e.Positives {
+		positives += n
+	}
+	return min(positives, e.Examples-positives)
 }
 
 // shortOf describes a loss that misses a margin, which is in tenths of a standard error.

@@ -34,8 +34,8 @@ func TestTheReviewDecidesARelease(t *testing.T) {
 		review, outcome, reason string
 	}{
 		{20, 0, reviewOf(8, 0, 100, 1), released, ""}, // only better calibrated
-		{19, 0, reviewOf(8, 0, 100, 1), released, ""},
-		{17, 0, reviewOf(8, 0, 100, 1), lost, "0.5000, the new model has 0.4250, which is clearly worse"},
+		{17, 0, reviewOf(8, 0, 100, 1), released, ""}, // 40 positives give an AUC to within 0.079
+		{16, 0, reviewOf(8, 0, 100, 1), lost, "0.5000, the new model has 0.4000, which is clearly worse"},
 		{30, 0, reviewOf(8, 0, 100, -1), lost, "on the newest 100 validation rows its loss is not lower"},
 		{30, 15, reviewOf(8, 0, 100, 1), lost, "not lower by 1.5 standard errors"},
 		{30, 15, reviewOf(8, 0, 100, 2), released, ""},
