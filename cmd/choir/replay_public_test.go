@@ -22,7 +22,7 @@ import (
 func TestReplayReachesItsGoals(t *testing.T) {
 	slow.Proof(t)
 	dir := os.Getenv("CHOIR_DATA")
-	if dir == "" {
+	if dir == "" { // also for the rule that needs no data: only the stage learning has the time
 		t.Skip("CHOIR_DATA names no directory with data sets")
 	}
 	for _, c := range []struct {

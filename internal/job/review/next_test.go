@@ -69,7 +69,9 @@ func (w *world) review(added int) *Review {
 	r := &Review{Rows: make([]int64, Bands), WindowRows: int64(all - w.forgot), NewRows: int64(added),
 		Models: []Model{{Ages: make([]Moments, Bands)}, {Ages: make([]Moments, Bands)}}}
 	winner, served := &r.Models[0], &r.Models[1]
-	add := func(m *Moments, x float64) { *m = m.Plus(Moments{1, int64(x * Grid), int64(x * x * Grid)}) }
+	add := func(m *Moments, x float64) {
+		*m = m.Plus(Moments{1, int64(x * Grid), int64(x * x * Grid)})
+	}
 	band := 0
 	for age := range all {
 		for age >= all*int(BandEnd(band))/1e6 {

@@ -40,13 +40,15 @@ type pair struct{ served, winner Moments }
 func (p pair) plus(o pair) pair { return pair{p.served.Plus(o.served), p.winner.Plus(o.winner)} }
 
 // counts reports whether both models were judged on the same rows, and on enough.
-func (p pair) counts() bool { return p.served.Count == p.winner.Count && p.served.Count >= leastSide }
+func (p pair) counts() bool {
+	return p.served.Count == p.winner.Count && p.served.Count >= leastSide
+}
 
 func (p pair) gain() float64 { return p.served.Mean() - p.winner.Mean() }
 
-// variance returns that of the mean gain. Nodes send a row's only for the whole judging window, in
-// which a single large gain is diluted. But the deviation of a difference is at least the difference
-// of the deviations.
+// variance returns that of the mean gain. Nodes sum squared gains only over the judging window,
+// which dilutes a single large one. But the deviation of a difference is at least the difference of
+// the deviations.
 func (p pair) variance(judged Moments) float64 {
 	least := math.Sqrt(p.served.Variance()) - math.Sqrt(p.winner.Variance())
 	return max(judged.Variance(), least*least) / float64(p.served.Count)
