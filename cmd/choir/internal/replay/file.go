@@ -226,8 +226,11 @@ func (f *File) deal(rows []dated) ([]int, error) {
 		return nil, cli.WithHint(fmt.Errorf("column %s has %d values, and a replay has at most %d nodes",
 			s.NodesBy, len(groups), MostNodes),
 			"name another with --nodes-by, or let values share a node with --nodes 4")
+	case s.NodesBy != "" && s.Nodes > len(groups):
+		return nil, cli.WithHint(fmt.Errorf("column %s has %d values, too few for %d nodes", s.NodesBy,
+			len(groups), s.Nodes), "leave out --nodes-by, or --nodes")
 	case s.NodesBy != "":
-		n = min(len(groups), cmp.Or(s.Nodes, MostNodes))
+		n = cmp.Or(s.Nodes, len(groups))
 	case len(groups) < 2:
 		rng := rand.New(rand.NewPCG(s.Seed, 0))
 		for i := range nodes {

@@ -62,6 +62,7 @@ func TestAFileIsDividedIntoPeriods(t *testing.T) {
 		{Source{Time: "shop"}, `"north" is neither a number nor a date`},
 		{Source{Time: "y"}, "--time names the label"},
 		{Source{NodesBy: "store"}, `there is no column "store" among at, x, y, shop, year`},
+		{Source{NodesBy: "shop", Nodes: 8}, "values, too few for 8 nodes"},
 		{Source{From: "soon"}, `"soon" is not a date such as 2026-03-29`},
 		{Source{From: "2026-03-28"}, "--from must leave rows before it, and after it"},
 		{Source{From: "2027"}, "--from must leave rows before it, and after it"},
