@@ -63,14 +63,18 @@ func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 	if len(r.Variants) > 0 && r.Variants[0].Metrics.First() != nil {
 		title = strings.ToUpper(r.Variants[0].Metrics.First().Title)
 	}
-	tab := cli.NewTable("VARIANT", "BYTES", title, "NODES", "ROWS", "PUBLISHED", "DIGEST")
+	tab := cli.NewTable("VARIANT", "BYTES", title, "PUBLISHED", "DIGEST", "NODES", "ROWS")
 	for _, x := range r.Variants {
 		published := "yes"
 		if !x.Published {
 			published = "no: " + x.Reason
 		}
-		tab.Add(x.Name, x.Bytes, quality.Text(x.Metrics.First()), int64(x.Metrics.Nodes),
-			int64(x.Metrics.Examples), published, x.Digest)
+		var nodes any = int64(x.Metrics.Nodes)
+		if x.Metrics.Nodes == 0 { // a coordinator has measured it
+			nodes = "-"
+		}
+		tab.Add(x.Name, x.Bytes, quality.Text(x.Metrics.First()), published, x.Digest, nodes,
+			int64(x.Metrics.Examples))
 	}
 	if err := tab.Print(t.Out, "no variants"); err != nil || len(r.Variants) == 0 {
 		return err
