@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/capability"
 	"choir.example/internal/present/fit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -22,7 +23,8 @@ func (c *Coordinator) addFit(
 	if reads, err := state.Reads(spec); err == nil {
 		table = reads.Table
 	}
-	out.Notes = append(out.Notes, misfit.Lines(j.Name, table, spec.EveryMs > 0 && !j.Ended())...)
+	out.Notes = append(out.Notes, misfit.Lines(j.Name, table, spec.EveryMs > 0 && !j.Ended(),
+		j.Declared().Family.Has(capability.Trainer))...)
 }
 
 // Fit says how the nodes' rows do not fit a job.

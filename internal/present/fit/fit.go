@@ -57,15 +57,21 @@ func Of(r *choirv1.Review, odd []*choirv1.OddNode) *Job {
 	return j
 }
 
-// Lines words it for the operator of a job, with the cures. j may be nil.
-func (j *Job) Lines(name, table string, recurs bool) (lines []string) {
+// Lines words it for the operator of a job, with the cures. j may be nil. The model of an external
+// trainer keeps its inputs, so no update can widen them.
+func (j *Job) Lines(name, table string, recurs, external bool) (lines []string) {
 	if j == nil {
 		return nil
 	}
 	learn, widen := "submit a new job", "submit a new job with --schema FILE"
 	if recurs {
 		learn = "the next run learns from them"
-		widen = "run choir job update " + name + " JOBFILE --schema FILE"
+		widen = "run choir job update " + name + " JOBFILE --schema FILE, and name that schema in " +
+			"JOBFILE for later updates"
+	}
+	if recurs && external {
+		widen = "stop this job, and submit one of another name for the same model, with --schema FILE " +
+			"and a trainer's model that fits it"
 	}
 	for _, odd := range j.Odd[:min(len(j.Odd), MostNamed)] {
 		lines = append(lines, fmt.Sprintf("column %s of node %s is odd: %s", odd.Column, odd.Node,

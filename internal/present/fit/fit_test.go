@@ -9,7 +9,7 @@ import (
 
 func TestLines(t *testing.T) {
 	got := Of(&choirv1.Review{CheckedRows: 9, Columns: []*choirv1.ColumnReview{{Beyond: 9}}}, nil)
-	if got != nil || got.Lines("j", "t", true) != nil {
+	if got != nil || got.Lines("j", "t", true, false) != nil {
 		t.Errorf("rows that fit: %+v", got)
 	}
 	j := Of(&choirv1.Review{LeftOutRows: 520, Columns: []*choirv1.ColumnReview{
@@ -21,9 +21,13 @@ func TestLines(t *testing.T) {
 	if one != "it leaves out 3 rows because of sold" {
 		t.Errorf("one column: %s", one)
 	}
+	external := strings.Join(j.Lines("j", "t", true, true), "\n")
+	if strings.Contains(external, "job update") || !strings.Contains(external, "another name") {
+		t.Errorf("an external model: %s", external)
+	}
 	for recurs, cure := range map[bool]string{true: "choir job update j JOBFILE --schema FILE",
 		false: "a new job with --schema FILE"} {
-		got := strings.Join(j.Lines("j", "t", recurs), "\n")
+		got := strings.Join(j.Lines("j", "t", recurs, false), "\n")
 		for _, want := range []string{"520 rows because of sold (519 rows), shop (1 row);",
 			"as unknown, in offer (3 rows);", cure, "column total of node harbour is odd: far",
 			"choir data schema --table t -o json > FILE"} {
