@@ -19,9 +19,9 @@ import (
 // olderNamed is how many older nodes a status names.
 const olderNamed = 3
 
-// addOlder adds to a status the nodes that need the defaults of an earlier protocol. If all
+// addOlder adds to a status the nodes that lack a protocol, the newest if it is 0. If all
 // coordinators speak the newest protocol, it waits until they have agreed on it.
-func (c *Coordinator) addOlder(ctx context.Context, out *choirv1.StatusReply) {
+func (c *Coordinator) addOlder(ctx context.Context, than uint32, out *choirv1.StatusReply) {
 	if !slices.ContainsFunc(out.Replicas,
 		func(r *choirv1.ReplicaStatus) bool { return r.Protocol < protocol.Current }) {
 		within, cancel := context.WithTimeout(ctx, 2*lastAgreement)
@@ -30,20 +30,20 @@ func (c *Coordinator) addOlder(ctx context.Context, out *choirv1.StatusReply) {
 		_, _ = c.replica.Wait(within, func(s *state.State) bool { return s.Speaks() >= protocol.Current })
 	}
 	s := c.replica.State()
-	older, _ := c.olderNodes(ctx, s)
+	older, _ := c.olderNodes(ctx, s, cmp.Or(than, protocol.Current))
 	out.Protocol, out.OlderCount = s.Speaks(), uint32(len(older))
 	out.OlderNodes = older[:min(len(older), olderNamed)]
 }
 
-// olderNodes returns the members that were last seen with an earlier protocol, and the least such
-// protocol, or 0.
+// olderNodes returns the members that were last seen with a protocol before than, and the least
+// such protocol, or 0.
 func (c *Coordinator) olderNodes(
-	ctx context.Context, s *state.State,
+	ctx context.Context, s *state.State, than uint32,
 ) (names []string, oldest uint32) {
 	all := c.presence.Fleet(ctx, s)
 	for _, name := range s.NodeNames() {
 		n, one := s.Nodes[name], all[name]
-		older := one.Protocol < protocol.Current
+		older := protocol.Of(one.Protocol) < than
 		if one.Expires == 0 { // no poll is known: the node is new, or has been off since an upgrade
 			older = n.Spent > 0 || one.Recalled
 		}

@@ -21,10 +21,12 @@ func TestStatusNamesOlderNodes(t *testing.T) {
 				return n.at("c1").Poll(f.ctx(), &choirv1.PollRequest{Roster: 1, Protocol: speaks})
 			})
 		}
+		than := uint32(0)
 		check := func(want ...string) {
 			t.Helper()
 			got := heard(t, "status", func() (*choirv1.StatusReply, error) {
-				return f.operators().GetStatus(f.ctx(), &choirv1.StatusRequest{OlderNodes: true})
+				return f.operators().GetStatus(f.ctx(),
+					&choirv1.StatusRequest{OlderNodes: true, OlderThan: than})
 			})
 			if !slices.Equal(got.OlderNodes, want) || int(got.OlderCount) != len(want) ||
 				got.Protocol != protocol.Current {
@@ -41,6 +43,11 @@ func TestStatusNamesOlderNodes(t *testing.T) {
 		f.restart(f.kill("c1"))
 		f.wait("c1", "the log", func(s *state.State) bool { return len(s.Nodes) == 3 })
 		check("old")
+		poll(nodes[1], protocol.V3)
+		check("old")
+		than = protocol.V3
+		check()
+		than = 0
 		poll(nodes[1], protocol.Current)
 		check()
 	})

@@ -151,7 +151,9 @@ func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 	out.Release, out.Reason = s.Result(j)
 	out.FailedRuns = j.Ending.Failed
 	out.Reason = withCanaryNote(s, j, out.Reason)
-	if made, ok := s.Made(j); ok && (j.State == state.JobFinished || j.Wakes > 0) {
+	made, ok := s.Made(j)
+	out.ReleaseRecalled = out.Release > 0 && made.Recalled > 0
+	if ok && (j.State == state.JobFinished || j.Wakes > 0) {
 		out.Variants, out.ReleasedRound = variantStatuses(made), made.Round
 	}
 	spec, terms := j.MustSpec(), j.Stated()
@@ -231,7 +233,7 @@ func (c *Coordinator) statuses(
 		spec := j.MustSpec()
 		if len(jobs) == 1 {
 			status.Algorithm, status.LastRound = spec.Algorithm, spec.Rounds
-			status.Notes = slices.Concat(status.Notes, j.Notes(), j.DroppedNotes())
+			status.Notes = slices.Concat(status.Notes, j.Notes(), s.SchemaNotes(j), j.DroppedNotes())
 			status.Patience, status.MinGainPpm = spec.Patience, spec.MinGainPpm
 		}
 		if rounds.HasWork(j) || len(jobs) == 1 {

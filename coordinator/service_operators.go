@@ -144,7 +144,7 @@ func (c operatorsService) GetStatus(
 		out.Replicas = append(out.Replicas, r)
 	}
 	if req.OlderNodes {
-		c.addOlder(ctx, out)
+		c.addOlder(ctx, req.OlderThan, out)
 	}
 	return out, nil
 }

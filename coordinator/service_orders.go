@@ -8,6 +8,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/canon/blob"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -49,7 +50,7 @@ func (c ordersService) Give(
 	give := &choirv1.GiveOrder{Record: req.Record, TimeMs: c.deps.Now().UnixMilli()}
 	cmd := &choirv1.Command{Body: &choirv1.Command_GiveOrder{GiveOrder: give}}
 	if o.Action == audit.OrderRecall {
-		_, give.Oldest = c.olderNodes(ctx, c.replica.State())
+		_, give.Oldest = c.olderNodes(ctx, c.replica.State(), protocol.Current)
 		cmd.Weights = c.lastWeights(ctx, o)
 	}
 	if err := c.proposer.Commit(ctx, cmd, recorded); err != nil {

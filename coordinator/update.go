@@ -39,7 +39,7 @@ func (c *Coordinator) update(
 	}
 	keepUnsaid(req, j.MustSpec())
 	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli()}
-	if err := c.rounds.PrepareUpdate(ctx, j, cmd, req.RenewStatistics); err != nil {
+	if err := c.rounds.PrepareUpdate(ctx, j, cmd, req); err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: %v", doing, name, err)
 	}
 	if err := c.complete(ctx, doing, cmd); err != nil {

@@ -50,7 +50,7 @@ func (s *State) whyHeld(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) (str
 	case !ok || r.Version == j.Replaces:
 		return "", nil
 	case s.IsRecalled(r):
-		return held(r, "was recalled"+cure), nil
+		return s.heldByRecall(j, r), nil
 	case r.Deleted:
 		return held(r, "has no files to compare with"+cure), nil
 	case !b.Comparable:

@@ -116,6 +116,10 @@ func (t *transition) stopIfAsked(j *Job) {
 // continueJob lets a stopped or failed job run again, or gives a finished one more rounds.
 func (t *transition) continueJob(j *Job, rounds uint64) error {
 	failed := j.State == JobFailed && t.Speaks() >= protocol.V2
+	if j.Shown() == JobResting {
+		_, reason := t.Result(j)
+		return fmt.Errorf("continue job %s, which is resting: %w: %s", j.Name, ErrState, reason)
+	}
 	if j.State != JobStopped && j.State != JobFinished && !failed {
 		return j.refuse(ActionContinue)
 	}

@@ -105,6 +105,8 @@ type Job struct {
 
 	Update  *Update  `json:",omitempty"` // the pending one
 	Updated *Updated `json:",omitempty"` // nil until one has taken effect
+	// the version of the release that was served when an update last changed the job's schema
+	OldSchema uint64 `json:",omitempty"`
 
 	parsed *parsedSpec // of Spec; see read
 }

@@ -17,7 +17,6 @@ var orderForm = regexp.MustCompile(`\$(recall|confirm)\((\w+) (\w+)\)`)
 // ordered expands $recall(ROLE VERSION), the next order, about the model buyer, and
 // $confirm(NODE SIGNER), an answer to the last order.
 func (e *telling) ordered(text string) string {
-	at := theRoot().Certificate().NotBefore.Add(24 * time.Hour)
 	return orderForm.ReplaceAllStringFunc(text, func(m string) string {
 		p := orderForm.FindStringSubmatch(m)
 		if p[1] == "confirm" {
@@ -27,17 +26,23 @@ func (e *telling) ordered(text string) string {
 			return quoted(audit.Encode(&audit.OrdersConfirmed{Confirmations: []audit.Confirmation{c}}))
 		}
 		version, _ := strconv.ParseUint(p[3], 10, 64)
-		r, _ := e.before.Release("buyer", version)
-		chain, err := theRoot().Certify(seal.Role(p[2]), "otto", keyOf("otto"), at, time.Hour)
-		if err != nil {
-			panic(err)
-		}
-		o := &audit.Order{Cluster: "shop", Number: e.before.NextOrder(), Action: audit.OrderRecall,
-			Reason: "why", Model: "buyer", Version: version, Job: r.Job, Blobs: r.Blobs(), By: "otto",
-			TimeMS: at.UnixMilli()}
-		o.Sign(&seal.Credential{Chain: chain, Key: ed25519.NewKeyFromSeed(digestOf("key of otto"))})
-		return quoted(audit.Encode(o)) + " time_ms: " + strconv.FormatInt(o.TimeMS, 10)
+		return e.recallOrder(seal.Role(p[2]), "buyer", version)
 	})
+}
+
+// recallOrder returns otto's signed order, and the time of the command that gives it.
+func (e *telling) recallOrder(role seal.Role, model string, version uint64) string {
+	at := theRoot().Certificate().NotBefore.Add(24 * time.Hour)
+	r, _ := e.before.Release(model, version)
+	chain, err := theRoot().Certify(role, "otto", keyOf("otto"), at, time.Hour)
+	if err != nil {
+		panic(err)
+	}
+	o := &audit.Order{Cluster: "shop", Number: e.before.NextOrder(), Action: audit.OrderRecall,
+		Reason: "why", Model: model, Version: version, Job: r.Job, Blobs: r.Blobs(), By: "otto",
+		TimeMS: at.UnixMilli()}
+	o.Sign(&seal.Credential{Chain: chain, Key: ed25519.NewKeyFromSeed(digestOf("key of otto"))})
+	return quoted(audit.Encode(o)) + " time_ms: " + strconv.FormatInt(o.TimeMS, 10)
 }
 
 // An older coordinator takes gaps for an unknown outcome, so all must refuse them alike.

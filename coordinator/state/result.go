@@ -53,6 +53,21 @@ func (j *Job) Notes() (notes []string) {
 	return append(notes, trend.Note(evidence, longer))
 }
 
+// SchemaNotes says so if nodes serve a model from before an update of the job's schema. The job's
+// counts of what its schema leaves out are then not about that model.
+func (s *State) SchemaNotes(j *Job) []string {
+	r, ok := s.Baseline(j.MustSpec())
+	first := r
+	for first.From > 0 && first.From < first.Version {
+		first, _ = s.Release(r.Model, first.From)
+	}
+	if !ok || j.OldSchema == 0 || first.Version > j.OldSchema || s.IsRecalled(r) {
+		return nil
+	}
+	return []string{fmt.Sprintf("nodes serve release %d, which is from before the update of the "+
+		"job's schema; they answer by the old schema until a run is released", r.Version)}
+}
+
 // Made returns the job's last release, published or not.
 func (s *State) Made(j *Job) (Release, bool) {
 	if j.Release == 0 {
@@ -64,7 +79,8 @@ func (s *State) Made(j *Job) (Release, bool) {
 // Result returns the outcome of a job: the version that it published, 0 if none, and the reason for
 // its state.
 func (s *State) Result(j *Job) (published uint64, reason string) {
-	reasons := []string{j.Reason, "", j.restingUntil(), j.Halted}
+	own, recall := s.reasonAfterRecall(j)
+	reasons := []string{own, recall, j.restingUntil(), j.Halted}
 	if made, ok := s.Made(j); ok {
 		withheld := made.Withheld()
 		switch {

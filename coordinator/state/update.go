@@ -303,6 +303,7 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	j.startOver(j.Model)
 	if !bytes.Equal(was.Schema, spec.Schema) || !bytes.Equal(was.SchemaBlob, spec.SchemaBlob) {
 		j.Review = nil // it counts what the old schema left out
+		j.OldSchema = served.Version
 	}
 	if u.Reshapes {
 		j.dropModel(spec)

@@ -33,11 +33,24 @@ func Changes(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 	if !bytes.Equal(from.Public, to.Public) {
 		all.add("public", otherFile(from.Public, to.Public))
 	}
-	if from.LongestMs != to.LongestMs && from.DurationMs == to.DurationMs {
-		all.add("duration", "longest attempt "+fromTo(ofMilliseconds(from.LongestMs),
-			ofMilliseconds(to.LongestMs)))
+	if from.LongestMs != to.LongestMs {
+		how := fromTo(durationText(from), durationText(to))
+		at := slices.IndexFunc(all, func(c *choirv1.JobChange) bool { return c.Key == "duration" })
+		if at < 0 {
+			all.add("duration", how)
+		} else {
+			all[at].How = how
+		}
 	}
 	return all, err
+}
+
+// durationText says how long a job's rounds last. One whose file names no duration has a range.
+func durationText(spec *choirv1.JobSpec) string {
+	if spec.LongestMs > 0 {
+		return "up to " + ofMilliseconds(spec.LongestMs).String()
+	}
+	return ofMilliseconds(spec.DurationMs).String()
 }
 
 // SettingsChanges is Changes without the files that a job names.
@@ -81,7 +94,8 @@ const longestValue = 120
 func valueText(value any) string {
 	v := reflect.ValueOf(value)
 	switch v.Kind() {
-	case reflect.String, reflect.Slice, reflect.Map, reflect.Pointer:
+	case reflect.String, reflect.Slice, reflect.Map, reflect.Pointer,
+		reflect.Int: // a count of 0, as of epochs, is one that the job does not set
 		if v.IsZero() {
 			return "none"
 		}

@@ -61,7 +61,7 @@ type Description struct {
 	// most training rounds that a node may take part in; 0 means no limit
 	BudgetRounds uint32    `yaml:"budget_rounds"`
 	StopEarly    StopEarly `yaml:"stop_early"` // early stopping
-	// train again this long after each release, such as 24h; 0 trains once. See
+	// train again this long after each run, such as 24h; 0 trains once. See
 	// docs/how-to/run-jobs.md#recurring-jobs
 	Every time.Duration `yaml:"every"`
 	// a private job reads only the rows that first reached their node in the last days, such as 30d,

@@ -168,8 +168,11 @@ func TestUpdateTakesAWiderLabel(t *testing.T) {
 func TestUpdateMustBeatTheServedRelease(t *testing.T) {
 	slow.Test(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
-		s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(tiers(2), withTrees)})
+		narrow := tiers(2)
+		narrow.Columns[0].Max = .9
+		s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(narrow, withTrees)})
 		first := s.rests()
+		s.notesOldSchema(false)
 		s.send(&choirv1.SubmitJobRequest{Update: s.recurring(tiers(2), func(d *job.Description) {
 			d.Architecture.Name, d.Local.LearningRate, d.Rounds = "logistic", 1e-6, 1
 		})})
@@ -179,18 +182,30 @@ func TestUpdateMustBeatTheServedRelease(t *testing.T) {
 				s.t.Fatalf("release %d after %d: %s", lost.Release, first.Release, lost.Reason)
 			}
 		}
+		s.notesOldSchema(true)
 		s.send(&choirv1.SubmitJobRequest{Update: s.recurring(tiers(3), withTrees)})
 		won := s.rests()
+		s.notesOldSchema(false)
 		s.serves(far, won.Release, time.Minute)
 		if got := s.answer(far, "x", .9); won.Release == first.Release || !strings.Contains(got, `["c"]`) {
 			s.t.Fatalf("release %d answers %s: %s", won.Release, got, won.Reason)
 		}
 		_, err := s.Rollouts().RollBack(s.t.Context(), &choirv1.RollBackRequest{Model: "job", Version: 1})
 		s.must(err)
+		s.notesOldSchema(true)
 		if again := s.rests(); again.Release < won.Release+2 {
 			t.Errorf("after a rollback to the older schema: %s", again.Reason)
 		}
 	}, withTable(tiers(3), tierRow))
+}
+
+// notesOldSchema checks whether status says that nodes serve a model of an earlier schema.
+func (s *shops) notesOldSchema(want bool) {
+	s.t.Helper()
+	notes := strings.Join(s.job("job").Notes, "\n")
+	if strings.Contains(notes, "answer by the old schema") != want {
+		s.t.Errorf("notes %q, want one of the old schema: %v", notes, want)
+	}
 }
 
 // An update cures a job whose first run finds no nodes, and one that a release has put on hold.

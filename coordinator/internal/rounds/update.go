@@ -17,10 +17,9 @@ import (
 )
 
 // PrepareUpdate compares an update with its job. It writes into the command what follows, and into
-// its specification what the job was given at its submission. renew asks for terms that allow new
-// statistics.
+// its specification what the job was given at its submission.
 func (rs *Rounds) PrepareUpdate(
-	ctx context.Context, j *state.Job, cmd *choirv1.SubmitJob, renew bool,
+	ctx context.Context, j *state.Job, cmd *choirv1.SubmitJob, req *choirv1.SubmitJobRequest,
 ) error {
 	was, err := rs.ParsedJob(j)
 	if err != nil {
@@ -41,6 +40,11 @@ func (rs *Rounds) PrepareUpdate(
 	if err != nil {
 		return err
 	}
+	if len(changes) > 0 && !req.Narrow { // without changes it withdraws a pending update
+		if err := rs.checkNotNarrower(ctx, j, now); err != nil {
+			return err
+		}
+	}
 	b, err := rs.baseline(ctx, now, true)
 	if err != nil {
 		return err
@@ -49,11 +53,42 @@ func (rs *Rounds) PrepareUpdate(
 	served, ok := s.Baseline(cmd.Spec)
 	mustRenew := ok && s.IsRecalled(served) && len(changes) > 0 ||
 		cmd.Reshapes && (len(b.GetStart()) == 0 || !b.Comparable)
-	cmd.Renews = now.Declared.Guarded() && now.Schema != nil && (j.MayRenew() || renew || mustRenew)
+	cmd.Renews = now.Declared.Guarded() && now.Schema != nil &&
+		(j.MayRenew() || req.RenewStatistics || mustRenew)
 	if len(changes) == 0 && cmd.Renews == j.Renews { // however another program has encoded it
 		cmd.Spec = j.MustSpec()
 		cmd.Spec.Rounds = cmd.Spec.EveryRounds
 	}
+	return nil
+}
+
+// checkNotNarrower refuses an update whose schema lacks a part of the one that the job is to run
+// with. Most likely the job's file still names the schema from before an earlier update.
+func (rs *Rounds) checkNotNarrower(ctx context.Context, j *state.Job, next *ParsedJob) error {
+	specs := j.Specs()
+	spec := specs[len(specs)-1]
+	if err := rs.fillOutline(ctx, spec); err != nil {
+		return err
+	}
+	was, err := jobspec.Schema(spec)
+	lost := job.Narrows(was, next.Schema)
+	if lost == "" {
+		return err
+	}
+	return fmt.Errorf("its schema would lose %s; if an earlier update gave it a grown schema, name "+
+		"that in the job's file; if you mean it, add --narrow", lost)
+}
+
+// fillOutline gives a specification its schema, if that is a blob.
+func (rs *Rounds) fillOutline(ctx context.Context, spec *choirv1.JobSpec) error {
+	if !jobspec.IsOutline(spec) {
+		return nil
+	}
+	schema, err := rs.blobs.Get(ctx, state.Digest(spec.SchemaBlob))
+	if err != nil {
+		return fmt.Errorf("read the schema of job %s: %w", spec.Name, err)
+	}
+	jobspec.Fill(spec, schema)
 	return nil
 }
 
@@ -137,7 +172,8 @@ func (rs *Rounds) updateBegins(ctx context.Context, s *state.State, j *state.Job
 		return now
 	case j.Declared().Privacy.Protects():
 		return j.Wakes
-	case trial, j.Ending.Failed+j.Ending.Held > 0, strings.HasPrefix(j.Reason, "on hold"):
+	case trial, j.Ending.Failed+j.Ending.Held > 0, strings.HasPrefix(j.Reason, "on hold"),
+		s.HeldByRecall(j):
 		// the update may be the cure
 		return now
 	}
@@ -175,14 +211,9 @@ func (rs *Rounds) DescribeUpdate(
 	}
 	specs := j.Specs()
 	for _, spec := range specs {
-		if !jobspec.IsOutline(spec) {
-			continue
+		if err := rs.fillOutline(ctx, spec); err != nil {
+			return nil, err
 		}
-		schema, err := rs.blobs.Get(ctx, state.Digest(spec.SchemaBlob))
-		if err != nil {
-			return nil, fmt.Errorf("read the schema of job %s: %w", j.Name, err)
-		}
-		jobspec.Fill(spec, schema)
 	}
 	var err error
 	if out.Changes, err = job.Changes(specs[0], specs[1]); err != nil {

@@ -8018,6 +8018,7 @@ type SubmitJobRequest struct {
 	// coordinator finds no spec, so it cannot take this for a new job.
 	Update          *JobSpec `protobuf:"bytes,80,opt,name=update,proto3" json:"update,omitempty"`
 	RenewStatistics bool     `protobuf:"varint,81,opt,name=renew_statistics,json=renewStatistics,proto3" json:"renew_statistics,omitempty"` // update: the job's terms are to allow that, if it is masked
+	Narrow          bool     `protobuf:"varint,82,opt,name=narrow,proto3" json:"narrow,omitempty"`                                          // update: its schema may lack columns, values or range of the job's
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -8090,6 +8091,13 @@ func (x *SubmitJobRequest) GetUpdate() *JobSpec {
 func (x *SubmitJobRequest) GetRenewStatistics() bool {
 	if x != nil {
 		return x.RenewStatistics
+	}
+	return false
+}
+
+func (x *SubmitJobRequest) GetNarrow() bool {
+	if x != nil {
+		return x.Narrow
 	}
 	return false
 }
@@ -8388,14 +8396,15 @@ type JobStatus struct {
 	Plan        *RunPlan `protobuf:"bytes,80,opt,name=plan,proto3" json:"plan,omitempty"`     // of its present or last run
 	Review      *Review  `protobuf:"bytes,81,opt,name=review,proto3" json:"review,omitempty"` // of its last evaluation round
 	// nodes whose rows are far from the job's statistics; only in jobs that are neither masked nor private
-	OddNodes      []*OddNode `protobuf:"bytes,82,rep,name=odd_nodes,json=oddNodes,proto3" json:"odd_nodes,omitempty"`
-	NextRunMs     int64      `protobuf:"varint,83,opt,name=next_run_ms,json=nextRunMs,proto3" json:"next_run_ms,omitempty"`           // when a resting job trains again, in Unix time
-	FailedRuns    uint32     `protobuf:"varint,84,opt,name=failed_runs,json=failedRuns,proto3" json:"failed_runs,omitempty"`          // in a row
-	UpdatePending bool       `protobuf:"varint,85,opt,name=update_pending,json=updatePending,proto3" json:"update_pending,omitempty"` // an update takes effect with its next run
-	Spec          *JobSpec   `protobuf:"bytes,90,opt,name=spec,proto3" json:"spec,omitempty"`                                         // only GetJob sets it and the next, for a recurring job
-	Update        *JobUpdate `protobuf:"bytes,91,opt,name=update,proto3" json:"update,omitempty"`                                     // the pending one
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	OddNodes        []*OddNode `protobuf:"bytes,82,rep,name=odd_nodes,json=oddNodes,proto3" json:"odd_nodes,omitempty"`
+	NextRunMs       int64      `protobuf:"varint,83,opt,name=next_run_ms,json=nextRunMs,proto3" json:"next_run_ms,omitempty"`                 // when a resting job trains again, in Unix time
+	FailedRuns      uint32     `protobuf:"varint,84,opt,name=failed_runs,json=failedRuns,proto3" json:"failed_runs,omitempty"`                // in a row
+	UpdatePending   bool       `protobuf:"varint,85,opt,name=update_pending,json=updatePending,proto3" json:"update_pending,omitempty"`       // an update takes effect with its next run
+	ReleaseRecalled bool       `protobuf:"varint,86,opt,name=release_recalled,json=releaseRecalled,proto3" json:"release_recalled,omitempty"` // release has been recalled since
+	Spec            *JobSpec   `protobuf:"bytes,90,opt,name=spec,proto3" json:"spec,omitempty"`                                               // only GetJob sets it and the next, for a recurring job
+	Update          *JobUpdate `protobuf:"bytes,91,opt,name=update,proto3" json:"update,omitempty"`                                           // the pending one
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *JobStatus) Reset() {
@@ -8648,6 +8657,13 @@ func (x *JobStatus) GetFailedRuns() uint32 {
 func (x *JobStatus) GetUpdatePending() bool {
 	if x != nil {
 		return x.UpdatePending
+	}
+	return false
+}
+
+func (x *JobStatus) GetReleaseRecalled() bool {
+	if x != nil {
+		return x.ReleaseRecalled
 	}
 	return false
 }
@@ -9098,6 +9114,7 @@ type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Unconfirmed   bool                   `protobuf:"varint,1,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`                 // answer even if no leader confirms that the answer is up to date
 	OlderNodes    bool                   `protobuf:"varint,2,opt,name=older_nodes,json=olderNodes,proto3" json:"older_nodes,omitempty"` // also return StatusReply.older_nodes
+	OlderThan     uint32                 `protobuf:"varint,3,opt,name=older_than,json=olderThan,proto3" json:"older_than,omitempty"`    // the protocol that those nodes lack; 0: the newest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9146,6 +9163,13 @@ func (x *StatusRequest) GetOlderNodes() bool {
 	return false
 }
 
+func (x *StatusRequest) GetOlderThan() uint32 {
+	if x != nil {
+		return x.OlderThan
+	}
+	return 0
+}
+
 type StatusReply struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Cluster  string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
@@ -9162,7 +9186,7 @@ type StatusReply struct {
 	Protocol    uint32   `protobuf:"varint,11,opt,name=protocol,proto3" json:"protocol,omitempty"` // version that all coordinators have agreed on
 	// entries in this coordinator's log that count only once a majority of the coordinators runs
 	Unread uint64 `protobuf:"varint,12,opt,name=unread,proto3" json:"unread,omitempty"`
-	// nodes, present or not, that are not known to speak the newest protocol: at most 3, and their number
+	// nodes, present or not, that are not known to speak the protocol asked for: at most 3, and their number
 	OlderNodes    []string `protobuf:"bytes,13,rep,name=older_nodes,json=olderNodes,proto3" json:"older_nodes,omitempty"`
 	OlderCount    uint32   `protobuf:"varint,14,opt,name=older_count,json=olderCount,proto3" json:"older_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -16891,7 +16915,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"j\n" +
 	"\x11ListReleasesReply\x12-\n" +
 	"\breleases\x18\x01 \x03(\v2\x11.choir.v1.ReleaseR\breleases\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xea\x01\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x82\x02\n" +
 	"\x10SubmitJobRequest\x12%\n" +
 	"\x04spec\x18\x01 \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12\x1e\n" +
 	"\n" +
@@ -16900,7 +16924,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06public\x18\x03 \x01(\fR\x06public\x12!\n" +
 	"\ffit_duration\x18\x04 \x01(\bR\vfitDuration\x12)\n" +
 	"\x06update\x18P \x01(\v2\x11.choir.v1.JobSpecR\x06update\x12)\n" +
-	"\x10renew_statistics\x18Q \x01(\bR\x0frenewStatistics\"Q\n" +
+	"\x10renew_statistics\x18Q \x01(\bR\x0frenewStatistics\x12\x16\n" +
+	"\x06narrow\x18R \x01(\bR\x06narrow\"Q\n" +
 	"\x0eSubmitJobReply\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\x06update\x18P \x01(\v2\x13.choir.v1.JobUpdateR\x06update\"\xb9\x01\n" +
@@ -16918,7 +16943,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
-	"\achanges\x18\x04 \x01(\bR\achanges\"\x88\t\n" +
+	"\achanges\x18\x04 \x01(\bR\achanges\"\xb3\t\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -16959,7 +16984,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vnext_run_ms\x18S \x01(\x03R\tnextRunMs\x12\x1f\n" +
 	"\vfailed_runs\x18T \x01(\rR\n" +
 	"failedRuns\x12%\n" +
-	"\x0eupdate_pending\x18U \x01(\bR\rupdatePending\x12%\n" +
+	"\x0eupdate_pending\x18U \x01(\bR\rupdatePending\x12)\n" +
+	"\x10release_recalled\x18V \x01(\bR\x0freleaseRecalled\x12%\n" +
 	"\x04spec\x18Z \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12+\n" +
 	"\x06update\x18[ \x01(\v2\x13.choir.v1.JobUpdateR\x06update\"\x81\x01\n" +
 	"\bSlowNode\x12\x12\n" +
@@ -17007,11 +17033,13 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\tsurvivors\x18\x06 \x01(\rR\tsurvivors\x12\x18\n" +
 	"\acounted\x18\a \x01(\bR\acounted\x12%\n" +
 	"\x05share\x18F \x01(\v2\x0f.choir.v1.ShareR\x05share\x12#\n" +
-	"\rheaviest_left\x18G \x01(\bR\fheaviestLeft\"R\n" +
+	"\rheaviest_left\x18G \x01(\bR\fheaviestLeft\"q\n" +
 	"\rStatusRequest\x12 \n" +
 	"\vunconfirmed\x18\x01 \x01(\bR\vunconfirmed\x12\x1f\n" +
 	"\volder_nodes\x18\x02 \x01(\bR\n" +
-	"olderNodes\"\x9a\x03\n" +
+	"olderNodes\x12\x1d\n" +
+	"\n" +
+	"older_than\x18\x03 \x01(\rR\tolderThan\"\x9a\x03\n" +
 	"\vStatusReply\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\tR\x06leader\x12\x12\n" +

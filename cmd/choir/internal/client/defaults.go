@@ -9,9 +9,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Older returns the federation's status with the nodes that speak an older protocol.
-func (f *Federation) Older(ctx context.Context) (*choirv1.StatusReply, error) {
-	return f.Operators().GetStatus(ctx, &choirv1.StatusRequest{OlderNodes: true})
+// Older returns the federation's status with the nodes that lack a protocol.
+func (f *Federation) Older(ctx context.Context, than uint32) (*choirv1.StatusReply, error) {
+	return f.Operators().GetStatus(ctx, &choirv1.StatusRequest{OlderNodes: true, OlderThan: than})
 }
 
 // Settings returns a release with the settings of its model, or nil if there is no such release.

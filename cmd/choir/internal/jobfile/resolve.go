@@ -47,8 +47,8 @@ func (s *source) Named() job.Description { return s.file }
 
 // Federation tells what a job's defaults depend on besides its schema.
 type Federation interface {
-	// Older returns a status with the older nodes.
-	Older(context.Context) (*choirv1.StatusReply, error)
+	// Older returns a status with the nodes that lack a protocol.
+	Older(ctx context.Context, than uint32) (*choirv1.StatusReply, error)
 	// Settings returns a release with its algorithm, or nil if there is no such release.
 	Settings(context.Context, *choirv1.ReleaseRef) (*choirv1.Release, error)
 }
@@ -123,7 +123,7 @@ func (s *Submission) whyOlder(ctx context.Context, to Federation) (string, error
 	if named > 0 && named < protocol.V3 {
 		return fmt.Sprintf("its file says protocol: %d; remove that key", named), nil
 	}
-	fleet, err := to.Older(ctx)
+	fleet, err := to.Older(ctx, protocol.V3)
 	switch {
 	case err != nil:
 		return "", err

@@ -2,6 +2,7 @@ package jobfile
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -25,7 +26,10 @@ type federation struct {
 	variants int              // of the release
 }
 
-func (f federation) Older(context.Context) (*choirv1.StatusReply, error) {
+func (f federation) Older(_ context.Context, than uint32) (*choirv1.StatusReply, error) {
+	if than != protocol.V3 { // which the defaults need
+		return nil, fmt.Errorf("asked for the nodes that lack protocol %d", than)
+	}
 	return &choirv1.StatusReply{Protocol: f.protocol, OlderCount: f.older,
 		OlderNodes: []string{"a", "b", "c"}[:min(f.older, 3)]}, nil
 }

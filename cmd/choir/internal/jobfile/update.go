@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"choir.example/internal/format"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
@@ -48,10 +49,11 @@ func (s *Submission) warnOfOlder(
 	if s.Spec.Protocol <= before {
 		return nil
 	}
-	fleet, err := to.Older(ctx)
+	fleet, err := to.Older(ctx, s.Spec.Protocol)
 	if fleet.GetOlderCount() > 0 {
-		fmt.Fprintf(talk, "choir: the update needs protocol %d, and %d nodes were last seen with an "+
-			"older program; choir cluster nodes shows them\n", s.Spec.Protocol, fleet.OlderCount)
+		fmt.Fprintf(talk, "choir: the update needs protocol %d, and leaves out %s last seen with an "+
+			"older one; see choir cluster nodes\n", s.Spec.Protocol,
+			format.Count(fleet.OlderCount, "node"))
 	}
 	return err
 }

@@ -88,14 +88,18 @@ func (v *runView) text() (lines []string) {
 		return nil
 	}
 	if v.Trial || v.Anew {
-		line := "its latest run trains anew, with new statistics"
+		is, trains := "is", "trains"
+		if !v.Next.IsZero() {
+			is, trains = "was", "trained"
+		}
+		line := "its latest run " + trains + " anew, with new statistics"
 		switch {
 		case v.Lost:
 			line = "its latest run was a trial, and lost"
 		case v.Trial && v.Anew:
-			line = "its latest run is a trial, and trains anew with new statistics"
+			line = "its latest run " + is + " a trial, and " + trains + " anew with new statistics"
 		case v.Trial:
-			line = "its latest run is a trial"
+			line = "its latest run " + is + " a trial"
 		}
 		if v.Why != "" {
 			line += ": " + string(plaintext.ShowBidi([]byte(v.Why)))

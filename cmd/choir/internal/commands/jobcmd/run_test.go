@@ -15,7 +15,7 @@ func TestRunText(t *testing.T) {
 	counted := &choirv1.Review{WindowRows: 240}
 	for want, s := range map[string]*choirv1.JobStatus{
 		"": {},
-		"its latest run trains anew, with new statistics|learns from and is judged on " + rows +
+		"its latest run trained anew, with new statistics|learns from and is judged on " + rows +
 			", about 240 over all nodes" + next: {NextRunMs: 86_400_000, Review: counted,
 			Plan: &choirv1.RunPlan{Train: quarter, Judge: quarter, Anew: true, Why: review.Due}},
 		"its latest run was a trial, and lost: rows differ" + next: {NextRunMs: 86_400_000,

@@ -20,7 +20,7 @@ type showCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
 	Name string `arg:"" help:"The job's name."`
-	Last *int   `help:"Show only the latest N attempts at rounds; 0 shows all. Default: 100 in a table, all in JSON." placeholder:"N"`
+	Last *int   `help:"Show only the latest N attempts at rounds; 0 shows all that the job keeps. A recurring job keeps the last 512 or more, and choir audit log has the rest. Default: 100 in a table, all in JSON." placeholder:"N"`
 }
 
 // tableRounds is the default number of attempts in a table.
@@ -101,7 +101,8 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		fmt.Fprintln(t.Out, v.Rounds[i].erasedText())
 	}
 	if s.Earlier > 0 {
-		fmt.Fprintf(t.Out, "%d earlier attempts at rounds are not shown; --last 0 shows all\n", s.Earlier)
+		fmt.Fprintf(t.Out, "%d earlier attempts at rounds are not shown; --last 0 shows them\n",
+			s.Earlier)
 	}
 	return v.printRounds(t.Out)
 }

@@ -25,6 +25,7 @@ type updateCommand struct {
 	File string `arg:"" help:"The job's YAML file, with the changes." type:"path"`
 
 	RenewStatistics bool `help:"Ask for terms that let a masked or private job gather its statistics again, and a masked one use windows and trials. An update that trains anew asks for them anyway."`
+	Narrow          bool `help:"Allow a schema that lacks columns, values or a part of a range that the job's schema has."`
 }
 
 // Help is the text of --help.
@@ -34,8 +35,9 @@ settings. A second update replaces a pending one, and the job's present file wit
 it narrows the terms and an officer has approved it.
 
 With another schema or architecture the next run trains anew. Its model must still beat the served
-one. Name, model, table and label stay, and protection cannot get weaker. If the update goes beyond
-the approved terms, it waits for an officer while the job goes on as before.
+one, if the two can be compared. Name, model, table and label stay, and protection cannot get
+weaker. If the update goes beyond the approved terms, it waits for an officer while the job goes on
+as before. After --schema, name that schema in the job's file, too.
 
 Example: choir job update purchase job.yaml --schema grown.yaml`
 }
@@ -67,11 +69,16 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	req := file.SubmitJobRequest
 	req.Spec, req.Update, req.RenewStatistics = nil, req.Spec, c.RenewStatistics
+	req.Narrow = c.Narrow
 	reply, err := f.Operators().SubmitJob(ctx, req)
 	if err != nil {
 		return client.JobError(c.Name, err)
 	}
 	v := newUpdateView(reply.Update)
+	if c.Schema != "" && v.Pending {
+		fmt.Fprintf(t.Err, "choir: later updates need this schema, too: write schema: %s in %s\n",
+			c.Schema, c.File)
+	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, struct {
 			Name    string `json:"name"`
@@ -153,7 +160,7 @@ func (v *updateView) print(out io.Writer) {
 	}
 	switch {
 	case v.Replaces:
-		fmt.Fprintln(out, "that run's model cannot be compared with the served release, and replaces it")
+		fmt.Fprintln(out, "that run's model is released without a comparison with an earlier one")
 	case v.Anew:
 		fmt.Fprintln(out, "that run trains anew; its model is released if it beats the served one")
 	}

@@ -32,6 +32,8 @@ type jobView struct {
 	ReleasedRound uint64 `json:"released_round,omitempty"` // round of the published model
 	releasesBest  bool
 
+	ReleaseRecalled bool `json:"release_recalled,omitempty"` // the reason says what nodes get
+
 	Terms *oversight.Terms `json:"terms,omitempty"` // older coordinators do not send it
 
 	Purpose    string  `json:"purpose,omitempty"`
@@ -84,7 +86,7 @@ func newJobView(s *choirv1.JobStatus) jobView {
 		Rounds: []roundView{}, EarlyRound: s.EarlyRound, BestRound: s.BestRound,
 		ReleasedRound: s.ReleasedRound, releasesBest: s.ReleasesBest,
 		Purpose: s.Purpose, ApprovedBy: s.ApprovedBy, Epsilon: s.Epsilon, Plan: newPlanView(s),
-		Notes: s.Notes, HonestPeers: s.EpsilonHonestPeers}
+		Notes: s.Notes, HonestPeers: s.EpsilonHonestPeers, ReleaseRecalled: s.ReleaseRecalled}
 	for _, r := range s.Rounds {
 		v.Rounds = append(v.Rounds, roundView{
 			Round: r.Round, Attempt: r.Attempt, Kind: view.RoundKind(r.Kind), State: r.State,
@@ -124,7 +126,7 @@ func inBrackets(reason string) string {
 
 func (v *jobView) releaseText() string {
 	switch {
-	case v.Release == 0:
+	case v.Release == 0 || v.ReleaseRecalled:
 		return ""
 	case v.ReleasedRound > 0 && v.ReleasedRound != v.Round:
 		return fmt.Sprintf(", published as release %d, the model of round %d", v.Release, v.ReleasedRound)

@@ -127,7 +127,7 @@ func exactlyWeighed(ctx context.Context, f *client.Federation) (names []string, 
 	if err != nil {
 		return nil, err
 	}
-	s, err := f.Older(ctx)
+	s, err := f.Older(ctx, protocol.V4)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,54 @@
+package state
+
+import (
+	"fmt"
+	"strings"
+
+	"choir.example/internal/capability"
+	"choir.example/internal/protocol"
+)
+
+// A recall does not change a resting job, which notices it only when its next run is due. Its
+// status must not wait for that.
+
+// HeldByRecall reports whether a job rests, and its next run finds only a recalled release.
+func (s *State) HeldByRecall(j *Job) bool {
+	r, ok := s.Baseline(j.MustSpec())
+	return ok && j.Shown() == JobResting && s.IsRecalled(r) && r.Version != j.Replaces &&
+		(j.Updated == nil || j.Updated.Over != r.Version || j.Declared().Family.Has(capability.Trainer))
+}
+
+// heldByRecall is the reason of a job whose model's newest release is recalled, with the cures that
+// work.
+func (s *State) heldByRecall(j *Job, r Release) string {
+	cure := "to train anew, change a setting with choir job update " + j.Name + " FILE"
+	if s.Speaks() < protocol.V4 || j.Declared().Family.Has(capability.Trainer) {
+		cure = "submit a new job"
+	}
+	_, other := s.newest(r.Model, func(r Release) bool { return !r.Deleted && !s.IsRecalled(r) })
+	if other || s.Speaks() < protocol.V4 {
+		cure = "roll back to a release that fits this job, or " + cure
+	}
+	return held(r, "was recalled; "+cure)
+}
+
+// reasonAfterRecall returns a job's reason without what a recall has made untrue, and what has
+// become of its last release if that was recalled.
+func (s *State) reasonAfterRecall(j *Job) (reason, recall string) {
+	newest, _ := s.Newest(j.MustSpec().Model)
+	made, ok := s.Made(j)
+	switch {
+	case s.HeldByRecall(j):
+		return s.heldByRecall(j, newest), ""
+	case !ok || made.Recalled == 0:
+		return j.Reason, ""
+	}
+	recall = fmt.Sprintf("its release %d was recalled", made.Version)
+	if newest.Recalled == 0 {
+		recall += fmt.Sprintf(", and nodes get release %d", newest.Version)
+	}
+	if j.Wakes > 0 && j.Served == made.Variants[0].Blob && strings.HasPrefix(j.Reason, stays) {
+		return "", recall // the release that its last run lost to does not stay
+	}
+	return j.Reason, recall
+}

@@ -1,0 +1,51 @@
+package job
+
+import (
+	"testing"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job/jobspec"
+	"choir.example/model/data"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+func TestNarrows(t *testing.T) {
+	schema := func(low, high float64, values ...string) *data.Schema {
+		return &data.Schema{Columns: []data.Column{{Name: "x", Kind: data.Numeric, Min: low, Max: high},
+			{Name: "c", Kind: data.Category, Categories: values}}}
+	}
+	for want, now := range map[string]*data.Schema{
+		"":                                  schema(0, 10, "c", "b", "a"),
+		"values of c (a)":                   schema(1, 9, "b", "c"),
+		"a part of the range of x (1 to 9)": schema(2, 10, "a", "b"),
+		"column x, column c":                {},
+	} {
+		if got := Narrows(schema(1, 9, "a", "b"), now); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+func TestChangesOfKeysThatAFileLeftOut(t *testing.T) {
+	algorithm := func(epochs int) []byte {
+		var s fedavg.Settings
+		s.Local.Epochs = epochs
+		encoded, err := jobspec.Encode(&s)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return encoded
+	}
+	was := &choirv1.JobSpec{DurationMs: 30_000, LongestMs: uint64(2 * time.Hour / time.Millisecond),
+		Algorithm: algorithm(0)}
+	now := proto.CloneOf(was)
+	now.DurationMs, now.LongestMs, now.Algorithm = 1000, 0, algorithm(2)
+	all, err := Changes(was, now)
+	if err != nil || len(all) != 2 || all[0].How != "from none to 2" ||
+		all[1].How != "from up to 2h0m0s to 1s" {
+		t.Errorf("%v, %v", all, err)
+	}
+}
