@@ -161,6 +161,9 @@ func (y *year) liveDay(t *testing.T, day int, trips [][]trip) (d yearDay) {
 	if y.named == 0 && day >= cents && len(oddNodes(d.night)) > 0 {
 		y.named = day
 	}
+	if !testing.Verbose() { // a year of lines would hide the promise that failed
+		return d
+	}
 	n := d.night
 	t.Logf("day %3d: RMSE %.2f, reported %.2f on %.0f; %d rounds, release %d %q, refused by %v, "+
 		"odd %v: %s",
