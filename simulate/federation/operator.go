@@ -151,7 +151,9 @@ func (f *Federation) WatchJob(ctx context.Context, name string) func() (*choirv1
 			}
 		}
 		err = f.Retry(ctx, func(context.Context) error { // the stream outlives the attempt
-			stream, err = f.Operator().WatchJob(ctx, &choirv1.GetJobRequest{Name: name, Changes: true})
+			// Nothing would end the wait for a coordinator that was killed after it was chosen.
+			stream, err = f.Operator().WatchJob(ctx, &choirv1.GetJobRequest{Name: name, Changes: true},
+				grpc.WaitForReady(false))
 			if err == nil {
 				s, err = stream.Recv()
 			}
