@@ -37,7 +37,9 @@ func (s *shops) untilJudged(after *choirv1.JobStatus, atMost time.Duration) {
 	})
 }
 
-// Three of five shops close. The others train once in vain, and then wait for them.
+// Three of five shops close. The others train in vain, and then wait for them. Absences count only
+// while runs are judged, so they train again after 93 s: a third of the 14 times seen_ms after which
+// a node is gone.
 func TestGuardAClosedFleetKeepsItsRelease(t *testing.T) {
 	withShops(t, 1, 1, 5, func(s *shops) {
 		s.submit("job", 4, func(spec *choirv1.JobSpec) { everyMinute(spec); spec.MinimumCohort = 2 })
@@ -47,11 +49,19 @@ func TestGuardAClosedFleetKeepsItsRelease(t *testing.T) {
 			s.StopNode(NodeName(i))
 		}
 		held := s.untilReason(2*time.Minute, "only 2 of the 5 nodes", "node-01, node-02, node-03")
-		time.Sleep(2 * time.Minute)
-		if job := s.job("job"); job.Round != held.Round || job.Release != before.Release {
-			s.t.Errorf("round %d and release %d, want %d and %d", job.Round, job.Release, held.Round,
-				before.Release)
+		wantRuns := func(runs uint64) {
+			s.t.Helper()
+			job, round := s.job("job"), held.Round+2*runs // one round trains, and one judges
+			if job.Round != round || job.Release != before.Release {
+				s.t.Errorf("round %d and release %d, want %d and %d", job.Round, job.Release, round,
+					before.Release)
+			}
 		}
+		time.Sleep(80 * time.Second) // longer than every_ms
+		wantRuns(0)
+		time.Sleep(40 * time.Second)
+		wantRuns(1)
+		held = s.job("job")
 		for i := range 3 {
 			s.restart(NodeName(i), false, 0)
 		}
