@@ -114,9 +114,10 @@ func (sn *Snapshot) CountIn(i int, part Part) int {
 	return int(sn.state.inOrder()[i].counts[part.code()])
 }
 
-// IsFeedback reports whether block i belongs to the import FeedbackID.
+// IsFeedback reports whether block i belongs to the import FeedbackID. Readers ask for each row.
 func (sn *Snapshot) IsFeedback(i int) bool {
-	return sn.state.byID(sn.state.inOrder()[i].owner).Feedback
+	blocks := sn.state.inOrder()
+	return blocks[i].owner == sn.state.feedbackID
 }
 
 // Read reads the rows of block i, of all parts. There are at most 1,024, and there may be none.

@@ -25,6 +25,8 @@ type state struct {
 
 	once    sync.Once
 	ordered []*block // see inOrder
+	// the id of the import that holds feedback, if there is one; inOrder sets it
+	feedbackID string
 }
 
 // entries yields all that the directory holds.
@@ -40,7 +42,12 @@ func yieldAll[E entry](all []E, yield func(entry) bool) bool {
 
 // inOrder returns the blocks in the order of their rows: import by import.
 func (st *state) inOrder() []*block {
-	st.once.Do(func() { st.ordered = byImport(st.blocks, st.imports) })
+	st.once.Do(func() {
+		st.ordered = byImport(st.blocks, st.imports)
+		if r := st.feedback(); r != nil {
+			st.feedbackID = r.ID
+		}
+	})
 	return st.ordered
 }
 
