@@ -27,6 +27,8 @@ type Decision struct {
 	Until   string    `json:"until,omitempty"` // last day of an approval
 	// it came after the traced rounds, and after their release
 	Later bool `json:"later,omitempty"`
+	// it is an approval that signs other terms than those of the last traced round
+	OtherTerms bool `json:"other_terms,omitempty"`
 
 	record int
 	terms  [32]byte // digest of those that it approves
@@ -82,8 +84,8 @@ func (j *Job) during(attempts []attempt, end int) {
 	}
 	for i, d := range j.Decisions {
 		j.Decisions[i].Later = d.record > end
+		j.Decisions[i].OtherTerms = d.Action == audit.DecideApprove && d.terms != j.Terms.Digest()
 	}
-	j.Decisions = slices.DeleteFunc(j.Decisions, func(d Decision) bool {
-		return d.Later && d.Action == audit.DecideApprove && d.terms != j.Terms.Digest()
-	})
+	j.Decisions = slices.DeleteFunc(j.Decisions,
+		func(d Decision) bool { return d.Later && d.OtherTerms })
 }

@@ -38,14 +38,15 @@ func TestATraceHasTheTermsOfItsRounds(t *testing.T) {
 	first, _ := l.Releases("m@1")
 	second, _ := l.Releases("m@2")
 	node, _ := l.Node("a")
-	both := []string{"offers", "masked updates", "for update 1",
+	both := []string{"offers", "masked updates", "\n  approve by \"for update 1\"",
+		"for other terms: approve by \"olga\"",
 		"rounds 1 had earlier terms:\n    Protection:  no differential privacy; plain updates"}
 	for _, c := range []struct {
 		text       string
 		has, lacks []string
 	}{
 		{first[0].String(), []string{"offers", "plain updates", "\n  approve by \"olga\"", "later: halt"},
-			[]string{"pricing", "masked", "for update", "earlier terms"}},
+			[]string{"pricing", "masked", "for update", "earlier terms", "other terms"}},
 		{second[0].String(), both, []string{"pricing", "for update 2"}},
 		{node.String(), both, []string{"pricing", "for update 2"}},
 	} {

@@ -102,6 +102,9 @@ func (j Job) write(b *strings.Builder) {
 		if d.Later {
 			b.WriteString("later: ")
 		}
+		if d.OtherTerms {
+			b.WriteString("for other terms: ")
+		}
 		fmt.Fprintf(b, "%s by %q at %s", d.Action, d.Officer, d.Time.Format(time.RFC3339))
 		if d.Until != "" {
 			fmt.Fprintf(b, ", until %s", d.Until)
