@@ -107,7 +107,7 @@ func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 	var measured bool
 	was, margin := e.Refused(m.Name), float64(leastErrors)
 	again := was != nil && was.Release == version
-	if again {
+	if was != nil {
 		margin = keptErrors
 	}
 	lowpriority.Run(func() { why, measured = e.whyWorse(m, b, margin) })

@@ -20,8 +20,8 @@ const (
 	// leastErrors is how many standard errors a loss must reach. So of a thousand nodes only a few
 	// refuse a release that is as good as the one before.
 	leastErrors = 3
-	// keptErrors is that for a release that was refused. It is tested again with each new row, and
-	// must not pass by chance.
+	// keptErrors is that while a refusal stands. The refused release is tested again with each new
+	// row, and a recurring job sends a like one each night. None of them must pass by chance.
 	keptErrors = 1
 	// leastRows is the size of the smallest window. It can show a gross loss.
 	leastRows = 5

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/job/jobspec"
+	"choir.example/model"
 	"choir.example/node/internal/compare"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/schedule"
@@ -155,7 +156,7 @@ func TestARefusalNeedsEvidenceToEnd(t *testing.T) {
 			s.release(t, n, bad, 2)
 			keeps(t, n, 1)
 			weaken(t, n)
-			if n.Evaluator.CheckWorse(bad, 3, compare.Basis{}) != nil {
+			if n.firstComparison(t, bad) != nil {
 				t.Fatalf("with %s, a first comparison still refuses", name)
 			}
 			defer n.Start(t.Context())()
@@ -166,6 +167,34 @@ func TestARefusalNeedsEvidenceToEnd(t *testing.T) {
 			serves(t, n, bad, 2)
 		})
 	}
+}
+
+// firstComparison compares a model with the one in use, as a node does that has refused nothing.
+func (n *testNode) firstComparison(t *testing.T, m *model.Model) error {
+	e := *n.Evaluator
+	e.Open(t.TempDir(), nil)
+	return e.CheckWorse(m, 3, compare.Basis{})
+}
+
+// A recurring job sends a like model each night.
+func TestARefusalHoldsForTheNextRelease(t *testing.T) {
+	t.Parallel()
+	good, bad := fedtest.GoodAndBadModel(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 14, good)
+		n := s.start(false)
+		s.release(t, n, bad, 2)
+		change(t, n, store.Validation, 6)
+		if err := n.firstComparison(t, bad); err != nil {
+			t.Fatal(err)
+		}
+		s.release(t, n, bad, 3)
+		if v, _ := n.Server.Version("toy"); v != 1 {
+			t.Errorf("serves release %d", v)
+		}
+		s.release(t, n, good, 4)
+		serves(t, n, good, 4)
+	})
 }
 
 // Older programs kept no file of a release that they refused.
