@@ -54,13 +54,18 @@ func (n Flag) OpenData(
 	if err != nil {
 		return nil, nil, err
 	}
-	control, err := node.Control(ctx, file.Dir)
-	if err == nil {
+	control, err := reach(ctx, file.Dir, func() (err error) {
+		h, done, err = openStore(t, file)
+		return err
+	})
+	if control != nil {
 		return runningNode{control}, func() error { return nil }, nil
 	}
-	if !errors.Is(err, node.ErrNotRunning) {
-		return nil, nil, err
-	}
+	return h, done, err
+}
+
+// openStore opens the data of a stopped node.
+func openStore(t *cli.Terminal, file File) (h Data, done func() error, err error) {
 	box, err := node.DataKey(file.Dir, func(keys string) (*seal.Box, error) {
 		if _, err := os.Stat(keys); err != nil {
 			return nil, cli.WithHint(fmt.Errorf("no node's directory: %w", err),

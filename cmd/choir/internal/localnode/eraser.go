@@ -31,16 +31,18 @@ func (n Flag) WithEraser(
 	if err != nil {
 		return "", err
 	}
-	var h Eraser
-	if h, err = node.Control(ctx, file.Dir); errors.Is(err, node.ErrNotRunning) {
-		var stopped *node.Node
-		if stopped, err = openStopped(ctx, t, file); err == nil {
-			h = stopped
-			defer func() { err = errors.Join(err, stopped.Close()) }()
-		}
-	}
+	var stopped *node.Node
+	control, err := reach(ctx, file.Dir, func() (err error) {
+		stopped, err = openStopped(ctx, t, file)
+		return err
+	})
 	if err != nil {
 		return "", err
+	}
+	var h Eraser = control
+	if control == nil {
+		h = stopped
+		defer func() { err = errors.Join(err, stopped.Close()) }()
 	}
 	stages := cli.NewStages(t.Err, "node "+file.Name)
 	stages.Begin(doing)

@@ -15,16 +15,16 @@ import (
 
 // Status asks the running node, or reads the directory of a stopped one.
 func Status(ctx context.Context, t *cli.Terminal, file File) (*node.Status, error) {
-	control, err := node.Control(ctx, file.Dir)
-	if err == nil {
-		return control.Status(ctx)
-	}
-	if !errors.Is(err, node.ErrNotRunning) {
-		return nil, err
-	}
-	n, err := openStopped(ctx, t, file)
+	var n *node.Node
+	control, err := reach(ctx, file.Dir, func() (err error) {
+		n, err = openStopped(ctx, t, file)
+		return err
+	})
 	if err != nil {
 		return nil, err
+	}
+	if control != nil {
+		return control.Status(ctx)
 	}
 	s, err := n.Status()
 	return s, errors.Join(err, n.Close())
