@@ -13,6 +13,9 @@ func HeaderAt(lines [][]string, scores []int) int {
 	const mostAbove = 20
 	near := scores[:min(len(scores), mostAbove+1)]
 	fullest := slices.Index(near, slices.Max(near))
+	if endsInRow(lines, scores, fullest) {
+		return HeaderAt(lines[:fullest], scores[:fullest])
+	}
 	usual := slices.Sorted(slices.Values(scores))[3*len(scores)/4]
 	enough := min(max(usual, 1), near[fullest])
 	if l := look(lines[fullest], lines[fullest+1:]); l.words > 0 || len(l.numbers)+l.repeated == 0 {
@@ -29,6 +32,16 @@ func HeaderAt(lines [][]string, scores []int) int {
 		}
 	}
 	return at
+}
+
+// endsInRow reports whether a line is the last with values, and a row. Nothing below it can show
+// that, so it must have a number, or a word of the lines above.
+func endsInRow(lines [][]string, scores []int, at int) bool {
+	filled := func(score int) bool { return score > 0 }
+	if !slices.ContainsFunc(scores[:at], filled) || slices.ContainsFunc(scores[at+1:], filled) {
+		return false
+	}
+	return slices.ContainsFunc(lines[at], isNumber) || look(lines[at], lines[:at]).repeated > 0
 }
 
 // Header returns the doubt about a header that no schema confirms, or nil. rows are the first below

@@ -56,6 +56,25 @@ func TestNotesBesideTheTableAreIgnoredAndNamed(t *testing.T) {
 	}
 }
 
+func TestTheLastRowOfAShortFileIsNoHeader(t *testing.T) {
+	for text, rows := range map[string]int{
+		"a,b,y,\n1,2,0,\n3,4,1,\n5,6,1,seen\n":                     3,
+		"a,b,y,\n1,2,0,\n5,6,1,seen\n,,,\n":                        2,
+		"Till 3,,,\na,b,y,\n1,2,0,\n3,4,1,\n5,6,1,seen\n":          3,
+		"a,b,y,\nx,u,no,\nz,v,yes,\nz,u,no,\nx,v,yes,seen\n":       4,
+		"a,b,y,,\n1,2,0,,\n3,4,1,,\n4,4,0,seen,\n5,6,1,seen,too\n": 4,
+	} {
+		d, err := FormatCSV.Draft(strings.NewReader(text), "f", CSV{})
+		if err != nil || d.Rows != rows || d.Schema.Label != "y" {
+			t.Errorf("%q: %+v, %v", text, d, err)
+		}
+	}
+	_, err := FormatCSV.Draft(strings.NewReader("Till 3,May,\na,b,y\n"), "f", CSV{})
+	if fmt.Sprint(err) != "f has no rows" {
+		t.Errorf("only a title and a header: %v", err)
+	}
+}
+
 func TestValuesThatMayHaveMovedAreNoNotes(t *testing.T) {
 	for want, text := range map[string]string{
 		"f:32: column 5 has the value": beside(func(i int) string {
