@@ -10,6 +10,7 @@ import (
 type sideNotes struct {
 	from        int             // the first field that may hold one; 0 if none may
 	last        map[string]bool // the shapes in the table's last column, in rows without notes
+	uncounted   int             // the first field that cannot hold row numbers; 0 if all can
 	cells       int
 	line, field int // of the first
 }
@@ -22,6 +23,7 @@ func (t *table) expectNotes(rows [][]string) {
 	for from > 0 && t.header[from-1] == "" {
 		from--
 	}
+	named := from
 	for ; from > 0; from++ {
 		filled := 0
 		for _, row := range rows {
@@ -33,7 +35,10 @@ func (t *table) expectNotes(rows [][]string) {
 			break
 		}
 	}
-	t.notes.from, t.notes.last = from, map[string]bool{}
+	t.notes = sideNotes{from: from, last: map[string]bool{}, uncounted: from}
+	if len(rows) < 3 { // values that have moved may count up by chance
+		t.notes.uncounted = named
+	}
 	for _, row := range rows {
 		if from > 0 && from <= len(row) && blank(row[from:]) {
 			t.notes.last[shapeOfCell(row[from-1])] = true

@@ -86,6 +86,9 @@ func TestValuesThatMayHaveMovedAreNoNotes(t *testing.T) {
 		`f:42: column 5 has the value "NA"`: beside(inRow(-1, "")) + "c1,1,12,50,NA,,\n",
 		`f:42: column 4 has the value "debit"`: "id,amount,paid,\n" +
 			strings.Repeat("1,5,cash,\n2,7,card,\n", 20) + "3,12,50,debit\n",
+		// so few rows count up by chance
+		`f:2: column 4 has the value "1"`: "id,amount,items,\n3,12,50,1\n",
+		`f:2: column 4 has the value "3"`: "id,amount,items,\n3,12,50,3\n4,11,20,4\n",
 	} {
 		_, err := FormatCSV.Draft(strings.NewReader(text), "f", CSV{})
 		if !strings.HasPrefix(fmt.Sprint(err), want) {

@@ -343,8 +343,8 @@ func (t *table) nameless(i int, text string) error {
 		return nil
 	}
 	n, err := strconv.Atoi(text)
-	mostlyEmpty := t.notes.from > 0 && i >= t.notes.from
-	if err != nil || mostlyEmpty || i > 0 && t.numbers[i] > 0 && n != t.numbers[i] {
+	uncounted := t.notes.uncounted > 0 && i >= t.notes.uncounted
+	if err != nil || uncounted || i > 0 && t.numbers[i] > 0 && n != t.numbers[i] {
 		return fmt.Errorf("column %d has the value %s, and no name in the header; "+
 			"name it there, or export the file without it", i+1, core.Quoted(text))
 	}
