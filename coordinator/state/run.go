@@ -44,7 +44,7 @@ func (s *State) RunsByPlan(j *Job) bool {
 func (s *State) PastOf(j *Job) review.Past {
 	spec := j.MustSpec()
 	served, _ := s.Baseline(spec)
-	return review.Past{Memory: j.Runs.Memory, Plan: j.Plan, Train: served.Train, Renews: j.MayRenew(),
+	return review.Past{Memory: j.Runs.Memory, Plan: j.Plan, Train: served.Train,
 		Restarts: spec.MinGainPpm > 0 && !s.keepsWeights(j, spec),
 		Grows:    !j.Declared().Family.Has(capability.Gradients)}
 }

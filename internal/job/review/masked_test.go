@@ -17,7 +17,7 @@ func TestHideNodes(t *testing.T) {
 	if !slices.Equal(r.Columns, want) || r.Models[0].WorseRows != 0 || r.Models[1].WorseRows != 100 {
 		t.Errorf("%+v", r)
 	}
-	p := Past{Renews: true}
+	var p Past
 	p.Review = r
 	plan, ok := p.renewal(1)
 	if !ok || plan.Why != "the statistics no longer fit the rows" {

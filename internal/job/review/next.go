@@ -11,8 +11,6 @@ type Past struct {
 	Memory
 	Plan  Plan   // of the last run
 	Train Window // the rows that the served release learnt from
-	// whether the job may train anew, with new statistics; if not, trials only change the window
-	Renews bool
 	// whether a run anew begins from nothing, and trains until its model stops improving
 	Restarts bool
 	Grows    bool // training on adds to the model, as with trees, and changes nothing in it
@@ -31,7 +29,8 @@ const (
 	mostOnward = 6
 )
 
-// Next plans a job's next run. If the run is not due yet, it plans a trial or returns false.
+// Next plans the next run of a job whose terms allow new statistics. If the run is not due yet, it
+// plans a trial or returns false.
 func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 	switch {
 	case p.Review == nil:
@@ -54,7 +53,7 @@ func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 	if !ok {
 		return Plan{}, false
 	}
-	plan.Trial, plan.Anew = true, p.Renews
+	plan.Trial, plan.Anew = true, true
 	return plan, true
 }
 
@@ -65,8 +64,7 @@ func (p Plan) renews() bool { return p.Margin == renewMargin }
 // its oldest rows far too often. Trees can never take that back, and a new forest takes few more
 // rounds than adding to an old one.
 func (p Past) worn() bool {
-	return p.Renews && p.Restarts &&
-		(p.Grows || p.SinceAnew >= mostOnward || 4*p.ServedRows >= 5*p.AnewRows)
+	return p.Restarts && (p.Grows || p.SinceAnew >= mostOnward || 4*p.ServedRows >= 5*p.AnewRows)
 }
 
 // newest returns the window that judges a run on the served release's rows. After a change it has
@@ -82,8 +80,7 @@ func (p Past) newest(at int64) Window {
 // renewal plans a run anew on the same rows, if the statistics no longer fit them.
 func (p Past) renewal(now int64) (Plan, bool) {
 	column, misfit := p.Review.Misfit()
-	if !misfit || !p.Renews || p.Plan.Anew ||
-		p.Renewal.Lost && !p.fresh(p.Renewal, p.Review.CheckedRows) {
+	if !misfit || p.Plan.Anew || p.Renewal.Lost && !p.fresh(p.Renewal, p.Review.CheckedRows) {
 		return Plan{}, false
 	}
 	what := "column " + column

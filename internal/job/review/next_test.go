@@ -19,7 +19,7 @@ type world struct {
 
 func newWorld(seed uint64) *world {
 	return &world{random: rand.New(rand.NewPCG(seed, 0)), luck: rand.New(rand.NewPCG(seed, 1)),
-		past: Past{Renews: true, Restarts: true}}
+		past: Past{Restarts: true}}
 }
 
 // day adds rows whose loss has a mean and a long tail, and runs the job. The run's model answers
@@ -164,10 +164,6 @@ func TestMisfitStatisticsAreRenewedOnTheSameRows(t *testing.T) {
 	if again, ok := Next(p, 1, false); ok {
 		t.Errorf("a second trial follows: %+v", again)
 	}
-	p.Plan, p.Renews = Plan{}, false
-	if plan, ok := Next(p, 1, false); ok {
-		t.Errorf("a job that may not renew its statistics plans %+v", plan)
-	}
 }
 
 func TestExceeds(t *testing.T) {
@@ -195,12 +191,11 @@ func TestWhenAnOrdinaryRunTrainsAnew(t *testing.T) {
 		runs      int   // since then
 		wantsAnew bool
 	}{
-		"a network":              {Past{Renews: true, Restarts: true}, 900, 0, false},
-		"a quarter more rows":    {Past{Renews: true, Restarts: true}, 800, 0, true},
-		"after six runs":         {Past{Renews: true, Restarts: true}, 900, 6, true},
-		"trees":                  {Past{Renews: true, Restarts: true, Grows: true}, 900, 0, true},
-		"fixed rounds":           {Past{Renews: true, Grows: true}, 0, 0, false},
-		"terms without renewals": {Past{Restarts: true, Grows: true}, 0, 0, false},
+		"a network":           {Past{Restarts: true}, 900, 0, false},
+		"a quarter more rows": {Past{Restarts: true}, 800, 0, true},
+		"after six runs":      {Past{Restarts: true}, 900, 6, true},
+		"trees":               {Past{Restarts: true, Grows: true}, 900, 0, true},
+		"fixed rounds":        {Past{Grows: true}, 0, 0, false},
 	} {
 		c.past.Memory = Memory{Run: Run{Review: &Review{Rows: []int64{1000}}}, ServedRows: 1000,
 			AnewRows: c.rows, SinceAnew: c.runs}
