@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"choir.example/node/internal/compare"
+	"choir.example/node/internal/examples"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
@@ -65,6 +66,24 @@ func TestALongComparisonIsFollowedByARest(t *testing.T) {
 	if !c.isOutdated(compare.Rows{}, changed) {
 		t.Error("it rests for ever")
 	}
+}
+
+func TestAComparisonRecordsItsRest(t *testing.T) {
+	t.Parallel()
+	good, bad := fedtest.GoodAndBadModel(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 20, good)
+		n := s.start(false)
+		n.Evaluator.Examples = examples.NewPool(fedtest.Must(examples.NewBudget("48MiB", 0)))
+		s.release(t, n, bad, 2)
+		// The comparison takes a minute, because it waits so long for memory.
+		time.AfterFunc(time.Minute, fedtest.Must(n.pool().Claim(t.Context(), 48<<20, nil)))
+		n.compareAgain(t.Context(), fedtest.Ref("toy", 2), n.Evaluator.RowsOf("toy"))
+		c := n.compared["toy"]
+		if c.rest != compare.RestFactor*time.Minute || !c.at.Equal(time.Now()) {
+			t.Errorf("it rests for %v from %v", c.rest, c.at)
+		}
+	})
 }
 
 // Only a node whose rows refused a release compares it again, so its report must not change.
