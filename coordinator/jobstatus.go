@@ -245,7 +245,8 @@ func (c *Coordinator) statuses(
 			if rounds.WaitsForNodes(j) {
 				status.Reason = rounds.WaitReason(c.rounds.Today(s), j, all)
 			}
-			status.Reason = cmp.Or(c.rounds.WhyTooFew(ctx, s, j), status.Reason)
+			status.Reason = cmp.Or(c.rounds.WhyHeldByUpdate(ctx, s, j), c.rounds.WhyTooFew(ctx, s, j),
+				status.Reason)
 		}
 		status.Reason = cmp.Or(rounds.ApprovalReason(s, j, c.deps.Now()), status.Reason)
 		out = append(out, status)

@@ -149,7 +149,7 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 	j.State, j.Reason = JobRunning, ""
 	t.hurry(j)
 	j.outgrow(rounds)
-	if rounds == 0 || j.Update.binds() {
+	if rounds == 0 {
 		j.interruptForUpdate()
 	}
 	if t.Speaks() >= protocol.V2 {

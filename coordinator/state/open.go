@@ -81,6 +81,9 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		return fmt.Errorf("open by the plan of term %d in term %d: %w", c.Term, t.term, ErrStale)
 	case t.AwaitsApproval(j):
 		return fmt.Errorf("open a round of job %s: %w: no officer has approved it", j.Name, ErrState)
+	case j.Update.Binds():
+		return fmt.Errorf("open a round of job %s: %w: an approved update narrows its terms, and must "+
+			"take effect first", j.Name, ErrStale)
 	case t.LacksMasks(j) != "":
 		return t.permitRounds(j, spec)
 	case len(c.NoiseSeed) > 0:

@@ -42,9 +42,10 @@ func UpdateOf(c *choirv1.SubmitJob) *Update {
 // MustSpec is as Job.MustSpec.
 func (u *Update) MustSpec() *choirv1.JobSpec { return (&Job{Spec: u.Spec}).MustSpec() }
 
-// binds reports whether an officer may have approved the job only because of this update, which may
-// be nil. Operators cannot take it back: the wider terms would go on under that signature.
-func (u *Update) binds() bool { return u != nil && u.Approved && u.Narrows }
+// Binds reports whether an officer may have approved the job only because of this update, which may
+// be nil. The wider terms must not go on under that signature. So operators cannot take the update
+// back, it ends a run under way, and no round opens until it has taken effect.
+func (u *Update) Binds() bool { return u != nil && u.Approved && u.Narrows }
 
 // Specs returns the job's specification, and that of its pending update if it has one.
 func (j *Job) Specs() []*choirv1.JobSpec {
@@ -91,7 +92,7 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 		return fmt.Errorf("update job %s: %w: an earlier update has just taken effect; try again",
 			j.Name, ErrState)
 	}
-	if j.Update.binds() {
+	if j.Update.Binds() {
 		return fmt.Errorf("update job %s: %w: an officer has approved its pending update, which "+
 			"narrows its terms; let that take effect first, or ask an officer to run "+
 			"choir job approve %[1]s --without-update", j.Name, ErrState)
@@ -199,6 +200,9 @@ func (s *State) WhyUpdateWaits(j *Job) string {
 		slices.ContainsFunc(j.Fixed, func(set []string) bool { return len(set) < smallest }):
 		return fmt.Sprintf("for fixed sets of %d nodes, and the job keeps its smaller ones; "+
 			"while it rests, see choir job regroup %s", smallest, j.Name)
+	case j.Update.Binds() && j.Active() == nil && !j.BetweenRuns():
+		return "for the job's first round, which must read the trainer's model; that needs " +
+			"choir job approve " + j.Name + " --without-update"
 	case j.State == JobPaused:
 		return "until the job runs again: choir job resume " + j.Name
 	case j.State != JobRunning || j.Stopping:
@@ -216,7 +220,7 @@ func (j *Job) BetweenRuns() bool {
 	if j.lastClosed() == nil { // only its own first round can name the model of a trainer's file
 		return !j.Declared().Family.Has(capability.Trainer) || !j.Statistics.IsZero()
 	}
-	return !j.runHasClosedRound() || j.Update != nil && j.Update.Interrupts
+	return !j.runHasClosedRound() || j.Update.Binds() || j.Update != nil && j.Update.Interrupts
 }
 
 // runHasClosedRound reports whether a job's latest run has closed a round.

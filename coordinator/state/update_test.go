@@ -71,6 +71,7 @@ func TestGuardOperatorsCannotUndoTheUpdateThatLiftedAHalt(t *testing.T) {
 	d.refuses(update(d, 2), "choir job approve j --without-update")
 	d.refuses(update(d, 4), "choir job approve j --without-update")
 	d.must(d.control("continue", 5))
+	d.refuses(d.open(everybody), "narrows its terms") // however long the leader lets the update wait
 	d.must(d.beginUpdate())
 	d.run(everybody, state.RunReleased)
 
@@ -80,4 +81,17 @@ func TestGuardOperatorsCannotUndoTheUpdateThatLiftedAHalt(t *testing.T) {
 	if d.job().Update != nil {
 		t.Error("the update is not withdrawn")
 	}
+	d.must(d.control("continue", 0))
+	d.run(everybody, state.RunReleased)
+
+	// Without a halt, too, the update must end the run, which could never finish.
+	d = backedByAll(t, "")
+	d.wake()
+	d.train(everybody)
+	d.must(update(d, 3))
+	d.refuses(d.beginUpdate(), state.ErrStale.Error())
+	d.tell(`decide { record: $decide(olga 1 update j) }`)
+	d.refuses(d.open(everybody), "narrows its terms")
+	d.must(d.beginUpdate())
+	d.run(everybody, state.RunReleased)
 }

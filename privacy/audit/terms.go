@@ -251,6 +251,8 @@ func (h *history) permit(j *jobHistory, r *RoundOpened) error {
 	evaluation := capability.Setting("round", r.RoundKind == roundEvaluation, capability.Evaluations)
 	masks, _ := j.terms.Masking()
 	switch {
+	case j.update != nil && j.update.binds:
+		return errors.New("an approved update narrows the job's terms, and has not taken effect")
 	case !masks.Meets(h.masks):
 		return fmt.Errorf("it has %v, and an officer requires %v", masks, h.masks)
 	case j.terms != nil && r.MinimumCohort != j.terms.MinimumCohort:

@@ -18,8 +18,8 @@ const (
 )
 
 // JobUpdated has the terms that a recurring job is to have from its next run. It replaces a pending
-// update. An approval of these terms covers the job's present ones, too, until the update takes
-// effect. So while it is approved, an update that narrows them is neither replaced nor withdrawn.
+// update. An approval of these terms covers the job's present ones, too, unless the update narrows
+// them. While such an update is approved, no round opens, and it is neither replaced nor withdrawn.
 type JobUpdated struct{ Terms JobTerms }
 
 // Kind returns the kind of the record.

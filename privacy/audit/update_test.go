@@ -125,3 +125,31 @@ func TestLedgerChargesStatisticsAfterAnUpdate(t *testing.T) {
 		t.Error("a budget of two rounds allows a round, and no second statistics")
 	}
 }
+
+func TestGuardNoRoundOpensUnderTermsThatAnApprovedUpdateNarrows(t *testing.T) {
+	f, _, approve := overseen(t)
+	terms, wider, narrower := recurringTerms(), recurringTerms(), recurringTerms()
+	wider.Scope.Columns, narrower.Scope.Columns = []string{"a", "b", "c"}, []string{"a"}
+	narrow, limits := &JobUpdated{*narrower}, Limits{Set: true}
+	signed := approve(1, limits, narrower)
+	for name, c := range map[string]struct {
+		records []Record
+		refused bool
+	}{
+		"approved":     {[]Record{narrow, signed}, true},
+		"not approved": {[]Record{narrow, approve(1, limits, terms)}, false},
+		"set free":     {[]Record{narrow, signed, approve(2, limits, terms)}, false},
+		"in effect":    {[]Record{narrow, signed, &UpdateSettled{"j", false, dig(2), false}}, false},
+		"wider":        {[]Record{&JobUpdated{*wider}, approve(1, limits, wider)}, false},
+	} {
+		h, err := replay(encoded(append([]Record{f.genesis, &JobSubmitted{"j", dig(1)}, terms,
+			&ProtocolAdopted{4}, &OfficerRequired{"a"}}, c.records...)))
+		if err != nil {
+			t.Fatal(name, err)
+		}
+		err = h.permit(h.jobs["j"], &RoundOpened{Job: "j", Round: 1, MinimumCohort: 3, Goal: 3})
+		if (err != nil) != c.refused || c.refused && !strings.Contains(err.Error(), "narrows") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

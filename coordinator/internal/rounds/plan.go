@@ -34,7 +34,7 @@ func (rs *Rounds) plan(
 		if why := s.BudgetSpent(j); why != "" {
 			return nil, &spentError{why}
 		}
-		if s.WhyUnapproved(j, rs.Config.Now()) != "" || s.LacksMasks(j) != "" {
+		if s.WhyUnapproved(j, rs.Config.Now()) != "" || s.LacksMasks(j) != "" || j.Update.Binds() {
 			if err := rs.Replica.Pause(ctx, look); err != nil {
 				return nil, err
 			}

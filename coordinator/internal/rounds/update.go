@@ -186,8 +186,8 @@ func (rs *Rounds) updateIsDue(ctx context.Context, s *state.State, j *state.Job)
 	return at > 0 && at <= rs.Config.Now().UnixMilli()
 }
 
-// whyUpdateWaits is State.WhyUpdateWaits with what only the leader knows. A job goes on as before
-// if too few of its nodes could do the update's first run.
+// whyUpdateWaits is State.WhyUpdateWaits with what only the leader knows: too few of the job's
+// nodes may be able to do the update's first run.
 func (rs *Rounds) whyUpdateWaits(ctx context.Context, s *state.State, j *state.Job) string {
 	if why := s.WhyUpdateWaits(j); why != "" || !j.BetweenRuns() || !j.UpdateNeedsPlan() {
 		return why
@@ -197,8 +197,19 @@ func (rs *Rounds) whyUpdateWaits(ctx context.Context, s *state.State, j *state.J
 	if !needs(s, spec, older) {
 		return ""
 	}
-	return "for nodes that can do its first run, while the job goes on as before; upgrade " +
-		some(older)
+	return "for nodes that can do its first run; upgrade " + some(older)
+}
+
+// WhyHeldByUpdate says that a job stands still while an update waits that binds it, if it does.
+func (rs *Rounds) WhyHeldByUpdate(ctx context.Context, s *state.State, j *state.Job) string {
+	if !j.Update.Binds() || !HasWork(j) || j.Active() != nil {
+		return ""
+	}
+	why := rs.whyUpdateWaits(ctx, s, j)
+	if why == "" {
+		return ""
+	}
+	return "opens no further round: an approved update narrows its terms, and waits " + why
 }
 
 // DescribeUpdate says what a job's pending update changes, and when. It is empty if there is none.

@@ -31,8 +31,8 @@ type updateCommand struct {
 // Help is the text of --help.
 func (updateCommand) Help() string {
 	return `Reads the file as choir job submit does, and prints what changes. A run under way ends under its old
-settings. A second update replaces a pending one, and the job's present file withdraws it, unless
-it narrows the terms and an officer has approved it.
+settings. A second update replaces a pending one, and the job's present file withdraws it. Once an
+officer has approved an update that narrows the terms, it stays, and no round opens without it.
 
 With another schema or architecture the next run trains anew. Its model must still beat the served
 one, if the two can be compared. Name, model, table and label stay, and protection cannot get

@@ -1,0 +1,56 @@
+package rounds
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/review"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+func TestGuardAJobStandsStillWhileANarrowingUpdateWaits(t *testing.T) {
+	withLeader(t, "a b c", func(t *testing.T, l *testLeader) {
+		l.arrive("a b c")
+		s, j := l.resting(review.Window{})
+		j.Update = &state.Update{Spec: j.Spec, Reshapes: true, Narrows: true, Approved: true}
+		if why := l.WhyHeldByUpdate(t.Context(), s, j); why != "" {
+			t.Errorf("the update waits for nothing, and the job %s", why)
+		}
+		for _, node := range []string{"a", "b"} {
+			l.says(node, &choirv1.PollRequest{Protocol: protocol.V3})
+		}
+		why := l.WhyHeldByUpdate(t.Context(), s, j)
+		if !strings.Contains(why, "opens no further round") || !strings.Contains(why, "upgrade a, b") {
+			t.Errorf("the reason is %q", why)
+		}
+		j.Wakes = 1 // its run is due, and the leader must only pause
+		ctx, cancel := context.WithTimeout(t.Context(), restingAgain/2)
+		defer cancel()
+		if err := l.rest(ctx, 1, j); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("the rest ends: %v", err)
+		}
+		j.Update.Approved = false
+		if why := l.WhyHeldByUpdate(t.Context(), s, j); why != "" {
+			t.Errorf("nobody has approved the update, and the job %s", why)
+		}
+	})
+}
+
+func TestAnUpdateBeginsAtOnceAfterARecall(t *testing.T) {
+	withLeader(t, "a b", func(t *testing.T, l *testLeader) {
+		s, j := l.resting(review.Window{})
+		j.Runs.MayTry, j.Update = false, &state.Update{Spec: j.Spec}
+		if at := l.updateBegins(t.Context(), s, j); at != j.Wakes {
+			t.Errorf("it begins at %d, want the next run at %d", at, j.Wakes)
+		}
+		s.Releases["m"][0].Recalled = 1
+		if at := l.updateBegins(t.Context(), s, j); at != time.Now().UnixMilli() {
+			t.Errorf("after a recall it begins at %d, want now", at)
+		}
+	})
+}
