@@ -105,8 +105,8 @@ type Job struct {
 
 	Update  *Update  `json:",omitempty"` // the pending one
 	Updated *Updated `json:",omitempty"` // nil until one has taken effect
-	// the version of the release that was served when an update last changed the job's schema
-	OldSchema uint64 `json:",omitempty"`
+	// the schemas that updates have replaced, oldest first
+	OldSchemas []OldSchema `json:",omitempty"`
 
 	parsed *parsedSpec // of Spec; see read
 }

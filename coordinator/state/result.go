@@ -61,7 +61,7 @@ func (s *State) SchemaNotes(j *Job) []string {
 	for first.From > 0 && first.From < first.Version {
 		first, _ = s.Release(r.Model, first.From)
 	}
-	if !ok || j.OldSchema == 0 || first.Version > j.OldSchema || s.IsRecalled(r) {
+	if !ok || !j.hadOtherSchema(first.Version) || s.IsRecalled(r) {
 		return nil
 	}
 	return []string{fmt.Sprintf("nodes serve release %d, which is from before the update of the "+

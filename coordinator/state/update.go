@@ -305,9 +305,9 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	j.Runs.MayTry, j.Runs.Due, j.Ending.Resumes = false, 0, false
 	j.Voids, j.Unjudged, j.Steps = 0, false, nil
 	j.startOver(j.Model)
-	if !bytes.Equal(was.Schema, spec.Schema) || !bytes.Equal(was.SchemaBlob, spec.SchemaBlob) {
+	if old := schemaDigest(was); old != schemaDigest(spec) {
 		j.Review = nil // it counts what the old schema left out
-		j.OldSchema = served.Version
+		j.OldSchemas = append(slices.Clip(j.OldSchemas), OldSchema{old, served.Version})
 	}
 	if u.Reshapes {
 		j.dropModel(spec)

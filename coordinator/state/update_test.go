@@ -95,3 +95,29 @@ func TestGuardOperatorsCannotUndoTheUpdateThatLiftedAHalt(t *testing.T) {
 	d.must(d.beginUpdate())
 	d.run(everybody, state.RunReleased)
 }
+
+func TestStatusTellsWhetherTheServedReleaseHasTheJobsSchema(t *testing.T) {
+	const a, b = `schema: "a"`, `schema: "b"`
+	d := backedByAll(t, a)
+	want := func(old bool) {
+		t.Helper()
+		if notes := d.before.SchemaNotes(d.job()); (len(notes) > 0) != old {
+			t.Errorf("notes %q, want one of the old schema: %v", notes, old)
+		}
+	}
+	update := func(schema string, old bool) {
+		t.Helper()
+		d.tell(`submit_job { update: true terms: %s spec { name: "j" model: "m" protocol: 3 %s
+			minimum_cohort: 2 every_ms: 86400000 every_rounds: 1 } prices {} reads {} by: "otto"
+			time_ms: %d }`, quoted(d.job().Terms[:]), schema, d.now)
+		d.must(d.beginUpdate())
+		want(old)
+	}
+	update(b, true)
+	update(a, false)
+	update(b, true)
+	d.run(everybody, state.RunReleased)
+	want(false)
+	update(a, true)
+	update(b, false)
+}

@@ -2,6 +2,8 @@ package state
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"slices"
 
 	"choir.example/internal/capability"
 	"choir.example/internal/job/review"
@@ -17,6 +19,26 @@ import (
 type Updated struct {
 	Over      uint64 `json:",omitempty"` // version of the release that was served then
 	NeedsPlan bool   `json:",omitempty"` // the next run must not have the zero plan
+}
+
+// OldSchema is a schema that an update has replaced.
+type OldSchema struct {
+	Digest Digest
+	Until  uint64 `json:",omitempty"` // version of the release that was served then
+}
+
+func schemaDigest(spec *choirv1.JobSpec) Digest {
+	return sha256.Sum256(slices.Concat(spec.SchemaBlob, spec.Schema))
+}
+
+// hadOtherSchema reports whether the job's schema was not its present one when a release was made.
+func (j *Job) hadOtherSchema(version uint64) bool {
+	for _, old := range j.OldSchemas {
+		if version <= old.Until {
+			return old.Digest != schemaDigest(j.MustSpec())
+		}
+	}
+	return false
 }
 
 // dropModel forgets a model and statistics that the job cannot train on from. It keeps weights
