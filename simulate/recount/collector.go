@@ -15,7 +15,7 @@ import (
 type Collector struct {
 	mu    sync.Mutex // guards the fields below
 	held  []Held
-	jobs  map[string]*choirv1.JobSpec
+	jobs  map[string][]*choirv1.JobSpec // as submitted, and after each update
 	plain map[attempt]map[string][]byte // by node
 }
 
@@ -24,9 +24,18 @@ func (k *Collector) Job(spec *choirv1.JobSpec) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.jobs == nil {
-		k.jobs = map[string]*choirv1.JobSpec{}
+		k.jobs = map[string][]*choirv1.JobSpec{}
 	}
-	k.jobs[spec.Name] = spec
+	k.jobs[spec.Name] = []*choirv1.JobSpec{spec}
+}
+
+// Update names the next update of a Job that takes effect.
+func (k *Collector) Update(spec *choirv1.JobSpec) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if specs, known := k.jobs[spec.Name]; known {
+		k.jobs[spec.Name] = append(specs, spec)
+	}
 }
 
 // Holding keeps the plain payload of an update that a node is about to mask.

@@ -20,6 +20,7 @@ import (
 type groups struct {
 	opened    *audit.RoundOpened
 	run       audit.RunPlanned // zero without a plan
+	updated   int              // times that the job was updated before
 	steps     []int32
 	fixed     *audit.GroupsFixed // nil in a plain round
 	sharers   *audit.SharersFixed
@@ -146,10 +147,11 @@ func (r *groups) check() error {
 func (k *Collector) updates(
 	a attempt, r *groups, members []string, ahead map[string]*encoding.Held,
 ) (round encoding.Round, updates map[string]*encoding.Held, err error) {
-	spec := k.jobs[a.job]
-	if spec == nil {
-		return round, nil, errors.New("it is masked, so only a Collector that knows the job can recount it")
+	if len(k.jobs[a.job]) <= r.updated {
+		return round, nil, errors.New(
+			"it is masked, so only a Collector that knows the job and its updates can recount it")
 	}
+	spec := k.jobs[a.job][r.updated]
 	job, err := jobspec.Parse(spec, nil)
 	if err != nil {
 		return round, nil, err

@@ -102,14 +102,18 @@ func (k *Collector) Recount(records []audit.Record) Tally {
 
 // read notes each record in the round that at returns for its attempt.
 func read(records []audit.Record, at func(attempt) *round) {
-	runs := map[string]audit.RunPlanned{} // by job
+	runs, updated := map[string]audit.RunPlanned{}, map[string]int{} // by job
 	for _, r := range records {
 		switch r := r.(type) {
 		case *audit.RunPlanned:
 			runs[r.Job] = *r
+		case *audit.UpdateSettled:
+			if !r.Withdrawn {
+				updated[r.Job]++
+			}
 		case *audit.RoundOpened:
 			x := at(attempt{r.Job, r.Round, r.Attempt})
-			x.opened, x.run = r, runs[r.Job]
+			x.opened, x.run, x.updated = r, runs[r.Job], updated[r.Job]
 		case *audit.RoundSteps:
 			x := at(attempt{r.Job, r.Round, r.Attempt})
 			for _, step := range r.Steps {
