@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/review"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/slow"
 	"choir.example/model"
@@ -24,13 +26,32 @@ type changingJob struct {
 	masked bool
 	set    func(*fedavg.Settings)
 	rows   func(*shops, *FederationConfig) // may be nil
-	file   func(s *shops, changed bool) *bytes.Buffer
+	world
 }
+
+// world has two rules, one before a change and one after it.
+type world struct {
+	file func(s *shops, changed bool) *bytes.Buffer
+	// share returns the part of a node's served probability that goes to what one rule says, of that
+	// which goes to what either says. A model of equally many rows of both gives a half.
+	share func(s *shops, node string, changed bool) float64
+}
+
+// clearShare is the least share of a model that has learnt one rule alone.
+const clearShare = .65
 
 func visitsFile(s *shops, changed bool) *bytes.Buffer {
 	file := &bytes.Buffer{}
 	s.must(data.WriteCSV(file, s.cfg.Schema, noisyRows(s.rng, 500, changed)))
 	return file
+}
+
+func visitsShare(s *shops, name string, changed bool) float64 {
+	p := output[float64](s, s.ask(name, numbers("x", .9, .1), numbers("z", .1, .9)), 0)
+	if changed {
+		slices.Reverse(p)
+	}
+	return (p[0] + 1 - p[1]) / 2
 }
 
 // purchasesFile has new customers, who buy every item in its order, or every fifth.
@@ -48,19 +69,49 @@ func purchasesFile(s *shops, changed bool) *bytes.Buffer {
 	return file
 }
 
-func (c changingJob) feed(s *shops, changed bool) {
-	for _, name := range s.Nodes() {
+// purchasesShare asks what follows each item.
+func purchasesShare(s *shops, name string, changed bool) (share float64) {
+	for item := range 12 {
+		answer := s.ask(name, history(fmt.Sprint(1+item)))
+		scores, of := output[float64](s, answer, 1), map[string]float64{}
+		for i, offered := range output[string](s, answer, 0) {
+			of[offered] = scores[i]
+		}
+		wanted, other := of[fmt.Sprint(1+(item+1)%12)], of[fmt.Sprint(1+(item+5)%12)]
+		if changed {
+			wanted, other = other, wanted
+		}
+		share += wanted / (wanted + other) / 12
+	}
+	return share
+}
+
+func (c changingJob) feed(s *shops, changed bool, nodes ...string) {
+	for _, name := range nodes {
 		_, err := s.Node(name).Store().Import(s.t.Context(), c.file(s, changed),
-			node.Source{Name: fmt.Sprint(changed)})
+			node.Source{Name: fmt.Sprint(s.rng.Uint64())})
 		s.must(err)
+	}
+}
+
+// answersBy wants all nodes to take a release, and to answer by one rule.
+func (c changingJob) answersBy(s *shops, changed bool, job *choirv1.JobStatus) {
+	s.t.Helper()
+	for _, name := range s.Nodes() {
+		s.serves(name, job.Release, time.Minute)
+		share := c.share(s, name, changed)
+		if !(share >= clearShare) {
+			s.t.Fatalf("changed %v: %s gives the rule %.2f with release %d, want %v: %s", changed, name,
+				share, job.Release, clearShare, job.Reason)
+		}
 	}
 }
 
 // begin feeds the nodes, submits the job, and changes the world after the first run.
 func (c changingJob) begin(s *shops) {
-	c.feed(s, false)
+	c.feed(s, false, s.Nodes()...)
 	recur := func(a *fedavg.Settings, spec *choirv1.JobSpec) {
-		spec.Publish, spec.Protocol, spec.Rounds = "", protocol.V3, 4
+		spec.Model, spec.Publish, spec.Protocol, spec.Rounds = "job", "", protocol.V3, 4
 		spec.EveryMs, spec.EveryRounds = uint64(pauseOfRuns.Milliseconds()), spec.Rounds
 		c.set(a)
 	}
@@ -77,10 +128,12 @@ func (c changingJob) begin(s *shops) {
 	}
 	s.until("the first run has ended", 10*time.Minute,
 		func() bool { return s.job("job").NextRunMs > 0 })
-	c.feed(s, true)
+	c.answersBy(s, false, s.job("job"))
+	c.feed(s, true, s.Nodes()...)
 }
 
-// follows wants a trial anew to be released, and to have learnt from nothing before it.
+// follows wants a trial anew to be released within two runs, to have learnt from nothing before it,
+// and to answer by the new rule.
 func (c changingJob) follows(s *shops) {
 	var job *choirv1.JobStatus
 	for end := time.Now().Add(2 * pauseOfRuns); job.GetNextRunMs() == 0 || !job.Plan.GetAnew(); {
@@ -91,9 +144,6 @@ func (c changingJob) follows(s *shops) {
 		// nil while there is no leader
 		job, _ = s.Operator().GetJob(s.t.Context(), &choirv1.GetJobRequest{Name: "job"})
 	}
-	_, err := s.Operator().ControlJob(s.t.Context(),
-		&choirv1.ControlJobRequest{Name: "job", Action: "stop"})
-	s.must(err)
 	records, began := s.records(), uint64(0)
 	for _, r := range records {
 		if plan, ok := r.(*audit.RunPlanned); ok {
@@ -105,12 +155,59 @@ func (c changingJob) follows(s *shops) {
 	if !slices.Equal(rounds, []uint64{began, began + 1, began + 2, began + 3, began + 4}) {
 		s.t.Fatalf("the release is of rounds %v, want five from %d: %s", rounds, began, job.Reason)
 	}
-	s.serves(far, job.Release, time.Minute)
+	c.answersBy(s, true, job)
+}
+
+// outvotes gives one of three nodes most of the rows, by the old rule. A model of them has the lower
+// loss over all rows, so only the votes of the other two keep it from being released.
+func (c changingJob) outvotes(s *shops) {
+	before := s.job("job")
+	var outvoted atomic.Bool
+	note := func(job *choirv1.JobStatus) {
+		r := review.Of(job.GetReview())
+		if r == nil {
+			return
+		}
+		m := r.Models[0]
+		if m.Nodes == 3 && m.WorseNodes == 2 && m.Gain.Exceeds(20) {
+			outvoted.Store(true)
+		}
+	}
+	// A trial may replace a run's review in no time, but not before this node has sent its input.
+	s.onStep(func(m moment) {
+		if m.node == far && m.step == "input" {
+			job, _ := s.Operator().GetJob(s.t.Context(), &choirv1.GetJobRequest{Name: "job"})
+			note(job)
+		}
+	})
+	c.feed(s, false, slices.Repeat([]string{far}, 5)...)
+	c.feed(s, true, s.Nodes()[1:]...)
+	time.Sleep(time.Until(time.UnixMilli(before.NextRunMs)))
+	job := before
+	s.until("a run and its trials end", 2*pauseOfRuns, func() bool {
+		earlier := job
+		time.Sleep(5 * time.Second) // a trial begins within a second
+		job = s.job("job")
+		return job.NextRunMs > before.NextRunMs && job.NextRunMs == earlier.NextRunMs &&
+			job.Round == earlier.Round
+	})
+	note(job)
+	if !outvoted.Load() || job.Release != before.Release {
+		s.t.Errorf("outvoted %v, release %d after %d: %s", outvoted.Load(), job.Release, before.Release,
+			job.Reason)
+	}
+}
+
+func (s *shops) stopJob() {
+	_, err := s.Operator().ControlJob(s.t.Context(),
+		&choirv1.ControlJobRequest{Name: "job", Action: "stop"})
+	s.must(err)
 }
 
 func changingJobs() []changingJob {
 	network := func(a *fedavg.Settings) {
 		a.Architecture = model.Architecture{Name: "logistic"}
+		a.Local.Epochs = 4 // so that four rounds on a third of the rows are enough
 		a.Strategy.Name, a.Compression.Codec = "scaffold", fedavg.CodecAdaptive
 	}
 	trees := func(a *fedavg.Settings) {
@@ -120,13 +217,14 @@ func changingJobs() []changingJob {
 		a.Architecture = model.Architecture{Name: "next-item"}
 		a.Head.Recommend, a.Local.Negatives = model.RecommendBoth, 4
 	}
+	visits, purchases := world{visitsFile, visitsShare}, world{purchasesFile, purchasesShare}
 	return []changingJob{
-		{"network", false, network, nil, visitsFile},
-		{"masked trees", true, trees, nil, visitsFile},
-		{"trees", false, trees, nil, visitsFile},
-		{"masked network", true, network, nil, visitsFile},
-		{"recommender", false, recommender, withPurchases, purchasesFile},
-		{"masked recommender", true, recommender, withPurchases, purchasesFile},
+		{"network", false, network, nil, visits},
+		{"masked trees", true, trees, nil, visits},
+		{"trees", false, trees, nil, visits},
+		{"masked network", true, network, nil, visits},
+		{"recommender", false, recommender, withPurchases, purchases},
+		{"masked recommender", true, recommender, withPurchases, purchases},
 	}
 }
 
@@ -140,7 +238,15 @@ func TestJobBeginsAnewAfterAChange(t *testing.T) {
 			withShops(t, 1, 1, 3, func(s *shops) {
 				c.begin(s)
 				c.follows(s)
+				if c.masked && slow.Proofs() {
+					c.outvotes(s)
+				}
+				s.stopJob()
 			}, func(s *shops, cfg *FederationConfig) {
+				cfg.tuneNode = func(cfg *node.Config, deps *node.Deps) {
+					s.tune(cfg, deps)
+					cfg.ServeWorse = false // as deployed
+				}
 				if c.rows != nil {
 					c.rows(s, cfg)
 				}
@@ -158,6 +264,7 @@ func TestRunAnewOutlastsItsLeader(t *testing.T) {
 		c := changingJobs()[0]
 		c.begin(s)
 		c.follows(s)
+		s.stopJob()
 		if k.Victim() == "" {
 			t.Error("the leader was not killed")
 		}
@@ -187,5 +294,6 @@ func TestMaskedRunsGoOnAfterARestore(t *testing.T) {
 		s.restore(backup)
 		time.Sleep(time.Minute)
 		c.follows(s)
+		s.stopJob()
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/testutil/slow"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -92,13 +93,13 @@ func TestGuardARecurringJobWaitsForARegrouping(t *testing.T) {
 	})
 }
 
-// One of two shops has a poor line for some runs.
+// One shop has a poor line for some runs, and the others are too few without it.
 func TestARecurringJobOutlastsABadLine(t *testing.T) {
-	withShops(t, 1, 1, 2, func(s *shops) {
-		s.submit("job", 200, func(spec *choirv1.JobSpec) {
-			everyMinute(spec)
-			spec.DurationMs, spec.LongestMs, spec.MaxAttempts = 3000, 0, 2
-		})
+	hasty := func(spec *choirv1.JobSpec) {
+		everyMinute(spec)
+		spec.DurationMs, spec.LongestMs, spec.MaxAttempts = 3000, 0, 2
+	}
+	outlasts := func(s *shops) {
 		s.untilJudged(nil, time.Minute)
 		s.lines[far].Set(slowline.Shape{Up: 16, Down: 16})
 		failed := s.untilReason(10*time.Minute, "2 runs in a row failed", "abandoned after 2 attempts")
@@ -107,6 +108,22 @@ func TestARecurringJobOutlastsABadLine(t *testing.T) {
 		}
 		s.lines[far].Set(slowline.Shape{})
 		s.untilJudged(failed, 2*time.Minute)
+	}
+	t.Run("plain", func(t *testing.T) {
+		withShops(t, 1, 1, 2, func(s *shops) {
+			s.submit("job", 200, hasty)
+			outlasts(s)
+		})
+	})
+	t.Run("masked", func(t *testing.T) {
+		slow.Proof(t)
+		withShops(t, 1, 1, 3, func(s *shops) {
+			s.submitMasked("job", 1, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
+				a.Architecture.Hidden = []int{200, 200}
+				hasty(spec)
+			})
+			outlasts(s)
+		})
 	})
 }
 

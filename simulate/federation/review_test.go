@@ -102,7 +102,5 @@ func (s *shops) wantReview(settings fedavg.Settings, masked bool) {
 		(len(r.Models) != 2 || m.Nodes != 3 || m.Gain.Count != all.Count || m.Gain.Squares == 0) {
 		s.t.Errorf("%d models, the first has %+v", len(r.Models), m)
 	}
-	_, err := s.Operator().ControlJob(s.t.Context(),
-		&choirv1.ControlJobRequest{Name: "job", Action: "stop"})
-	s.must(err)
+	s.stopJob()
 }

@@ -2,12 +2,10 @@ package federation
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"math"
 	"math/rand/v2"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,6 +14,7 @@ import (
 
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/review"
 	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -26,11 +25,10 @@ import (
 
 const updatedEvery = time.Minute
 
-// sales has the amounts of days without an offer, about 120, and if top allows, of those with one,
-// about 420.
+// sales has the amounts of days without an offer, and if top allows, of those with one.
 func sales(top float64) *data.Schema {
 	return &data.Schema{Name: "sales", Unit: "day", Label: "sold", Columns: []data.Column{
-		{Name: "offer", Kind: data.Numeric, Max: 1},
+		{Name: "offer", Kind: data.Numeric, Max: 3},
 		{Name: "sold", Kind: data.Numeric, Max: top, Required: true}}}
 }
 
@@ -41,9 +39,14 @@ func tiers(classes int) *data.Schema {
 		{Name: "tier", Kind: data.Category, Categories: []string{"a", "b", "c"}[:classes], Required: true}}}
 }
 
+func soldWith(offer float64) float64 { return []float64{120, 420, 800, 600}[int(offer)] }
+
+// saleNoise is less than a thousandth of the deviation of all sales.
+const saleNoise = .1
+
 func saleRow(rng *rand.Rand) data.Row {
 	offer := float64(rng.IntN(2))
-	return data.Row{offer, 120 + 300*offer + 10*rng.NormFloat64()}
+	return data.Row{offer, soldWith(offer) + saleNoise*rng.NormFloat64()}
 }
 
 func tierRow(rng *rand.Rand) data.Row { x := rng.Float64(); return data.Row{x, math.Floor(3 * x)} }
@@ -86,6 +89,9 @@ func (s *shops) send(req *choirv1.SubmitJobRequest) *choirv1.JobUpdate {
 	}
 	reply, err := s.Operator().SubmitJob(s.t.Context(), req)
 	s.must(err)
+	if req.Update != nil && !reply.Update.Repeated {
+		s.kept.Update(req.Update)
+	}
 	return reply.Update
 }
 
@@ -105,16 +111,6 @@ func (s *shops) rests() (status *choirv1.JobStatus) {
 	return status
 }
 
-// answer returns what a node's served model says about one number.
-func (s *shops) answer(name, column string, value float64) string {
-	body := fmt.Sprintf(`{"inputs": [{"name": %q, "shape": [1], "datatype": "FP64", "data": [%v]}]}`,
-		column, value)
-	w := httptest.NewRecorder()
-	s.Node(name).Handler().ServeHTTP(w,
-		httptest.NewRequest("POST", "/v2/models/job/infer", strings.NewReader(body)))
-	return w.Body.String()
-}
-
 func statisticsRounds(status *choirv1.JobStatus) (n int) {
 	for _, r := range status.Rounds {
 		if r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS && r.State == "closed" {
@@ -124,23 +120,87 @@ func statisticsRounds(status *choirv1.JobStatus) (n int) {
 	return n
 }
 
-// The served model has never seen the largest labels, and loses because of them.
+func withMasks(d *job.Description) { d.Privacy.Updates = "masked" }
+
+// leavesOut wants a job's status to count so many rows and values as left out, by column.
+func (s *shops) leavesOut(status *choirv1.JobStatus, rows int64, want ...review.Column) {
+	s.t.Helper()
+	r := review.Of(status.Review)
+	got := slices.DeleteFunc(r.Columns,
+		func(c review.Column) bool { return c.LeftOutRows+c.LeftOutValues == 0 })
+	if r.LeftOutRows != rows || !slices.Equal(got, want) {
+		s.t.Errorf("%d rows are left out: %+v, want %d: %+v", r.LeftOutRows, got, rows, want)
+	}
+}
+
+// countRows counts the training and validation rows that the shops began with, of some sort.
+func (s *shops) countRows(such func(data.Row) bool) (n int64) {
+	for _, p := range s.cfg.Parts {
+		for _, row := range slices.Concat(p.Train, p.Validation) {
+			if such(row) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// sells wants the served answers for some offers to be about right.
+func (s *shops) sells(status *choirv1.JobStatus, offers ...float64) {
+	s.t.Helper()
+	s.serves(far, status.Release, time.Minute)
+	for i, got := range output[float64](s, s.ask(far, numbers("offer", offers...)), 0) {
+		want := soldWith(offers[i])
+		if math.Abs(got-want) > 30 {
+			s.t.Errorf("offer %v sells %.0f, want about %v: %s", offers[i], got, want, status.Reason)
+		}
+	}
+}
+
+// reportsItsError compares a release's RMSE with that of its served answers.
+func (s *shops) reportsItsError(status *choirv1.JobStatus) {
+	s.t.Helper()
+	answers := output[float64](s, s.ask(far, numbers("offer", 0, 1)), 0)
+	var squares, rows float64
+	for _, p := range s.cfg.Parts {
+		for _, row := range p.Validation {
+			miss := answers[int(row[0])] - row[1]
+			squares, rows = squares+miss*miss, rows+1
+		}
+	}
+	figures, want := status.Variants[0].Evaluation.Figures, math.Sqrt(squares/rows)
+	at := slices.IndexFunc(figures, func(f *choirv1.Figure) bool { return f.Key == "rmse" })
+	got := float64(figures[at].Millionths) / 1e6
+	if math.Abs(got/want-1) > .01 {
+		s.t.Errorf("the release reports an RMSE of %v, and its answers have %v", got, want)
+	}
+}
+
+// The first schema leaves out the days with an offer, and its model loses because of them. Later
+// the offers grow beyond the last bin of the trees.
 func TestUpdateTakesAWiderLabel(t *testing.T) {
 	slow.Test(t)
 	mlp := func(d *job.Description) { d.Architecture.Name = "mlp" }
-	masked := func(d *job.Description) { d.Privacy.Updates = "masked" }
-	long := func(d *job.Description) { withTrees(d); d.Rounds = 20 }
+	exact := func(d *job.Description) { withTrees(d); d.Architecture.Rate = 1 }
 	for name, c := range map[string]struct {
 		nodes   int
+		trees   bool
 		changes []func(*job.Description)
 	}{
-		"network": {2, []func(*job.Description){mlp}}, "trees": {2, []func(*job.Description){long}},
-		"masked": {4, []func(*job.Description){mlp, masked}},
+		"network":        {2, false, []func(*job.Description){mlp}},
+		"trees":          {2, true, []func(*job.Description){exact}},
+		"masked network": {4, false, []func(*job.Description){mlp, withMasks}},
+		"masked trees":   {3, true, []func(*job.Description){exact, withMasks}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if strings.HasPrefix(name, "masked") {
+				slow.Proof(t)
+			}
 			withShops(t, 1, 1, c.nodes, func(s *shops) {
 				s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(sales(350), c.changes...)})
 				first := s.rests()
+				offers := s.countRows(func(row data.Row) bool { return row[0] > 0 })
+				s.leavesOut(first, offers, review.Column{Name: "sold", LeftOutRows: offers})
 				same := s.send(&choirv1.SubmitJobRequest{Update: s.recurring(sales(350), c.changes...)})
 				u := s.send(&choirv1.SubmitJobRequest{Update: s.recurring(sales(1000), c.changes...)})
 				if !same.Repeated || len(same.Changes) > 0 || !u.Anew || u.Replaces ||
@@ -152,15 +212,39 @@ func TestUpdateTakesAWiderLabel(t *testing.T) {
 				if after.Release <= first.Release || after.UpdatePending {
 					s.t.Fatalf("release %d after %d: %s", after.Release, first.Release, after.Reason)
 				}
-				s.serves(far, after.Release, time.Minute)
-				var reply struct{ Outputs []struct{ Data []float64 } }
-				s.must(json.Unmarshal([]byte(s.answer(far, "offer", 1)), &reply))
-				if got := reply.Outputs[0].Data[0]; math.Abs(got-420) > 30 {
-					t.Errorf("a day with an offer sells %.0f, want about 420", got)
+				s.leavesOut(after, 0)
+				s.sells(after, 0, 1)
+				s.reportsItsError(after)
+				if c.trees {
+					s.offersGrow()
+				} else {
+					s.rests() // and it goes on
 				}
-				s.rests() // and it goes on
 			}, withTable(sales(1000), saleRow))
 		})
+	}
+}
+
+// offersGrow brings offers that the statistics cannot tell from 1. The job must gather statistics
+// again, on all rows, and learn the new offers.
+func (s *shops) offersGrow() {
+	before := len(s.records())
+	for _, name := range s.Nodes() {
+		file := bytes.NewBufferString("offer,sold\n")
+		for i := range 200 {
+			offer := float64(i % 4)
+			fmt.Fprintf(file, "%v,%v\n", offer, soldWith(offer)+saleNoise*s.rng.NormFloat64())
+		}
+		_, err := s.Node(name).Store().Import(s.t.Context(), file, node.Source{Name: "larger offers"})
+		s.must(err)
+	}
+	s.sells(s.rests(), 0, 1, 2, 3)
+	if !slices.ContainsFunc(s.records()[before:], func(r audit.Record) bool {
+		plan, ok := r.(*audit.RunPlanned)
+		return ok && plan.Anew && plan.Train == audit.Window{} &&
+			strings.HasPrefix(plan.Why, "the statistics no longer fit")
+	}) {
+		s.t.Error("the job has not renewed its statistics")
 	}
 }
 
@@ -187,7 +271,8 @@ func TestUpdateMustBeatTheServedRelease(t *testing.T) {
 		won := s.rests()
 		s.notesOldSchema(false)
 		s.serves(far, won.Release, time.Minute)
-		if got := s.answer(far, "x", .9); won.Release == first.Release || !strings.Contains(got, `["c"]`) {
+		got := s.ask(far, numbers("x", .9))
+		if won.Release == first.Release || !strings.Contains(got, `["c"]`) {
 			s.t.Fatalf("release %d answers %s: %s", won.Release, got, won.Reason)
 		}
 		_, err := s.Rollouts().RollBack(s.t.Context(), &choirv1.RollBackRequest{Model: "job", Version: 1})
@@ -237,7 +322,7 @@ func TestUpdateCuresAJob(t *testing.T) {
 	})
 }
 
-// A recommender keeps what it has learnt about its items.
+// A recommender keeps what it has learnt about its items, and learns the new ones.
 func TestUpdateCarriesARecommenderOver(t *testing.T) {
 	slow.Test(t)
 	catalogue := func(items float64) *data.Schema {
@@ -261,16 +346,40 @@ func TestUpdateCarriesARecommenderOver(t *testing.T) {
 			return nil
 		}
 	}
-	withShops(t, 1, 1, 2, func(s *shops) {
-		s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(catalogue(20), repeats)})
-		first := s.rests()
-		u := s.send(&choirv1.SubmitJobRequest{Update: s.recurring(catalogue(30), repeats)})
-		after := s.rests()
-		if u.Replaces || u.Anew || after.Release <= first.Release {
-			t.Errorf("%v: release %d after %d: %s", u, after.Release, first.Release, after.Reason)
-		}
-		s.serves(far, after.Release, time.Minute)
-	}, purchases)
+	for name, c := range map[string]struct {
+		nodes   int
+		changes []func(*job.Description)
+	}{
+		"plain":  {2, []func(*job.Description){repeats}},
+		"masked": {3, []func(*job.Description){repeats, withMasks}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withShops(t, 1, 1, c.nodes, func(s *shops) {
+				s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(catalogue(20), c.changes...)})
+				first := s.rests()
+				unknown := s.countRows(func(row data.Row) bool { return row[1] > 20 })
+				r := review.Of(first.Review)
+				if len(r.Columns) != 2 || r.Columns[1].LeftOutValues == 0 ||
+					r.Columns[0] != (review.Column{Name: "item", LeftOutRows: unknown}) {
+					t.Errorf("left out: %+v, want %d rows for their item, and parts of histories", r.Columns,
+						unknown)
+				}
+				u := s.send(&choirv1.SubmitJobRequest{Update: s.recurring(catalogue(30), c.changes...)})
+				after := s.rests()
+				if u.Replaces || u.Anew || after.Release <= first.Release {
+					t.Errorf("%v: release %d after %d: %s", u, after.Release, first.Release, after.Reason)
+				}
+				s.leavesOut(after, 0)
+				s.serves(far, after.Release, time.Minute)
+				for _, own := range [][]string{{"1", "2", "3"}, {"28", "29", "30"}} {
+					best := output[string](s, s.ask(far, history(own...)), 0)[0]
+					if !slices.Contains(own, best) {
+						t.Errorf("a customer of %v is offered %s", own, best)
+					}
+				}
+			}, purchases)
+		})
+	}
 }
 
 // A private job pays for its new statistics once, and keeps its calendar and its epsilon.
