@@ -34,6 +34,9 @@ const (
 // metricSlack allows for the bins of the reported AUC, and for rounding.
 const metricSlack = .01
 
+// Up to leastJudged rows, a recurring job is judged on all that it learns from.
+const leastJudged = 4000
+
 // lifeModel is what users have done, and have been told.
 type lifeModel struct {
 	lifeCentre
@@ -86,6 +89,8 @@ type lifeRelease struct {
 
 	rows     []*rawRow // on which it was measured
 	mustBeat string    // digest of what it replaced without a person's order
+	// whether it may be judged on only the newest rows: its job has forgotten some, or has many
+	mayCut bool
 }
 
 func (r lifeRelease) isPublished() bool { return len(r.Variants) > 0 && r.Variants[0].Published }
@@ -207,15 +212,17 @@ func (l *life) withOrigin(r lifeRelease) lifeRelease {
 	job := l.jobs[r.Job]
 	r.rows = job.public
 	if r.From > 0 {
-		r.rows = l.release(r.From).rows
+		r.rows, r.mayCut = l.release(r.From).rows, l.release(r.From).mayCut
 		return r
 	}
 	served := l.last(lifeRelease.isPublished)
 	if job.recurs && served.Version > 0 && served.digest() != job.replaces {
 		r.mustBeat = served.digest()
 	}
-	measured := l.lastCohort(r)
+	measured, forgot := l.lastCohort(r)
+	rows := 0
 	for _, s := range l.shops {
+		rows += len(s.train) + len(s.validation)
 		if !measured[s.name] || job.public != nil {
 			continue
 		}
@@ -225,11 +232,14 @@ func (l *life) withOrigin(r lifeRelease) lifeRelease {
 			}
 		}
 	}
+	r.mayCut = job.recurs && (forgot || rows > leastJudged)
 	return r
 }
 
-// lastCohort returns the nodes that counted in the last round before a release.
-func (l *life) lastCohort(r lifeRelease) map[string]bool {
+// lastCohort returns the nodes that counted in the last round before a release, and whether its
+// job has planned a run on only the newest rows by then. A run that takes the older ones back is
+// still judged on the newest.
+func (l *life) lastCohort(r lifeRelease) (_ map[string]bool, forgot bool) {
 	file, err := os.ReadFile(l.exportLog())
 	l.must(err)
 	bundle, err := audit.DecodeBundle(file)
@@ -239,6 +249,8 @@ func (l *life) lastCohort(r lifeRelease) map[string]bool {
 	counted := map[string]map[string]bool{} // by job
 	for _, record := range records {
 		switch x := record.(type) {
+		case *audit.RunPlanned:
+			forgot = forgot || x.Job == r.Job && x.Train != audit.Window{}
 		case *audit.RoundOpened:
 			counted[x.Job] = map[string]bool{}
 		case *audit.BatchAccepted:
@@ -247,12 +259,12 @@ func (l *life) lastCohort(r lifeRelease) map[string]bool {
 			}
 		case *audit.Released:
 			if x.Version == r.Version {
-				return counted[r.Job]
+				return counted[r.Job], forgot
 			}
 		}
 	}
 	l.failf(ruleVerifies, "release %d has no record", r.Version)
-	return nil
+	return nil, false
 }
 
 func (l *life) serving(s *lifeShop) node.ModelInUse {
@@ -359,10 +371,10 @@ func (l *life) metric(digest string, rows []*rawRow) (value float64, ok bool) {
 	return l.kind.measure(rows, answers), true
 }
 
-// judgedOnFewer reports whether a release says that it was judged on only the newest of the rows.
+// judgedOnFewer reports whether a release was judged on only the newest of the rows, with a reason.
 // Only its nodes know which those are. TestAYear compares such figures with served answers.
 func (r lifeRelease) judgedOnFewer() bool {
-	return r.NewestRows && int(r.Variants[0].Metrics["examples"]) < len(r.rows)
+	return r.mayCut && r.NewestRows && int(r.Variants[0].Metrics["examples"]) < len(r.rows)
 }
 
 func (l *life) checkMetrics(r lifeRelease) {
