@@ -22,6 +22,7 @@ import (
 //	life_tables_test.go   those that feed tables again, erase customers and let rows expire
 //	life_masks_test.go    those that train with masks, or demand them
 //	life_recall_test.go   recalls, also in stories of their own
+//	life_change_test.go   a story in which a recurring job forgets rows
 //	life_checks_test.go   the model, and what must hold after each step
 //	life_rows_test.go     raw rows of each kind of label, and their metrics
 //	life_site_test.go     the daemons and commands

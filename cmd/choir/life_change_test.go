@@ -1,0 +1,27 @@
+package main
+
+import (
+	"testing"
+
+	"choir.example/internal/testutil/slow"
+	"choir.example/node/store"
+)
+
+// Random lives hardly ever change enough for a job to forget rows. This one does, so its release is
+// judged on only the newest rows, and says so.
+func TestALifeForgetsAfterAChange(t *testing.T) {
+	slow.Proof(t)
+	t.Parallel()
+	recallStory(t, func(l *life) {
+		l.trainJob("daily", 1, "every: 3m")
+		for _, s := range l.shops {
+			l.importRows(s, store.Train, 160, true)
+			l.importRows(s, store.Validation, 40, true)
+		}
+		l.wait()
+		if l.last(lifeRelease.judgedOnFewer).Version == 0 {
+			l.failf(ruleMetric, "none of %d releases is judged on fewer rows: %+v", len(l.releases),
+				l.states)
+		}
+	})
+}
