@@ -20,6 +20,9 @@ func (p *Past) emptied(c *Column, open int) *Doubt {
 	}
 	d := &Doubt{Kind: Void, Level: Possible, Line: c.firstLine, Cure: "check the export",
 		What: "all its values are 0 or empty, unlike those of any earlier import"}
+	// The right rows may have many zeros too, so half of the usual share corrects them.
+	rows := (c.scale.zeros + c.missing - open) * p.filling.filled / (2 * p.filling.rows)
+	d.Pending = Pending{Rows: rows, Small: true}
 	if 10*p.filling.filled >= 9*p.filling.rows {
 		d.Level = Likely
 	}
@@ -47,7 +50,8 @@ func (p *Past) stray(file *scale) *Doubt {
 	if file.top() < from {
 		return nil
 	}
-	return &Doubt{Kind: Scale, Level: Likely, Line: file.beyond(from, 1).line,
+	odd := file.beyond(from, 1)
+	return &Doubt{Kind: Scale, Level: Likely, Line: odd.line, Pending: Pending{Rows: odd.n},
 		What: "this number is over a million times larger than those of earlier rows, and widens " +
 			"the column's range for good",
 		Cure: "if it belongs in another column, as a barcode does, correct the row"}
@@ -60,7 +64,7 @@ func (p *Past) dwarfed(file *scale) *Doubt {
 		file.top() > stepOf(p.Bound/100) {
 		return nil
 	}
-	return &Doubt{Kind: Scale, Level: Possible,
+	return &Doubt{Kind: Scale, Level: Possible, Pending: Pending{Rows: file.n, Small: true},
 		What: "its numbers fill only about a hundredth of the schema's range, or less",
 		Cure: "if other nodes write them in another unit, such as 20% for 0.2, convert them"}
 }

@@ -11,9 +11,13 @@ type Column struct {
 	units units
 	ids   ids
 
-	missing   int // numbers
-	firstLine int // without a number other than 0
+	missing   int  // numbers
+	firstLine int  // without a number other than 0
+	absent    bool // whether a row did not have the column at all
 }
+
+// Absent takes the place of Number for a row that does not have the column.
+func (c *Column) Absent() { c.absent = true }
 
 // Number takes a number as it was read; NaN is a missing one.
 func (c *Column) Number(line int, x float64) {
@@ -47,7 +51,7 @@ func (r *Review) Judge(name string, c *Column, asIs bool) (all []Doubt) {
 	if past == nil {
 		past = &Past{}
 	}
-	var note Note
+	note := Note{Absent: c.absent}
 	about := c.units.judge(&c.scale, past, &note)
 	jump := past.jump(&c.scale, r.Recent[name])
 	if jump != nil {

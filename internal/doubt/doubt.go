@@ -28,6 +28,8 @@ type Doubt struct {
 	What   string // holds no value of a row, because a table may keep it
 	Cure   string
 
+	Pending Pending // the numbers to correct
+
 	part bool   // only some rows have jumped
 	than string // the direction of a jump, as in What
 }

@@ -47,7 +47,7 @@ func (p *Past) few(s *scale) *Doubt {
 	if odd.n == 1 {
 		subject = "this number is"
 	}
-	return jumped(Possible, odd.line, subject, odd.mean-usual.mean, earlier)
+	return jumped(Possible, odd.line, subject, odd.mean-usual.mean, earlier).of(odd.n)
 }
 
 // otherForm returns the surprise that large numbers are all whole, as cents are among euros, or

@@ -59,7 +59,7 @@ func Header(line int, header []string, rows [][]string, above bool) *Doubt {
 		d.Cure = "put a line with the columns' names above it"
 	case SecondHeader(header, rows):
 		d.What = "the header has two rows: the next line has words where the rows have numbers"
-		d.Cure = "give each column one name, all in one line"
+		d.Cure = "give each column one name, all in one line; --skip-bad 1 leaves out a row of units"
 	default:
 		return nil
 	}

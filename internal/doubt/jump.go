@@ -1,6 +1,7 @@
 package doubt
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -59,13 +60,13 @@ func (s *scale) against(past, other *scale) *Doubt {
 		math.Abs(steps) < leap || math.Abs(odd.mean-file.mean) > drift):
 		return s.part(odd, usual)
 	case odd.n > 0, sameDigits(file, usual):
-		return jumped(Likely, file.line, allOf, steps, earlier)
+		return jumped(Likely, file.line, allOf, steps, earlier).of(cmp.Or(odd.n, s.n))
 	case file.n >= variety && len(file.values) == 1 && len(usual.values) > 1:
 		// one value for each file, such as the day's rain: the past has few of them, in many rows
 	case past.n >= enoughPast && math.Abs(steps) >= leap &&
 		(s.first > past.top()+drift || s.top() < past.first-drift):
 		// too few to tell from one large order, but like nothing before
-		return jumped(Possible, file.line, allOf, steps, earlier)
+		return jumped(Possible, file.line, allOf, steps, earlier).of(s.n)
 	}
 	return nil
 }
@@ -84,7 +85,8 @@ func (s *scale) after(recent []float64, past *scale) *Doubt {
 	if d == nil {
 		return nil
 	}
-	return jumped(Possible, file.line, "its latest numbers are", both.farthest(past), earlier)
+	return jumped(Possible, file.line, "its latest numbers are", both.farthest(past),
+		earlier).of(s.n)
 }
 
 // farthest returns by how many steps the numbers on the side of the last one differ from the past.
@@ -125,14 +127,15 @@ func (s *scale) shifted(odd, usual group) *shift {
 func (s *scale) part(odd, usual group) *Doubt {
 	if h := s.shifted(odd, usual); h != nil {
 		return jumped(Likely, h.line, "from this line on, its numbers are",
-			float64(s.sum-h.sum)/float64(s.n-h.n)-usual.mean, earlier)
+			float64(s.sum-h.sum)/float64(s.n-h.n)-usual.mean, earlier).of(odd.n)
 	}
 	level := Likely
 	// Cents and grams are whole. A few large amounts with decimals are rather a costly new product.
 	if 5*odd.n < s.n && odd.mean > usual.mean && 2*odd.whole < odd.n {
 		level = Possible
 	}
-	return jumped(level, odd.line, fmt.Sprintf(someOf, odd.n), odd.mean-usual.mean, earlier)
+	return jumped(level, odd.line, fmt.Sprintf(someOf, odd.n), odd.mean-usual.mean,
+		earlier).of(odd.n)
 }
 
 // sameDigits reports whether a column of few different values, such as rates of tax, has all its
@@ -169,7 +172,8 @@ func (s *scale) within() *Doubt {
 		middle := int(math.Round(h.mean + steps/2))
 		varied := min(len(s.beyond(middle, 1).values), len(s.beyond(middle, -1).values)) >= variety
 		if varied && math.Abs(steps) >= max(leap, 2.5*spread) && math.Sqrt(between) >= 8*spread {
-			return jumped(Likely, h.line, "from this line on, its numbers are", steps, "the rows above")
+			return jumped(Likely, h.line, "from this line on, its numbers are", steps,
+				"the rows above").of(s.n - h.n)
 		}
 	}
 	return s.twoHumps(least)
@@ -198,7 +202,7 @@ func (s *scale) twoHumps(least int) *Doubt {
 	if low.n < high.n {
 		odd, steps = low, -steps
 	}
-	return jumped(level, odd.line, fmt.Sprintf(someOf, odd.n), steps, "the other rows")
+	return jumped(level, odd.line, fmt.Sprintf(someOf, odd.n), steps, "the other rows").of(odd.n)
 }
 
 // jumped words a doubt. Its factor is coarse, so that it tells nothing of a single row.
@@ -213,7 +217,8 @@ func jumped(level Level, line int, subject string, steps float64, others string)
 		than = "times smaller"
 	}
 	return &Doubt{Kind: Scale, Level: level, Line: line, Cure: scaleCure, part: subject != allOf,
-		than: than, What: fmt.Sprintf("%s about %.0f %s than in %s", subject, factor, than, others)}
+		than: than, Pending: Pending{Small: steps < 0},
+		What: fmt.Sprintf("%s about %.0f %s than in %s", subject, factor, than, others)}
 }
 
 // surprise is minus the logarithm of the chance that k of n new numbers are odd, and known of the

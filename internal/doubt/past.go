@@ -1,6 +1,9 @@
 package doubt
 
-import "cmp"
+import (
+	"cmp"
+	"math"
+)
 
 // Notes are what a table remembers of an import beside its rows, by column.
 type Notes map[string]Note
@@ -13,6 +16,9 @@ type Note struct {
 	Confirmed bool   `json:"confirmed,omitempty"` // and the owner said that it is right
 	Part      bool   `json:"part,omitempty"`      // only in some rows, so both scales are
 	Void      bool   `json:"void,omitempty"`      // it had no numbers, which is confirmed
+	Absent    bool   `json:"absent,omitempty"`    // rows lacked the column, so gaps say nothing
+	// the unit before a confirmed other one, until a file has shown which of them is the rule
+	Former string `json:"former,omitempty"`
 	// of an import that takes batches: when the last confirmed jump arrived, in seconds since 1970
 	Since int64 `json:"since,omitempty"`
 }
@@ -27,7 +33,10 @@ func (n Notes) With(later Notes, arrived int64) Notes {
 	for name, note := range later {
 		old := all[name]
 		old.Units, old.Digits = cmp.Or(note.Units, old.Units), cmp.Or(note.Digits, old.Digits)
-		old.Void = old.Void || note.Void
+		old.Void, old.Absent = old.Void || note.Void, old.Absent || note.Absent
+		if note.Units != "" {
+			old.Former = note.Former
+		}
 		if note.Confirmed {
 			old.Since = arrived
 		}
@@ -45,7 +54,7 @@ func (n Notes) With(later Notes, arrived int64) Notes {
 type Past struct {
 	Bound float64 // the largest size in the column's range, if that can grow; otherwise 0
 
-	units, digits string
+	units, former, digits string
 	// The numbers since the last confirmed jump, and those before it. A confirmed file may be an
 	// exception or the new rule, so both count until later imports have shown which.
 	since, before scale
@@ -59,6 +68,7 @@ type Past struct {
 
 	filling, present filling // of all imports that count, and of the present one
 	void             bool    // whether an import before the present one had no numbers
+	absent           bool    // the present import's Note.Absent
 }
 
 // settling is the number of imports after a confirmed jump that outdate those before it.
@@ -66,9 +76,12 @@ const settling = 3
 
 // Import starts the next older import.
 func (p *Past) Import(note Note) {
-	p.units, p.digits = cmp.Or(p.units, note.Units), cmp.Or(p.digits, note.Digits)
+	if p.units == "" {
+		p.units, p.former = note.Units, note.Former
+	}
+	p.digits = cmp.Or(p.digits, note.Digits)
 	p.void = p.void || note.Void || p.present.isVoid()
-	p.present, p.from = filling{}, note.Since
+	p.present, p.from, p.absent = filling{}, note.Since, note.Absent
 	switch {
 	case note.Jumped && !note.Confirmed, p.settled:
 		p.into = nil
@@ -86,7 +99,7 @@ func (p *Past) Number(x float64, arrived int64) {
 	if p.from > 0 && arrived >= p.from {
 		p.batches.see(0, x)
 	}
-	if p.into != nil {
+	if p.into != nil && !(p.absent && math.IsNaN(x)) {
 		p.into.see(0, x)
 		p.filling.see(x)
 		p.present.see(x)

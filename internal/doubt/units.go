@@ -37,7 +37,7 @@ func (r *Review) Amount(name string, c *Column, line int, text string, cut CutUn
 	}
 	known, others := u.names[:1], "earlier values"
 	if past := r.Past[name]; past != nil && past.units != "" && past.units != fraction {
-		known, others = strings.Fields(past.units), "earlier imports"
+		known, others = past.unitsFor(u), "earlier imports"
 	}
 	if hasUnit(known, u.names[n]) {
 		return nil
@@ -100,7 +100,8 @@ func hasUnit(all []string, name string) bool {
 // judge returns the doubt about the units, or nil. Units that the past has pass, also several: the
 // owner has confirmed them.
 func (u *units) judge(numbers *scale, past *Past, note *Note) *Doubt {
-	names, lines, known := slices.Clone(u.names), slices.Clone(u.lines), strings.Fields(past.units)
+	names, lines, known := slices.Clone(u.names), slices.Clone(u.lines), past.unitsFor(u)
+	stored := known
 	one := stepOf(1)
 	small := past.since.n > 0 && past.since.top() <= one // all earlier numbers are up to about 1
 	switch {
@@ -113,7 +114,13 @@ func (u *units) judge(numbers *scale, past *Past, note *Note) *Doubt {
 		numbers.all().median > one+drift:
 		known = []string{fraction}
 	}
-	note.Units = strings.Join(remembered(strings.Fields(past.units), names), " ")
+	note.Units = strings.Join(remembered(stored, names), " ")
+	switch {
+	case len(known) == 1 && len(names) == 1 && !sameUnit(known[0], names[0]):
+		note.Former = known[0]
+	case len(names) == 0 && u.fraction == 0: // this file shows neither
+		note.Former = past.former
+	}
 	others := "earlier imports"
 	if len(known) == 0 && len(names) > 0 {
 		known, others = names[:1], "earlier values"
@@ -126,6 +133,16 @@ func (u *units) judge(numbers *scale, past *Past, note *Note) *Doubt {
 		}
 	}
 	return nil
+}
+
+// unitsFor returns the units that a file may have. A confirmed file may be an exception or the new
+// rule, so the next one may go back to the unit before it.
+func (p *Past) unitsFor(file *units) []string {
+	if len(file.names) > 0 && sameUnit(file.names[0], p.former) ||
+		len(file.names) == 0 && p.former == fraction && file.fraction > 0 && !file.larger {
+		return []string{p.former}
+	}
+	return strings.Fields(p.units)
 }
 
 // remembered returns the units that may follow a file. A single unit gives way to those of the

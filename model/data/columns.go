@@ -75,7 +75,7 @@ func (f *csvFile) match(header []string) (err error) {
 	for k := 0; f.image >= 0 && k < len(has); k++ {
 		has[k] = has[k] || fillsPixel(s, k)
 	}
-	f.lacks, err = f.judgeColumns(has, unknown)
+	f.lacks, err = f.judgeColumns(has, unknown, header)
 	return err
 }
 
@@ -88,8 +88,8 @@ func twice(first, second string) error {
 }
 
 // judgeColumns returns an error unless a file that has some of the schema's columns, and unknown
-// ones, can be read. It returns the columns whose values the file's rows then lack.
-func (f *reading) judgeColumns(has []bool, unknown []string) (lacks []int, err error) {
+// ones, can be read. It returns the columns whose values the file's rows then lack. header may be nil.
+func (f *reading) judgeColumns(has []bool, unknown, header []string) (lacks []int, err error) {
 	s, how := f.schema, &f.fields.how
 	found := slices.Contains(has, true)
 	has[f.label] = has[f.label] || how.Unlabelled
@@ -100,7 +100,7 @@ func (f *reading) judgeColumns(has []bool, unknown []string) (lacks []int, err e
 		return nil, fmt.Errorf("%w; no line names any column of the schema: is there a header?",
 			unknownColumns(s, unknown))
 	case len(unknown) > 0 && len(absent) > 0: // ignoring it would lose a column without a word
-		return nil, fmt.Errorf("%w; %s", unknownColumns(s, unknown), aliasCure(s, absent, unknown))
+		return nil, renamedColumns(s, absent, unknown, header)
 	case needed >= 0:
 		return nil, missingColumn(s, absent[needed])
 	case len(unknown) > 0 && !s.Grow:
@@ -167,9 +167,14 @@ func unknownColumns(s *Schema, names []string) error {
 		ErrUnknownColumn)
 }
 
-// aliasCure suggests for absent columns the unknown ones that are most like them, or else come
-// next, as keys of a schema.
-func aliasCure(s *Schema, absent []int, unknown []string) string {
+func renamedColumns(s *Schema, absent []int, unknown, header []string) error {
+	return fmt.Errorf("%w; %s", unknownColumns(s, unknown), aliasCure(s, absent, unknown, header))
+}
+
+// aliasCure suggests for absent columns the unknown ones that are most like them, as keys of a
+// schema. Where names tell nothing, a column that must exist goes first, and then one that has the
+// same neighbours in the header, which may be nil. That is a guess, so the others are named too.
+func aliasCure(s *Schema, absent []int, unknown, header []string) string {
 	const most = 5
 	absent, unknown = slices.Clone(absent), slices.Clone(unknown)
 	var cures []string
@@ -177,7 +182,11 @@ func aliasCure(s *Schema, absent []int, unknown []string) string {
 		at, from, best := 0, 0, 0
 		for i, k := range absent[:min(len(absent), 100)] {
 			for j, name := range unknown[:min(len(unknown), 100)] {
-				if n := likeness(s.Columns[k].Name, name); n > best {
+				n := 6*likeness(s.Columns[k].Name, name) + neighbours(s, k, header, name)
+				if !mayLack(s, &s.Columns[k]) {
+					n += 3
+				}
+				if n > best {
 					at, from, best = i, j, n
 				}
 			}
@@ -188,7 +197,27 @@ func aliasCure(s *Schema, absent []int, unknown []string) string {
 			flowList(append(slices.Clip(c.Aliases), unknown[from]))))
 		absent, unknown = slices.Delete(absent, at, at+1), slices.Delete(unknown, from, from+1)
 	}
+	if len(unknown) == 0 && len(absent) > 0 {
+		var others []string
+		for _, k := range absent[:min(len(absent), most)] {
+			others = append(others, s.Columns[k].Name)
+		}
+		cures = append(cures, "also absent: "+quotedList(others))
+	}
 	return strings.Join(cures, "; ")
+}
+
+// neighbours counts on how many sides a name in a header has the neighbour that column k has in
+// the schema.
+func neighbours(s *Schema, k int, header []string, name string) (n int) {
+	at := slices.Index(header, name)
+	for _, side := range []int{-1, 1} {
+		if i := at + side; at >= 0 && i >= 0 && i < len(header) && k+side >= 0 &&
+			core.FieldIndex(s, header[i]) == k+side {
+			n++
+		}
+	}
+	return n
 }
 
 // likeness counts the runs of three bytes in a name that another one has too, in any case.

@@ -170,7 +170,14 @@ func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
 	// spreadsheets use ; if numbers have a decimal comma, and may then put points between thousands
 	f.fields.doubting = t.comma == ';'
 	respell(t.header, s)
-	if err := f.match(t.header); err != nil {
+	err = f.match(t.header)
+	if err == nil || errors.Is(err, ErrUnknownColumn) {
+		if err := f.renamedInPart(); err != nil {
+			t.close()
+			return nil, err
+		}
+	}
+	if err != nil {
 		t.close()
 		if err := t.headless(s); err != nil {
 			return nil, err
@@ -199,6 +206,7 @@ func (f *csvFile) next() (line int, row Row, err error) {
 	}
 	for _, k := range f.absent {
 		if f.schema.Columns[k].Of == "" {
+			f.watch.lack(k)
 			_ = f.setText(row, k, "") // the column is optional
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"unicode"
 
 	"choir.example/internal/doubt"
 	core "choir.example/model/internal/data"
@@ -20,11 +21,15 @@ type watch struct {
 	line    *int   // of the present row
 	table   *table // nil for a file of lines
 	fields  []int  // for each field of the table its column; -1 if ignored
+
+	row     int   // a number for the present row; never 0
+	lacking []int // for each column, the last row that did not have it
 }
 
 func newWatch(s *Schema, how CSV) watch {
 	return watch{columns: make([]doubt.Column, len(s.Columns)), line: new(int),
-		review: cmp.Or(how.Review, &doubt.Review{}), asIs: how.AsIs}
+		review: cmp.Or(how.Review, &doubt.Review{}), asIs: how.AsIs, row: 1,
+		lacking: make([]int, len(s.Columns))}
 }
 
 // text takes a field as it is written, which was read as x. An amount in a stray unit is an error.
@@ -43,10 +48,17 @@ func (w *watch) text(c *Column, k int, text string, x float64) error {
 
 // value takes what a field was read as.
 func (w *watch) value(c *Column, k int, x float64) {
-	if c.Kind == Numeric {
+	switch {
+	case c.Kind != Numeric:
+	case w.lacking[k] == w.row:
+		w.columns[k].Absent()
+	default:
 		w.columns[k].Number(*w.line, x)
 	}
 }
+
+// lack says that the present row does not have a column, which is not the same as an empty field.
+func (w *watch) lack(k int) { w.lacking[k] = w.row }
 
 // identifies reports whether a column tells things apart, so that it needs all its digits.
 func identifies(c *Column) bool {
@@ -184,12 +196,18 @@ func (t *table) expectTotals(how CSV) {
 	}
 }
 
-// checkHeader judges a header that no schema confirms by its names.
-func (t *table) checkHeader() error {
+// checkHeader judges a header that no schema confirms by its names. With skipBad, a second row
+// of it is a bad row, as it is to an import.
+func (t *table) checkHeader(skipBad bool) error {
 	if t.typed != nil && t.typed.columns != nil { // Parquet names its columns
 		return nil
 	}
-	d := doubt.Header(t.last, t.header, t.opening, t.last > 1)
+	rows := t.opening
+	t.twoHeaders = skipBad && doubt.SecondHeader(t.header, rows)
+	if t.twoHeaders {
+		rows = rows[1:]
+	}
+	d := doubt.Header(t.last, t.header, rows, t.last > 1)
 	if d == nil {
 		return nil
 	}
@@ -207,6 +225,25 @@ func (t *table) headless(s *Schema) error {
 		return errors.New(d.In(t.name))
 	}
 	return nil
+}
+
+// headerAgain returns an error if the present row is a part or a copy of the header.
+func (t *table) headerAgain(fields []string) error {
+	if t.twoHeaders && t.last == t.first {
+		return errors.New("this is the second row of the header")
+	}
+	if t.asIs || len(t.header) < 2 || len(fields) < len(t.header) {
+		return nil
+	}
+	for i, name := range t.header {
+		if strings.Trim(fields[i], "\ufeff \"") != name {
+			return nil
+		}
+	}
+	if !strings.ContainsFunc(strings.Join(t.header, ""), unicode.IsLetter) { // 0,1,2 may be a row
+		return nil
+	}
+	return errors.New("the header repeats, as if files were joined; import them one by one")
 }
 
 // blameHeader adds to the error of the first row that it goes on with the header.

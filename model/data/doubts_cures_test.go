@@ -125,7 +125,23 @@ func TestConfirmedUnitsStayConfirmed(t *testing.T) {
 	n = nights{t: t} // one currency replaces another
 	n.want("taken", amountsFile("€5"), CSV{})
 	n.want("taken", amountsFile("$5"), CSV{AsIs: true})
+	n.want("taken", amountsFile("$5"), CSV{})
 	n.want("refused", amountsFile("€5"), CSV{})
+}
+
+func TestConfirmedUnitMayBeAnException(t *testing.T) {
+	for _, units := range [][2]string{{"€5", "$5"}, {"10%", "0.1"}} {
+		n, usual, other := nights{t: t}, amountsFile(units[0]), amountsFile(units[1])
+		n.want("taken", usual, CSV{})
+		n.want("taken", other, CSV{AsIs: true})
+		n.want("taken", amountsFile(""), CSV{})
+		n.want("refused", amountsFile(units[:]...), CSV{})
+		n.want("taken", usual, CSV{})
+		n.want("refused", other, CSV{})
+		n.want("taken", other, CSV{AsIs: true})
+		n.want("taken", other, CSV{})
+		n.want("refused", usual, CSV{})
+	}
 }
 
 func TestStrayCurrencyIsABadRow(t *testing.T) {

@@ -260,7 +260,7 @@ func (d *drafting) readTable(r io.Reader) error {
 		return err
 	}
 	defer t.close()
-	if err := t.checkHeader(); err != nil {
+	if err := t.checkHeader(d.how.SkipBad > 0); err != nil {
 		return err
 	}
 	for _, name := range t.header {

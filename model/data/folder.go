@@ -54,6 +54,9 @@ func (c *CSV) openFolder(name string, s *Schema) (io.ReadSeekCloser, error) {
 	}
 	parts, err := parquet.OpenFolder(name)
 	switch {
+	case errors.Is(err, parquet.ErrNoRows) && len(s.Columns) > 0:
+		c.Separator, c.Encoding = ',', EncodingUTF8
+		return onlyHeader(s)
 	case !errors.Is(err, parquet.ErrNoParts):
 		return parts, err
 	case wantsImages:
@@ -64,6 +67,17 @@ func (c *CSV) openFolder(name string, s *Schema) (io.ReadSeekCloser, error) {
 	}
 	return nil, errors.New("the folder has neither Parquet files nor images; " +
 		"give other files one by one")
+}
+
+// onlyHeader returns CSV without rows.
+func onlyHeader(s *Schema) (io.ReadSeekCloser, error) {
+	var header []string
+	for _, k := range absentColumns(s, make([]bool, len(s.Columns))) {
+		header = append(header, s.Columns[k].Name)
+	}
+	var text bytes.Buffer
+	err := csv.NewWriter(&text).WriteAll([][]string{header})
+	return listing{bytes.NewReader(text.Bytes())}, err
 }
 
 type listing struct{ io.ReadSeeker }

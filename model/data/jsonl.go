@@ -168,6 +168,7 @@ func (f *lineFile) object(line []byte, row Row) error {
 		}
 		if f.schema.Grow {
 			f.absent = withParts(f.schema, f.absent, k)
+			f.watch.lack(k)
 		}
 		if err := f.setText(row, k, ""); err != nil {
 			return f.renamed(err, k)
@@ -181,8 +182,8 @@ func (f *lineFile) renamed(err error, k int) error {
 	if f.had[k] || len(f.skipped.Further) == 0 {
 		return err
 	}
-	return errkind.Of(fmt.Errorf("%w; %s", err, aliasCure(f.schema, []int{k}, f.skipped.Further)),
-		ErrUnknownColumn)
+	cure := aliasCure(f.schema, []int{k}, f.skipped.Further, nil)
+	return errkind.Of(fmt.Errorf("%w; %s", err, cure), ErrUnknownColumn)
 }
 
 // checkKeys judges the keys of all objects together, as if they were a header. An export may leave
@@ -198,7 +199,7 @@ func (f *lineFile) checkKeys() error {
 			f.had[k], f.skipped.Absent = true, append(f.skipped.Absent, c.Name)
 		}
 	}
-	if _, err := f.judgeColumns(f.had, f.skipped.Further); err != nil {
+	if _, err := f.judgeColumns(f.had, f.skipped.Further, nil); err != nil {
 		return fmt.Errorf("%s: %w", f.name, err)
 	}
 	return nil
@@ -296,7 +297,7 @@ func (f *lineFile) unknownKey(name string) error {
 		}
 	}
 	if absent := absentColumns(f.schema, has); len(absent) > 0 {
-		return fmt.Errorf("%w; %s", err, aliasCure(f.schema, absent, []string{name}))
+		return fmt.Errorf("%w; %s", err, aliasCure(f.schema, absent, []string{name}, nil))
 	}
 	return f.fields.how.Growth.strict(err)
 }

@@ -223,6 +223,7 @@ func (f *reading) empty() Row {
 	if texts := f.fields.how.texts; texts != nil {
 		clear(*texts)
 	}
+	f.watch.row++
 	row := make(Row, f.places[len(f.schema.Columns)])
 	if f.fields.how.Unlabelled {
 		row[f.places[f.label]] = math.NaN()

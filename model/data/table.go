@@ -41,6 +41,8 @@ type table struct {
 	opening [][]string    // the first rows, to compare the header with
 	raised  []raised
 	notes   sideNotes
+
+	twoHeaders bool // whether the first row goes on with the header, and is to be left out
 }
 
 // maxAbove is the largest number of lines above a header, such as a title, a date or an empty line.
@@ -281,6 +283,9 @@ func (t *table) next() (line int, fields []string, err error) {
 		}
 	}
 	t.first = cmp.Or(t.first, t.last)
+	if err := t.headerAgain(fields); err != nil {
+		return t.last, nil, t.bad(err)
+	}
 	if t.totals != nil && !blank(fields) {
 		if err := t.totals.Row(fields); err != nil {
 			return t.last, nil, t.bad(err)

@@ -69,24 +69,9 @@ func (f *csvFile) lacksAt(line int) ([]int, error) {
 	if part == f.part.name {
 		return f.part.lacks, nil
 	}
-	s, has := f.schema, make([]bool, len(f.columns))
-	for _, field := range f.parts.folder.ColumnsAt(line) {
-		has[field] = true
-	}
-	var absent []int
-	var unknown []string
-	for i, k := range f.columns {
-		if name := f.table.header[i]; has[i] && k < 0 && slices.Contains(f.skipped.Further, name) {
-			unknown = append(unknown, name)
-		} else if !has[i] && k >= 0 && !(k == f.label && f.fields.how.Unlabelled) {
-			absent = append(absent, k)
-		}
-	}
+	s := f.schema
+	absent, _ := f.partColumns(f.parts.folder.ColumnsAt(line))
 	file, _ := f.table.place(line)
-	if len(absent) > 0 && len(unknown) > 0 {
-		return nil, fmt.Errorf("%s: %w; %s", file, unknownColumns(s, unknown),
-			aliasCure(s, absent, unknown))
-	}
 	f.part = partRead{part, slices.Clone(f.lacks)}
 	for _, k := range absent {
 		if !mayLack(s, &s.Columns[k]) {
@@ -95,6 +80,42 @@ func (f *csvFile) lacksAt(line int) ([]int, error) {
 		f.part.lacks = withParts(s, f.part.lacks, k)
 	}
 	return f.part.lacks, nil
+}
+
+// partColumns returns the schema's columns that the folder has and a part with these fields lacks,
+// and the part's unknown ones.
+func (f *csvFile) partColumns(fields []int) (absent []int, unknown []string) {
+	s, has := f.schema, make([]bool, len(f.columns))
+	for _, field := range fields {
+		has[field] = true
+	}
+	for i, k := range f.columns {
+		name := f.table.header[i]
+		switch {
+		case has[i] && k < 0 && i != f.image && name != "" && core.FieldIndex(s, name) < 0 &&
+			!slices.Contains(s.Ignore, name):
+			unknown = append(unknown, name)
+		case !has[i] && k >= 0 && !(k == f.label && f.fields.how.Unlabelled):
+			absent = append(absent, k)
+		}
+	}
+	return absent, unknown
+}
+
+// renamedInPart returns an error if a part has an unknown column, and lacks one that other parts
+// have. That says more than the columns of the whole folder do.
+func (f *csvFile) renamedInPart() error {
+	if f.parts.folder == nil || !f.parts.folder.Folder {
+		return nil
+	}
+	for _, line := range f.parts.folder.FirstLines() {
+		absent, unknown := f.partColumns(f.parts.folder.ColumnsAt(line))
+		if len(absent) > 0 && len(unknown) > 0 {
+			file, _ := f.table.place(line)
+			return fmt.Errorf("%s: %w", file, renamedColumns(f.schema, absent, unknown, nil))
+		}
+	}
+	return nil
 }
 
 // partRead is the part of a folder that the last row came from.

@@ -156,7 +156,7 @@ func TestColumnsThatPartsLack(t *testing.T) {
 	for _, c := range [][3]string{
 		{`"ignore":["town"],`, words, "0[] 1[] NaN[1] NaN[1] <nil>"},
 		{"", words + `,"aliases":["Town"]`, "0[] 1[] 2[] 3[] <nil>"},
-		{"", words, `0[] 1[] f/3: column "town" is not in schema s, nor in its ignore; column price`},
+		{"", words, `f/3: column "town" is not in schema s, nor in its ignore; column price`},
 	} {
 		s := schemaOf(t, fmt.Sprintf(schema, c[0], c[1]))
 		how, got := CSV{Growth: NewGrowth(s)}, ""

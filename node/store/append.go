@@ -92,6 +92,8 @@ type arrivals struct {
 	numbers []int           // of the admitted rows among those, from 1
 	first   int64           // when the batch was stored, if Already
 	arrived int64           // no row of it is stored with an earlier time
+
+	corrects bool // whether it has replaced doubted numbers
 }
 
 // read reads the rows before the change starts, so that a slow sender holds up nobody.
@@ -268,6 +270,7 @@ func (b *arrivals) merge(ctx context.Context, c *change) error {
 	if err := u.match(ctx); err != nil {
 		return err
 	}
+	b.corrects = u.corrections.found
 	b.Added, b.Replaced, b.Unchanged = u.left(), u.counts.replaced, u.counts.unchanged
 	if b.Added == 0 {
 		return nil

@@ -30,7 +30,12 @@ type reviewed struct {
 	Notes   doubt.Notes `json:"notes,omitempty"`
 	Doubts  []string    `json:"doubts,omitempty"`  // those with which its rows were stored
 	Doubted int64       `json:"doubted,omitempty"` // when, in seconds since 1970
+
+	Pending map[string]doubt.Pending `json:"pending,omitempty"` // what would end Doubts, by column
 }
+
+// shows reports whether the doubts are recent enough to be shown.
+func (r *reviewed) shows(now time.Time) bool { return now.Sub(time.Unix(r.Doubted, 0)) < doubtLife }
 
 // reviewFile returns the review for a file.
 func (s *Store) reviewFile() *doubt.Review {
@@ -153,13 +158,15 @@ func (c *change) keepReview(r *record, src *Source) {
 	}
 	c.settle(review)
 	c.s.stream.outdate()
+	notes := maps.Clone(review.Notes)
 	if all := c.allImports(); r == nil && len(all) > 0 {
+		maps.DeleteFunc(notes, func(_ string, note doubt.Note) bool { return note.Absent })
 		r = c.ownImport(all[len(all)-1].ID)
 	}
 	if r == nil {
 		return
 	}
-	r.Notes = merged(r.Notes, review.Notes)
+	r.Notes = merged(r.Notes, notes)
 	r.keepDoubts(src, c.s.now())
 }
 
@@ -190,7 +197,10 @@ func (c *change) settle(review *doubt.Review) {
 		}
 		if len(notes) > 0 {
 			r = c.ownImport(r.ID)
-			r.Doubts, r.Notes = left, merged(r.Notes, notes)
+			r.Doubts, r.Notes, r.Pending = left, merged(r.Notes, notes), maps.Clone(r.Pending)
+			for column := range notes {
+				delete(r.Pending, column)
+			}
 		}
 	}
 }
@@ -199,14 +209,22 @@ func (c *change) settle(review *doubt.Review) {
 func (r *reviewed) keepDoubts(src *Source, now time.Time) {
 	const most = 3 // a record is written again with each single row
 	var kept []string
+	pending := map[string]doubt.Pending{}
 	for _, d := range src.CSV.Review.Warned {
-		if d.Kind != doubt.Spelling && len(kept) < most { // those quote values
-			d.Cure = ""
-			kept = append(kept, d.In(src.Name))
+		if d.Kind == doubt.Spelling || len(kept) == most { // those quote values
+			continue
+		}
+		d.Cure = ""
+		kept = append(kept, d.In(src.Name))
+		if p, old := d.Pending, r.Pending[d.Column]; p.Rows > 0 {
+			if r.shows(now) && old.Small == p.Small { // earlier batches are still wrong
+				p.Rows, p.Mended = p.Rows+old.Rows, old.Mended
+			}
+			pending[d.Column] = p
 		}
 	}
 	if kept != nil {
-		r.Doubts, r.Doubted = kept, now.Unix()
+		r.Doubts, r.Doubted, r.Pending = kept, now.Unix(), pending
 	}
 }
 
@@ -233,7 +251,7 @@ func (s *Store) confirm(ctx context.Context, id string) error {
 func (s *Store) doubts() (all []string) {
 	for _, r := range s.state.Load().imports {
 		at := time.Unix(r.Doubted, 0).UTC()
-		if s.now().Sub(at) >= doubtLife || r.Rows == 0 {
+		if !r.shows(s.now()) || r.Rows == 0 {
 			continue
 		}
 		for _, text := range r.Doubts {
@@ -308,6 +326,9 @@ func (b *arrivals) keepReview(c *change) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c.settle(review)
+	if b.corrects { // the sample of the past has the wrong numbers
+		m.left = 0
+	}
 	if r := b.ownImport(c); r != nil && len(b.After) > 0 {
 		notes := r.Notes.With(review.Notes, b.arrived)
 		changed := !maps.Equal(notes, r.Notes)

@@ -40,6 +40,8 @@ type upsert struct {
 	news      news          // nil for a batch
 	review    *doubt.Review // of the arriving rows; may be nil
 
+	corrections corrections // zero before match
+
 	// row returns an arriving row by its number from 0, valid until the next call. It is fast for
 	// rising numbers.
 	row      func(n int) (data.Row, error)
@@ -102,6 +104,7 @@ func (u *upsert) match(ctx context.Context) (err error) {
 	if u.index, err = u.c.openKeys(ctx); err != nil {
 		return err
 	}
+	u.corrections = u.c.newCorrections()
 	known := u.c.newSorter() // place, key and number, hash of the content, first seen and absences
 	defer known.Close()
 	if err := u.lookUp(known); err != nil {
@@ -248,6 +251,7 @@ func (u *upsert) replace(newKeys bool) error {
 			u.absences.fill(r.absent, r.row, rows.Row(r.i))
 			u.moved.see(r.n, rows.Row(r.i), r.row)
 			u.news.replace(r.n, rows.Row(r.i), r.row)
+			u.corrections.see(place, rows.Row(r.i), r.row)
 			if u.replaced != nil {
 				u.replaced(slices.Clone(rows.Row(r.i)), r.row, rows.Meta[r.i].Hidden != 0)
 			}

@@ -31,6 +31,9 @@ type entry struct {
 // ErrNoParts is the error for a folder without any Parquet file.
 var ErrNoParts = errors.New("the folder has no Parquet files")
 
+// ErrNoRows is the error for a folder whose writer has finished, and has written nothing.
+var ErrNoRows = errors.New("the folder has no rows")
+
 // Folder is a folder of Parquet parts as one file for OpenTable. It is for one goroutine, and must
 // be closed.
 type Folder struct {
@@ -58,6 +61,8 @@ func OpenFolder(dir string) (*Folder, error) {
 	switch err := f.list("."); {
 	case err != nil:
 		return nil, err
+	case len(f.entries) == 0 && f.done && f.stray == "":
+		return nil, ErrNoRows
 	case len(f.entries) == 0:
 		return nil, ErrNoParts
 	case f.stray != "":

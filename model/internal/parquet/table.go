@@ -282,6 +282,14 @@ func (t *Table) Place(line int) (name string, own int) {
 // changed.
 func (t *Table) ColumnsAt(line int) []int { return t.partOf(line).columns }
 
+// FirstLines returns the line on which each part with rows begins.
+func (t *Table) FirstLines() (lines []int) {
+	for _, p := range t.parts {
+		lines = append(lines, p.before+2)
+	}
+	return lines
+}
+
 func (t *Table) partOf(line int) part {
 	i := sort.Search(len(t.parts), func(i int) bool { return t.parts[i].before+2 > line })
 	if i == 0 {

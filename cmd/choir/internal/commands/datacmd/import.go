@@ -194,6 +194,10 @@ func (c *importCommand) load(
 		return importHint(cmp.Or(rowsfile.PipeError(file), err))
 	}
 	rowsfile.PrintSkipped(t, got.Skipped)
+	if got.Skipped.NoOutcome > 0 && !schema.Keyed() {
+		fmt.Fprintln(t.Err, "note: a later export with the open outcomes will also repeat the other "+
+			"rows; so that they count once, give key: true to the column that identifies a row")
+	}
 	if got.Overlap != "" {
 		fmt.Fprintln(t.Err, "warning:", got.Overlap)
 	}

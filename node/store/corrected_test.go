@@ -1,0 +1,64 @@
+package store
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestCorrectedRowsEndTheirDoubt(t *testing.T) {
+	zeros := func(f *till) (lines string) {
+		for line := range strings.Lines(f.orders(500, 100, 1)) {
+			lines += line[:strings.LastIndex(line, ",")] + ",0\n"
+		}
+		return lines
+	}
+	for name, wrong := range map[string]func(f *till) string{
+		"cents":      func(f *till) string { return f.orders(500, 100, 100) },
+		"hundreds":   func(f *till) string { return f.orders(500, 100, .01) },
+		"some cents": func(f *till) string { return f.orders(500, 30, 100) + f.orders(530, 70, 1) },
+		"old rows":   func(f *till) string { return f.orders(500, 100, 100) + f.orders(0, 1, 1) },
+		"zeros":      zeros,
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newKeyedTill(t)
+			f.passes(orderHeader+f.orders(0, 500, 1), false)
+			if f.send(orderHeader+wrong(f), false) == "" {
+				t.Fatal("no doubt")
+			}
+			f.send(orderHeader+f.orders(0, 400, 1)+f.orders(600, 50, 1), false) // other rows
+			f.send(orderHeader+f.orders(500, 10, 1), false)                     // too few
+			f.restart()
+			if f.shown() == "" {
+				t.Fatal("the doubt has ended, and most of its rows are still wrong")
+			}
+			rest := orderHeader + f.orders(510, 90, 1)
+			if name == "cents" {
+				f.passes(rest, false)
+			} else {
+				f.send(rest, false)
+			}
+			f.restart()
+			if f.shown() != "" {
+				t.Error(f.shown())
+			}
+		})
+	}
+}
+
+func TestCorrectedFileEndsOnlyItsOwnDoubt(t *testing.T) {
+	f := newKeyedTill(t)
+	strict := *f.named("t").Schema()
+	strict.Grow, strict.Columns = false, append(strict.Columns[:0:0], strict.Columns...)
+	strict.Columns[2].Max = 1e7
+	_, err := f.SetSchema("t", &strict)
+	f.ok(err)
+	f.passes(orderHeader+f.orders(0, 500, 1), false)
+	_, err = f.take(orderHeader+f.orders(500, 100, 100), false)
+	f.ok(err)
+	second, err := f.take(orderHeader+f.orders(600, 100, 100), false)
+	f.ok(err)
+	f.passes(orderHeader+f.orders(500, 100, 1), false)
+	if got := f.List()[0].Doubts; len(got) != 1 || !strings.Contains(got[0], second.Import.ID) {
+		t.Errorf("%q, want only import %s", got, second.Import.ID)
+	}
+}
