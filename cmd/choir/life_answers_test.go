@@ -93,7 +93,7 @@ func TestPartialErasuresAreCured(t *testing.T) {
 		l.switchOff(late)
 		l.switchOff(trainer)
 		l.expect(l.choir("data import --config ./n1.yaml --table late ./late.csv"),
-			"1 recognised from before the owner column, 1 rows of erased customers blocked")
+			"1 recognised from before the owner column, 1 row of erased customers blocked")
 		l.expect(l.choir("data erase --config ./n1.yaml --ownerless --yes"), "erased 1 row without")
 		l.write("n2.yaml", "%s\ntrainer: {command: [train], tables_only: true}\n", config)
 		l.switchOn(late)

@@ -45,14 +45,14 @@ func TestASharedSchemaFileMovesNoShopToItsZone(t *testing.T) {
 	withNightly(t, func(n nightly) {
 		n.write("plain.yaml", "%s", strings.Replace(zonedOrders, "ZONE", "", 1))
 		n.write("berlin.yaml", "%s", strings.Replace(zonedOrders, "ZONE", "Europe/Berlin", 1))
-		n.wantLoaded("at,back\n1999-07-01 20:00,1\n", "--schema ./plain.yaml", "1 rows added")
+		n.wantLoaded("at,back\n1999-07-01 20:00,1\n", "--schema ./plain.yaml", "1 row added")
 		n.wantLoaded("at,back\n1999-07-02 20:00,1\n", "--schema ./berlin.yaml",
 			"choir data schema --zone Europe/Berlin")
 		if said := n.choir("data list --config ./n1.yaml"); strings.Contains(said, "zone") {
 			n.t.Errorf("an import has set a zone: %s", said)
 		}
 		n.choir("data schema --config ./n1.yaml --zone America/New_York")
-		n.wantLoaded("when,back\n1999-07-03 20:00,1\n", "", "1 rows added")
+		n.wantLoaded("when,back\n1999-07-03 20:00,1\n", "", "1 row added")
 		n.choir("data schema --config ./n1.yaml ./berlin.yaml")
 		n.wantListed("orders", "in zone America/New_York")
 		n.choir("data schema --config ./n1.yaml ./berlin.yaml --zone Asia/Tokyo")
@@ -75,7 +75,7 @@ columns:
 `)
 		n.wantLoaded("image;back\na.png;gut\na.png;mies\n", "--schema ./photos.yaml --positive gut",
 			"remembers for later files: --positive gut")
-		n.wantLoaded("image;back\na.png;mies\n", "--missing offen --dry-run", "1 rows added")
+		n.wantLoaded("image;back\na.png;mies\n", "--missing offen --dry-run", "1 row added")
 		n.wantLoaded("image;back\na.png;mies\na.png;gut\na.png;gut\n", "", "3 rows added")
 		n.wantListed("photos", `remembers: --separator=";" --positive gut`)
 	})
@@ -88,7 +88,7 @@ func TestAZoneDeclaresNoGrownWord(t *testing.T) {
 	withNightly(t, func(n nightly) {
 		n.write("orders.yaml", "%s  - {name: kind, kind: category, categories: [shoes]}\n",
 			strings.Replace(zonedOrders, "ZONE", "UTC", 1))
-		n.wantLoaded("at,back,kind\n2039-03-01 10:00,no,shoes\n", "--schema ./orders.yaml", "1 rows")
+		n.wantLoaded("at,back,kind\n2039-03-01 10:00,no,shoes\n", "--schema ./orders.yaml", "1 row added")
 		said, _ := n.load([]byte("at,back,kind\n"+strings.Repeat("2039-03-02 10:00,no,skis\n", 9)), "")
 		_, id, _ := strings.Cut(said, "n1: import ")
 		n.choir("data schema --config ./n1.yaml --zone Europe/Berlin")
@@ -125,7 +125,7 @@ func TestANewTableTakesTheZoneOfTheServedRelease(t *testing.T) {
 	withNightly(t, func(n nightly) {
 		plain, file := n.saveRelease("Asia/Tokyo"), "at,back\n1999-07-01 20:00,1\n"
 		n.wantLoaded(file, "--schema ./plain.yaml --zone Europe/Berlin --dry-run", "answers move")
-		n.wantLoaded(file, "--schema ./plain.yaml", "1 rows added")
+		n.wantLoaded(file, "--schema ./plain.yaml", "1 row added")
 		n.wantListed("orders", "in zone Asia/Tokyo")
 
 		n.choir("data drop --config ./n1.yaml orders --yes")

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/format"
 	core "choir.example/model/internal/data"
 )
 
@@ -170,7 +171,7 @@ func (o *observed) decideWords(rows int) {
 		o.sequences()
 	case o.strays > 0 && o.strays*fewStrays <= min(o.values, mostStrays) && !o.header.Item &&
 		(o.words == nil || len(o.words) > fewNumbers):
-		o.ignored = fmt.Sprintf("holds numbers and %d else", o.strays)
+		o.ignored = "holds numbers and " + format.Count(o.strays, "other value")
 		if harmless(o.stray) {
 			o.ignored += fmt.Sprintf(", such as %q", o.stray)
 		}

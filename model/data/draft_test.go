@@ -143,7 +143,7 @@ func TestDraftOfNumbersWithWords(t *testing.T) {
 	b.WriteString("on request,unknown,one size,no\n")
 	d := draftOf(t, b.String(), CSV{})
 	if s := d.Schema; !slices.Equal(s.Ignore, []string{"price"}) ||
-		!strings.Contains(d.Ignored[0].Why, `and 1 else, such as "on request"`) ||
+		!strings.Contains(d.Ignored[0].Why, `and 1 other value, such as "on request"`) ||
 		s.Columns[0].Kind != Category {
 		t.Errorf("%s: %v", s.Encode(), d.Ignored)
 	}

@@ -273,7 +273,7 @@ func TestDraftLabels(t *testing.T) {
 	}
 	if d := draftFor(t, "km,minutes\n1.5,4.2\n3,\n2.5,7\n",
 		DraftOptions{Label: "minutes"}); d.How.SkipBad != 0 ||
-		!strings.Contains(d.shown(), "1 rows have none") {
+		!strings.Contains(d.shown(), "1 row has none") {
 		t.Errorf("a row without a label: %+v, %s", d.How, d.shown())
 	}
 	for want, message := range map[DraftOptions]string{

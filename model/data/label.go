@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/format"
 	core "choir.example/model/internal/data"
 )
 
@@ -36,7 +37,8 @@ func (d *drafting) label() (*observed, error) {
 		return nil, fmt.Errorf("%s: column %s cannot be the label: %w", d.name, o.name, err)
 	}
 	if n := o.missing(d.rows); n > 0 {
-		o.note = join(fmt.Sprintf("%d rows have none, and are left out", n), o.note)
+		o.note = join(format.Plural(fmt.Sprint(n), "row has none, and is", "rows have none, and are")+
+			" left out", o.note)
 	}
 	return o, nil
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"choir.example/internal/errkind"
+	"choir.example/internal/format"
 	core "choir.example/model/internal/data"
 )
 
@@ -419,7 +420,8 @@ func (f *reading) tooMany(err error) error {
 	if f.most <= 0 {
 		return err
 	}
-	return fmt.Errorf("%w; more than %d rows are bad", err, f.most)
+	return fmt.Errorf("%w; more than %s bad", err,
+		format.Plural(fmt.Sprint(f.most), "row is", "rows are"))
 }
 
 // skip counts a bad row. It returns an error if there are too many, unless how.Bad receives all.

@@ -78,6 +78,10 @@ func (f *csvFile) lacksAt(line int) ([]int, error) {
 			return nil, fmt.Errorf("%s: %w", file, missingColumn(s, k))
 		}
 		f.part.lacks = withParts(s, f.part.lacks, k)
+		note := "optional column " + s.Columns[k].Name + " is absent from some parts"
+		if !slices.Contains(f.skipped.Notes, note) {
+			f.skipped.Notes = append(f.skipped.Notes, note)
+		}
 	}
 	return f.part.lacks, nil
 }

@@ -154,17 +154,19 @@ func TestColumnsThatPartsLack(t *testing.T) {
 		{"name":"paid","kind":"boolean"}]}`
 	const words = `"category","categories":["1.5","2.5","Ulm","Jena"]`
 	for _, c := range [][3]string{
-		{`"ignore":["town"],`, words, "0[] 1[] NaN[1] NaN[1] <nil>"},
+		{`"ignore":["town"],`, words,
+			"0[] 1[] NaN[1] NaN[1] <nil> [optional column price is absent"},
 		{"", words + `,"aliases":["Town"]`, "0[] 1[] 2[] 3[] <nil>"},
 		{"", words, `f/3: column "town" is not in schema s, nor in its ignore; column price`},
 	} {
 		s := schemaOf(t, fmt.Sprintf(schema, c[0], c[1]))
 		how, got := CSV{Growth: NewGrowth(s)}, ""
-		_, err := how.Read(stream(joinedSample(t, "years")), "f", s, func(_ int, row Row) error {
+		file := stream(joinedSample(t, "years"))
+		skipped, err := how.Read(file, "f", s, func(_ int, row Row) error {
 			got += fmt.Sprintf("%v%v ", row[1], how.Growth.Absent())
 			return nil
 		})
-		if got += fmt.Sprint(err); !strings.HasPrefix(got, c[2]) {
+		if got += fmt.Sprint(err, skipped.Notes); !strings.HasPrefix(got, c[2]) {
 			t.Errorf("%s, want %s", got, c[2])
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/format"
 	"choir.example/node/store/internal/forget"
 )
 
@@ -50,10 +51,10 @@ func (o *Outcome) timing() forget.Timing {
 // forgottenText describes the rows that a gate has refused, as the end of a sentence.
 func forgottenText(expired, blocked int) (text string) {
 	if expired > 0 {
-		text += fmt.Sprintf(", %d rows older than keep left out", expired)
+		text += fmt.Sprintf(", %s older than keep left out", format.Count(expired, "row"))
 	}
 	if blocked > 0 {
-		text += fmt.Sprintf(", %d rows of erased customers blocked", blocked)
+		text += fmt.Sprintf(", %s of erased customers blocked", format.Count(blocked, "row"))
 	}
 	return text
 }

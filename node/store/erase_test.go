@@ -389,7 +389,7 @@ func TestErasureHoldsForEveryWayIn(t *testing.T) {
 	f.erase("77")
 	b := f.named("b")
 	got, err := b.Import(t.Context(), io.MultiReader(strings.NewReader(f.csv("77@-3=5"))), Source{})
-	if err != nil || got.Added != 0 || !strings.Contains(got.String(), "1 rows of erased customers") {
+	if err != nil || got.Added != 0 || !strings.Contains(got.String(), "1 row of erased customers") {
 		t.Errorf("a pipe: %s, %v", got, err)
 	}
 	batch, err := b.Append(t.Context(), strings.NewReader(f.csv("77@-3=5 77.0@=5")), Source{}, "")

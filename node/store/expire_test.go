@@ -66,7 +66,7 @@ func TestRowsExpireByTimeOrArrival(t *testing.T) {
 	f.wantStored(f.keeping(90), "2 3 4 5 6", 0, "")
 	f.wantStored(f.run(11), "3 4 5 6", 0, "")
 	got := f.add("a", "5@-80=7 5@10=8 5@10=9 5@10=10 5@=11")
-	if got.Added != 4 || !strings.Contains(got.String(), "1 rows older than keep") {
+	if got.Added != 4 || !strings.Contains(got.String(), "1 row older than keep") {
 		t.Errorf("import: %s", got)
 	}
 	f.wantStored(f.run(79), "3 4 5 6 8 9 10 11", 0, "")

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"choir.example/internal/errkind"
+	"choir.example/internal/format"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
 )
@@ -75,7 +76,7 @@ func (i Imported) String() string {
 		return fmt.Sprintf("already imported at %s as %s, import %s; 0 rows added",
 			i.Import.Time.Format(time.RFC3339), i.Import.File, i.Import.ID)
 	}
-	text := fmt.Sprintf("%d rows added", i.Added)
+	text := format.Count(i.Added, "row") + " added"
 	if i.Import.ID != "" {
 		text = fmt.Sprintf("import %s: %s", i.Import.ID, text)
 	}
@@ -89,13 +90,13 @@ func (i Imported) String() string {
 		text += fmt.Sprintf(", %d recognised from before the owner column", i.Named)
 	}
 	if i.Skipped.Rows > 0 {
-		text += fmt.Sprintf(", %d bad rows left out", i.Skipped.Rows)
+		text += fmt.Sprintf(", %s left out", format.Count(i.Skipped.Rows, "bad row"))
 	}
 	if i.Skipped.NoOutcome > 0 {
-		text += fmt.Sprintf(", %d rows without an outcome left out", i.Skipped.NoOutcome)
+		text += fmt.Sprintf(", %s without an outcome left out", format.Count(i.Skipped.NoOutcome, "row"))
 	}
 	if i.Skipped.NoOwner > 0 {
-		text += fmt.Sprintf(", %d rows without an owner left out", i.Skipped.NoOwner)
+		text += fmt.Sprintf(", %s without an owner left out", format.Count(i.Skipped.NoOwner, "row"))
 	}
 	text += forgottenText(i.Expired, i.Blocked)
 	if len(i.Grown) > 0 {

@@ -210,7 +210,7 @@ func TestImportReadsWhatPeopleHave(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 0)
 	_, err := s.Import(t.Context(), strings.NewReader(bad),
 		Source{Name: "a.csv", CSV: data.CSV{SkipBad: 1}})
-	nodetest.WantError(t, err, "a.csv:8", "more than 1 rows are bad")
+	nodetest.WantError(t, err, "a.csv:8", "more than 1 row is bad")
 	wantNothing(t, s, 0)
 }
 

@@ -140,7 +140,7 @@ func TestGuestsAreLeftOutOfALog(t *testing.T) {
 		s := growingStore(t, data.Column{Name: "who", Owner: true, Required: true, Key: key})
 		r := strings.NewReader("who,kind,n,y\n,hats,1,1\nann,shoes,2,1\n")
 		got, err := s.Import(t.Context(), r, Source{Name: "f"})
-		const say = "1 rows added, 1 rows without an owner left out"
+		const say = "1 row added, 1 row without an owner left out"
 		if err != nil || !strings.HasSuffix(got.String(), say) {
 			t.Errorf("%s, %v", got, err)
 		}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/format"
 	"choir.example/internal/platform/osfile"
 	"choir.example/model/data"
 	"choir.example/simulate/report"
@@ -116,5 +117,6 @@ func (b *BadRows) String() string {
 	if b.Rows == 1 {
 		return "1 bad row is listed in " + b.path
 	}
-	return fmt.Sprintf("%d bad rows are listed in %s", b.Rows, b.path)
+	return fmt.Sprintf("%s listed in %s",
+		format.Plural(fmt.Sprint(b.Rows), "bad row is", "bad rows are"), b.path)
 }
