@@ -129,6 +129,11 @@ func TestANewTableTakesTheZoneOfTheServedRelease(t *testing.T) {
 		n.wantListed("orders", "in zone Asia/Tokyo")
 
 		n.choir("data drop --config ./n1.yaml orders --yes")
+		n.write("drafted.yaml", "%s", strings.Replace(zonedOrders, "ZONE", "UTC", 1))
+		n.wantLoaded(file, "--schema ./drafted.yaml", "1 row added")
+		n.wantListed("orders", "in zone Asia/Tokyo")
+
+		n.choir("data drop --config ./n1.yaml orders --yes")
 		running := &lifeShop{name: "n1", knows: n.address}
 		n.switchOn(running)
 		synctest.Wait()

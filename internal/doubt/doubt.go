@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"choir.example/internal/errkind"
 )
@@ -47,6 +48,7 @@ const (
 	Spelling             // values may not mean what they were read as
 	Keys                 // equal keys may stand for different rows
 	Void                 // a column has lost all its numbers
+	Dates                // day and month may be swapped
 )
 
 // Level says how strong the evidence is.
@@ -87,6 +89,8 @@ type Review struct {
 	Recent map[string][]float64
 	Keyed  bool // jumps go to Held, until it is known which rows are News
 	Open   int  // rows without an outcome
+	// the latest time in the table's last rows; zero if it is not known
+	Newest time.Time
 
 	Notes  Notes   // result: what the table should remember
 	Warned []Doubt // result: the doubts that did not stop the file

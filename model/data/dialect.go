@@ -23,6 +23,8 @@ type Dialect struct {
 	// A schema without a zone takes the hours of a Parquet file in the zone of Arrow's schema. Tables
 	// of formats up to 3 hold the hours of UTC from such files, and go on that way.
 	ArrowZones bool `json:"arrow_zones,omitempty"`
+
+	Odd OddForms `json:"odd,omitzero"` // how one file has differed since
 }
 
 // flags returns the names and values of the flags that say the same.
@@ -38,6 +40,9 @@ func (d Dialect) String() string {
 		if f[1] != "" {
 			all = append(all, flagText(f))
 		}
+	}
+	if d.Odd != (OddForms{}) {
+		all = append(all, "(but one file since: "+d.Odd.String()+")")
 	}
 	return strings.Join(all, " ")
 }
@@ -86,6 +91,9 @@ func (c CSV) recalled() CSV {
 func (f *fields) recall(form string) {
 	d := f.how.earlier()
 	f.times.usual, f.signs = d.Dates, signs{form: form, given: form != ""}
+	if f.how.Review != nil {
+		f.times.newest = f.how.Review.Newest
+	}
 	if f.how.Positive == "" {
 		f.words.yes, f.words.no = d.Positive, d.Negative
 	}
@@ -151,23 +159,23 @@ func (f *reading) conclude() error {
 	if how.Earlier == nil {
 		return nil
 	}
+	if err := fields.undecided(); err != nil {
+		return fmt.Errorf("%s: %w", f.name, err)
+	}
 	d := *how.Earlier
-	if s := fields.signs; s.separator != "" || s.given {
-		d.Separator, d.Numbers = s.separator, s.form
-	} else if d.Separator == "" {
-		d.Numbers = s.form
-	}
-	d.Dates, d.Zone = cmp.Or(fields.times.order, d.Dates), how.Zone
-	if d.Encoding = cmp.Or(how.Encoding, how.clues.given, d.Encoding); d.Encoding == EncodingUTF8 {
-		d.Encoding = ""
-	}
+	d.weighNumbers(fields.signs)
+	d.weighEncoding(cmp.Or(how.Encoding, how.clues.given))
+	d.weighWords(fields)
+	d.Dates, d.Odd.Dates = weigh(d.Dates, d.Odd.Dates, fields.times.order)
+	d.Zone = how.Zone
 	if d.Missing = how.Missing; strings.Trim(d.Missing, ", ") == "" {
 		d.Missing = ""
 	}
-	d.Positive, d.Negative = fields.labelWords()
 	f.skipped.Dialect = &d
-	if news := d.news(*how.Earlier); news != "" {
-		f.skipped.Notes = append(f.skipped.Notes, news)
+	for _, news := range []string{d.news(*how.Earlier), d.oddNews(*how.Earlier)} {
+		if news != "" {
+			f.skipped.Notes = append(f.skipped.Notes, news)
+		}
 	}
 	return nil
 }

@@ -11,7 +11,8 @@ import (
 // has ordinary words. Both are needed: on a day without the one, any word could pass as the other.
 type usualWords struct {
 	yes, no  string // empty if they do not apply
-	used     bool
+	usedYes  bool
+	usedNo   bool
 	ordinary int // first rows with other words that need no setting, less those with only these
 	conflict error
 }
@@ -38,11 +39,11 @@ func (w *usualWords) foresee(text string) {
 func (w *usualWords) read(text string) (string, error) {
 	own := text == w.yes || text == w.no
 	switch {
-	case w.ordinary > 0, !own && !w.used && w.ordinary == 0 && isBoolean(text):
+	case w.ordinary > 0, !own && !w.usedYes && !w.usedNo && w.ordinary == 0 && isBoolean(text):
 		w.yes, w.no = "", ""
 		return text, nil
 	case own:
-		w.used = true
+		w.usedYes, w.usedNo = w.usedYes || text == w.yes, w.usedNo || text == w.no
 		return fmt.Sprint(text == w.yes), nil
 	}
 	err := errkind.Of(fmt.Errorf("%s is neither %s, which counts as true, nor %s", core.Quoted(text),
@@ -51,17 +52,4 @@ func (w *usualWords) read(text string) (string, error) {
 		w.conflict = err
 	}
 	return "", err
-}
-
-// labelWords returns the words for true and false that a table should remember.
-func (f *fields) labelWords() (yes, no string) {
-	switch d := f.how.earlier(); {
-	case f.yes == "":
-		return f.words.yes, f.words.no
-	case f.no != "":
-		return f.yes, f.no
-	case f.yes == d.Positive:
-		return d.Positive, d.Negative
-	}
-	return "", ""
 }

@@ -46,6 +46,8 @@ type signs struct {
 	given     bool   // by a setting
 	unsure    bool   // the form is from memory, and no number has confirmed it yet
 	guessed   bool   // a number with two readings was read meanwhile
+	twoWays   bool   // or one that has two if the decimal sign is another
+	disputed  bool   // unsure, and one file since had the other decimal sign
 	conflict  error
 }
 
@@ -56,8 +58,11 @@ func hasDecimalComma(form string) bool {
 // usualNumbers returns the form of earlier files with this separator. Another separator means
 // another program or locale, whose 1.249 may be another number.
 func (c CSV) usualNumbers(separator string) string {
-	if d := c.earlier(); d.Separator == separator {
+	switch d := c.earlier(); separator {
+	case d.Separator:
 		return d.Numbers
+	case d.Odd.Separator:
+		return d.Odd.Numbers
 	}
 	return ""
 }
@@ -66,7 +71,7 @@ func (c CSV) usualNumbers(separator string) string {
 // earlier files. A table's first file needs the settings that it would need without a table.
 func (f *fields) recallNumbers(separator string, first firstValues) {
 	s := &f.signs
-	s.separator = separator
+	s.separator, s.unsure = separator, false
 	if s.given || f.how.Earlier == nil {
 		return
 	}
@@ -86,6 +91,9 @@ func (f *fields) recallNumbers(separator string, first firstValues) {
 	case isFirst && shown == NumbersGroupedByComma, shown == NumbersPoint && usual != NumbersPoint:
 		read = ""
 	}
+	d := f.how.Earlier
+	s.disputed = s.unsure && d.Odd.Numbers != "" && separator == d.Separator &&
+		separator == d.Odd.Separator
 	s.form = cmp.Or(shown, usual)
 	f.doubting = f.doubting && read == ""
 	f.readNumbersAs(read)
@@ -142,6 +150,7 @@ func (f *fields) confirmNumbers(text string) {
 	switch {
 	case one.decimalComma+one.decimalPoint == 0:
 		s.guessed = s.guessed || one.commas > 0 || one.points > 0 && hasDecimalComma(s.form)
+		s.twoWays = s.twoWays || one.commas+one.points > 0
 		return
 	case comma == hasDecimalComma(s.form):
 	case s.guessed && s.form != NumbersPoint:
@@ -151,5 +160,5 @@ func (f *fields) confirmNumbers(text string) {
 		s.form = NumbersPoint
 		f.readNumbersAs(s.form)
 	}
-	s.unsure = false
+	s.unsure, s.disputed = false, false
 }

@@ -86,6 +86,7 @@ func (f *reading) review() (err error) {
 	for k := range w.columns {
 		all = withNew(all, r.Judge(f.schema.Columns[k].Name, &w.columns[k], how.AsIs))
 	}
+	all = append(all, f.fields.times.doubts()...)
 	for _, text := range f.fields.warnings(f.schema) {
 		all = append(all, doubt.Doubt{Kind: doubt.Spelling, What: text})
 	}

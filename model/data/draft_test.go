@@ -51,7 +51,7 @@ func TestDraft(t *testing.T) {
 		t.Errorf("schema %s predicts %s and ignores %v", s.Name, s.Label, s.Ignore)
 	}
 	want := map[string]Column{
-		"day":    {Kind: Time},
+		"day":    {Kind: Time, Zone: "UTC"},
 		"store":  {Kind: Category, Categories: []string{"Köln", "München", "Zürich"}},
 		"price":  {Kind: Numeric, Max: 100},
 		"items":  {Kind: Numeric, Max: 6},
@@ -109,7 +109,7 @@ func TestDraftKinds(t *testing.T) {
 		"a share": {func(i int) string { return fmt.Sprintf("0.%02d", i%100) }, CSV{},
 			`{"name":"x","kind":"numeric","max":1}`},
 		"days": {func(i int) string { return fmt.Sprintf("%02d.03.2026", 1+i%28) },
-			CSV{Dates: DatesDayFirst}, `{"name":"x","kind":"time"}`},
+			CSV{Dates: DatesDayFirst}, `{"name":"x","kind":"time","zone":"UTC"}`},
 		"whole numbers": {func(i int) string { return fmt.Sprint(1 + i*7%1000) }, CSV{},
 			`{"name":"x","kind":"numeric","max":1100}`},
 		"numbers that come in one": {func(int) string { return "1990" }, CSV{},

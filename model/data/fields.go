@@ -68,7 +68,7 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 		(*f.how.texts)[k] = core.Composed(text)
 	}
 	var err error
-	if c.Kind == Numeric && !f.doubting && !hasDecimalComma(f.numbers[k].form) {
+	if c.Kind == Numeric && !f.doubting && !f.signs.disputed && !hasDecimalComma(f.numbers[k].form) {
 		if x, ok := shortNumber(text); ok {
 			if into[0], err = core.InRange(c, x); err != nil {
 				return f.value(s, k, x, into)

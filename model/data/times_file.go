@@ -23,6 +23,8 @@ type fileTimes struct {
 	usual    string // the order in earlier files, which holds until a date shows one
 	guessed  bool   // whether a date with two readings was read by it
 	conflict error
+	newest   time.Time // of the table; may be zero
+	swaps    swapWatch
 
 	zones     core.Zones
 	parts     bool   // whether the schema has parts of the time
@@ -57,7 +59,10 @@ func (f *fileTimes) yearFirst(text string) string {
 		return text
 	}
 	turned := core.YearFirst(text, order)
-	f.guessed = f.guessed || f.order == "" && turned != text && !core.SameEitherWay(text)
+	if f.order == "" && turned != text && !core.SameEitherWay(text) {
+		f.guessed = true
+		f.swaps.see(text, f.usual, f.newest)
+	}
 	return turned
 }
 

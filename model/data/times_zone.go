@@ -105,7 +105,8 @@ func instant(text string) (t time.Time, ok bool) {
 	return t, err == nil && !core.Zoneless(text)
 }
 
-// giveZone gives a draft's time column its zone, or says why it should have one.
+// giveZone gives a draft's time column its zone. If none is known, it takes the one that keeps the
+// file's hours as they are written, and says so: without a zone one instant would have many hours.
 func (d *drafting) giveZone(out *Draft) {
 	columns := out.Schema.Columns
 	at := slices.IndexFunc(columns, func(c Column) bool { return c.Kind == Time })
@@ -115,16 +116,23 @@ func (d *drafting) giveZone(out *Draft) {
 	when := d.columns[slices.IndexFunc(d.columns,
 		func(o *observed) bool { return o.name == columns[at].Name })]
 	columns[at].Zone = zoneOfFile(d.how, when.zone)
-	t, named := instant(when.before)
-	if columns[at].Zone != "" || !hasParts(out.Schema) || !named || isMidnight(t) {
+	if columns[at].Zone != "" || !hasParts(out.Schema) {
 		return
 	}
-	// An offset does not say when summer time begins, so it is no zone.
-	const cure = "draft again with --zone, such as --zone Europe/Berlin"
+	t, named := instant(when.before)
 	_, offset := t.Zone()
-	note := "hours are taken as they are written, also in a request in UTC; for one meaning, " + cure
-	if offset == 0 {
+	const cure = "draft again with --zone, such as --zone Europe/Berlin"
+	columns[at].Zone = "UTC"
+	note := "its times name no zone, so they count as UTC; if requests will name one, " + cure
+	switch {
+	case named && offset != 0:
+		columns[at].Zone = cmp.Or(knownZone(t.Format("-07:00")), "UTC")
+		note = "its zone is the offset of its times, which knows no summer time; for that, " + cure
+	case named:
 		note = "its times are in UTC, and so are their hours and days; for local ones, " + cure
+	}
+	if slices.ContainsFunc(columns, func(c Column) bool { return c.Part == PartHour }) ||
+		named && !isMidnight(t) {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", when.name, note))
 	}
 	out.Notes[when.name] = join(out.Notes[when.name], note)

@@ -61,15 +61,16 @@ func TestATimeHasOneMeaning(t *testing.T) {
 	}
 }
 
-func TestDraftWritesOnlyAZoneThatItKnows(t *testing.T) {
+func TestDraftGivesAnInstantOneHour(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ flag, layout, zone, note string }{
 		{"Europe/Berlin", time.DateTime, "Europe/Berlin", ""},
 		{"Europe/Berlin", time.DateOnly, "Europe/Berlin", ""},
-		{"Local", time.DateTime, "", ""},
-		{"", time.DateTime, "", ""},
-		{"", "2006-01-02T15:04:05+01:00", "", "as they are written"},
-		{"", time.RFC3339, "", "in UTC, and so"},
+		{"Local", time.DateTime, "UTC", "count as UTC"},
+		{"", time.DateTime, "UTC", "count as UTC"},
+		{"", time.DateOnly, "UTC", "count as UTC"},
+		{"", "2006-01-02T15:04:05+09:00", "+09:00", "no summer time"},
+		{"", time.RFC3339, "UTC", "in UTC, and so"},
 	} {
 		file := "at,price,back\n"
 		for i := range 60 {
@@ -84,6 +85,12 @@ func TestDraftWritesOnlyAZoneThatItKnows(t *testing.T) {
 		if note := d.Notes["at"]; d.Schema.Zone() != c.zone || !strings.Contains(note, c.note) ||
 			c.note == "" && note != "" || (hasHour > 0) == (c.layout == time.DateOnly) {
 			t.Errorf("%+v: drafted %s with the note %q", c, d.Schema.Encode(), note)
+		}
+		rows, err := d.Schema.RowsFromInputs(2, func(yield func(string, []any) bool) {
+			yield("at", []any{"2026-07-01T23:30:00Z", "2026-07-02T01:30:00+02:00"})
+		})
+		if err != nil || fmt.Sprint(rows[0]) != fmt.Sprint(rows[1]) {
+			t.Errorf("%+v: one instant is read as %v, %v", c, rows, err)
 		}
 	}
 	if err := ordersWithTime(t, "").WithZone("Europe/Berln").Validate(); err == nil {

@@ -73,7 +73,8 @@ func zoneNotes(schema *data.Schema, how data.CSV, read data.Skipped) []string {
 	switch {
 	case read.Zone != "":
 		return []string{"the table's zone is now " + read.Zone +
-			"; imports, requests and feedback take hours and days in it"}
+			"; imports, requests and feedback take hours and days in it; " +
+			"a release takes them so outside a node only if the job's schema has that zone too"}
 	case schema.Zone() == "" && how.Zone != "" && how.Earlier != nil && how.Zone != how.Earlier.Zone &&
 		hasParts(schema):
 		return []string{fmt.Sprintf("the table has no zone, and takes hours and days as they are "+

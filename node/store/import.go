@@ -111,19 +111,23 @@ func (i Imported) String() string {
 //
 // If the schema has a key, Import skips the rows that the table has and replaces the changed ones.
 // Without a key all rows count, but Import does nothing if a file with the same bytes was imported
-// before, except to bring back rows that Repair has dropped. Stored rows that lack an owner get it
-// from equal rows of the file. A schema with Grow takes the new categories and ranges of the rows
-// that are stored, in the same commit. The result says what happened.
+// before, except to bring back rows that Repair has dropped; it is an error if other settings give
+// that file other rows. Stored rows that lack an owner get it from equal rows of the file. A schema
+// with Grow takes the new categories and ranges of the rows that are stored, in the same commit.
+// The result says what happened.
 func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, error) {
 	done, err := s.importFile(ctx, r, src)
 	if err == nil && done.Already && src.CSV.AsIs && src.dry == nil {
 		err = s.confirm(ctx, done.Import.ID)
 	}
+	if err == nil && done.Already && done.Skipped.Dialect != nil && src.dry == nil {
+		err = s.SetDialect(ctx, *done.Skipped.Dialect)
+	}
 	return done, err
 }
 
 func (s *Store) importFile(ctx context.Context, r io.Reader, src Source) (Imported, error) {
-	old, err := s.importedBefore(ctx, r)
+	old, err := s.importedBefore(ctx, r, &src)
 	if err != nil || old != nil && !s.mayGainOwners(old) && !src.dry.identifies() {
 		return s.alreadyImported(old, src, err)
 	}
@@ -166,7 +170,7 @@ func (s *Store) ImportIDX(
 
 // importedBefore looks for a file in the store by its digest, if the file can be read twice. With
 // keys the digest says nothing: rows of the file may have been replaced or deleted since.
-func (s *Store) importedBefore(ctx context.Context, r io.Reader) (*Import, error) {
+func (s *Store) importedBefore(ctx context.Context, r io.Reader, src *Source) (*Import, error) {
 	file, ok := r.(io.ReadSeeker)
 	if !ok || keyColumns(s.Schema()) != nil {
 		return nil, nil
@@ -182,7 +186,7 @@ func (s *Store) importedBefore(ctx context.Context, r io.Reader) (*Import, error
 	if _, err := file.Seek(start, io.SeekStart); err != nil {
 		return nil, err
 	}
-	if r := s.state.Load().byDigest(in.digest()); r != nil && r.Lost == 0 {
+	if r := s.state.Load().importOf(in.digest(), src); r != nil && r.Lost == 0 && !src.rereads(r) {
 		return &r.Import, nil
 	}
 	return nil, nil
@@ -276,6 +280,8 @@ func (s *Store) beginImport(src Source) (*importWriter, error) {
 	if c.schema.Keyed() {
 		f.keyed, f.file.to.record.ByKey = c.newUpsert(&src), true
 		f.keyed.place, f.keyed.news = src.CSV.Place, newNews(c.schema, c.shape)
+		earlier, _ := s.Dialect() // reading the file reports the error
+		f.keyed.moved.explainBy(src.CSV, c.schema.Zone(), earlier.Zone)
 	}
 	return f, nil
 }
@@ -309,7 +315,7 @@ func (f *importWriter) commit(
 	ctx context.Context, digest string, skipped data.Skipped,
 ) (Imported, error) {
 	r, done := f.file.to.record, Imported{Added: f.file.rows, Skipped: skipped}
-	r.Digest, r.Skipped = digest, skipped.Rows
+	r.Digest, r.Skipped, r.readWith = digest, skipped.Rows, f.src.readWith()
 	err := f.file.to.deal(ctx, f.file.numbers())
 	if err == nil {
 		err = f.c.lock(ctx)
@@ -322,10 +328,14 @@ func (f *importWriter) commit(
 	}
 	schema := f.c.schema.Digest()
 	r.Time, r.Schema = f.c.s.now().UTC().Truncate(time.Second), hex.EncodeToString(schema[:])
-	old := f.c.base.state.byDigest(digest)
+	old, err := f.earlierImport(ctx, digest, skipped)
 	switch {
+	case err != nil:
 	case f.keyed != nil:
 		r, err = f.keyed.mergeFile(ctx, &f.file, &done)
+		if err == nil {
+			err = f.checkKeysAgain(old, &done)
+		}
 	case old != nil && old.Lost > 0:
 		r, done.Added, err = f.c.refill(ctx, &f.file, old)
 		done.Unchanged, old = f.file.rows-done.Added, nil
@@ -339,7 +349,13 @@ func (f *importWriter) commit(
 	case err != nil:
 		return Imported{}, err
 	case old != nil && (f.keyed == nil && done.Named == 0 || done.Unchanged == f.file.rows):
-		return Imported{Import: old.Import, Already: true, Unchanged: done.Unchanged}, nil
+		done = Imported{Import: old.Import, Already: true, Unchanged: done.Unchanged}
+		if f.src.rereads(old) { // the rows are the same, but the settings hold for later files
+			done.Skipped.Dialect, done.Skipped.Notes = skipped.Dialect, skipped.Notes
+		}
+		return done, nil
+	case done.Unchanged == f.file.rows && f.src.readWith() == readWith{}:
+		skipped.Dialect, done.Skipped.Notes = nil, nil // a repeated file is no second witness
 	}
 	f.c.keepReview(r, &f.src)
 	if err = f.c.keepDialect(skipped); err == nil {

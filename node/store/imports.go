@@ -40,6 +40,7 @@ type record struct {
 	// first day, and so keeps them from a second privacy budget.
 	Lost int `json:"lost,omitempty"`
 	reviewed
+	readWith
 }
 
 func (r *record) slot() string  { return string(slotImport) + r.ID }

@@ -1,11 +1,14 @@
 package store
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
+	"time"
 
 	"choir.example/internal/doubt"
+	"choir.example/internal/timezone"
 	"choir.example/model/data"
 )
 
@@ -16,6 +19,11 @@ type movedTimes struct {
 	at     int    // its place in a row
 	rows   int
 	first  int // number of the first such arriving row
+
+	swapped int              // of rows: only day and month have changed places
+	dates   bool             // whether a setting names their order
+	zone    *time.Location   // that a setting names; may be nil
+	readIn  []*time.Location // the zones in which a time that named none may have been read
 }
 
 func newMovedTimes(schema *data.Schema, sh *shape) (m movedTimes) {
@@ -27,11 +35,47 @@ func newMovedTimes(schema *data.Schema, sh *shape) (m movedTimes) {
 	return m
 }
 
+// explainBy takes the settings that correct how stored times were read, and the zones that the
+// table has used so far.
+func (m *movedTimes) explainBy(how data.CSV, zones ...string) {
+	m.dates, m.readIn = how.Dates != "", []*time.Location{time.UTC}
+	if zone, err := timezone.Load(how.Zone); err == nil && how.Zone != "" {
+		m.zone = zone
+	}
+	for _, name := range zones {
+		if zone, err := timezone.Load(name); err == nil && name != "" {
+			m.readIn = append(m.readIn, zone)
+		}
+	}
+}
+
+// sameClock reports whether a stored time was written like an arriving one on the clock of the
+// file's zone, or so but for the order of day and month.
+func (m *movedTimes) sameClock(before, after time.Time) (same, swapped bool) {
+	for _, zone := range m.readIn {
+		a, b := before.In(zone), after.In(cmp.Or(m.zone, zone))
+		if a.Year() != b.Year() || a.Hour() != b.Hour() || a.Minute() != b.Minute() ||
+			a.Second() != b.Second() {
+			continue
+		}
+		same = same || a.YearDay() == b.YearDay()
+		swapped = swapped || a.Day() == int(b.Month()) && b.Day() == int(a.Month())
+	}
+	return same, swapped
+}
+
 // see notes that arriving row n replaces a stored one.
 func (m *movedTimes) see(n int, before, after data.Row) {
 	if m.column == "" || math.IsNaN(before[m.at]) || math.IsNaN(after[m.at]) ||
 		data.TimeOf(before[m.at]).Equal(data.TimeOf(after[m.at])) {
 		return
+	}
+	same, swapped := m.sameClock(data.TimeOf(before[m.at]), data.TimeOf(after[m.at]))
+	if same && m.zone != nil || swapped && m.dates {
+		return
+	}
+	if swapped {
+		m.swapped++
 	}
 	if m.rows++; m.rows == 1 || n < m.first {
 		m.first = n
@@ -45,10 +89,15 @@ func (u *upsert) doubtKey() []doubt.Doubt {
 	if 2*m.rows <= u.counts.replaced || m.rows <= u.counts.unchanged {
 		return nil
 	}
+	if m.swapped == m.rows {
+		return []doubt.Doubt{{Kind: doubt.Keys, Level: doubt.Likely, Column: m.column, Line: m.first + 1,
+			What: fmt.Sprintf("the file swaps day and month in %d stored rows", m.rows),
+			Cure: "say with --dates how it is written"}}
+	}
 	key := strings.Join(u.index.Columns, ", ")
 	return []doubt.Doubt{{Kind: doubt.Keys, Level: doubt.Likely, Column: m.column, Line: m.first + 1,
 		What: fmt.Sprintf("%d of the %d stored rows that the file replaces have another time, so the "+
 			"key (%s) may be a row number", m.rows, u.counts.replaced, key),
-		Cure: "if its times are only in another zone, say which with --zone; if its keys start " +
-			"again, give key: true to a further column, such as " + m.column}}
+		Cure: "if its times or the stored ones are local times that name no zone, say which with " +
+			"--zone; if its keys start again, give key: true to a further column, such as " + m.column}}
 }

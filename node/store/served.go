@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/timezone"
 	"choir.example/model/data"
 )
 
@@ -34,16 +35,19 @@ func hasParts(schema *data.Schema) bool {
 }
 
 // inPresentZone returns the schema for a table without rows. If it names no zone, it gets the one
-// in which requests are read now. held is nil for a new table.
+// in which requests are read now. held is nil for a new table. That takes the zone of a served
+// release in place of UTC too, which a draft writes if it knows no other.
 func (s *Store) inPresentZone(held, given *data.Schema) *data.Schema {
-	switch {
-	case given.Zone() != "" || !hasParts(given):
+	switch named := given.Zone() != ""; {
+	case !hasParts(given), named && (held != nil || !timezone.IsUTC(given.Zone())):
 		return given
 	case held != nil:
 		return given.WithZone(held.Zone())
 	}
-	zone, _ := s.tables.servedZone(given.Name)
-	return given.WithZone(zone)
+	if zone, served := s.tables.servedZone(given.Name); served {
+		return given.WithZone(zone)
+	}
+	return given
 }
 
 // otherThanServed says that a table reads times otherwise than a release does by itself.

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/timezone"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
@@ -30,6 +31,9 @@ func readAs(
 func zoneFor(w io.Writer, all []store.Table, table string, schema *data.Schema) *data.Schema {
 	for _, t := range all {
 		if zone := schema.Zone(); t.Name == table && rowsIn(t) > 0 && zone != "" && zone != t.Zone {
+			if timezone.IsUTC(zone) { // a draft writes it if it knows no other
+				return schema.WithZone(t.Zone)
+			}
 			keeps := "its zone " + t.Zone
 			if t.Zone == "" {
 				keeps = "its hours as they are written"

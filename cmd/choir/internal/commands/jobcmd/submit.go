@@ -68,6 +68,9 @@ func (c *submitCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if note := req.WindowNote(); note != "" {
 		fmt.Fprintln(t.Err, "choir: note:", note)
 	}
+	if note := req.ZoneNote(); note != "" {
+		fmt.Fprintln(t.Err, "choir: warning:", note)
+	}
 	if note := req.MasksNote(); note != "" {
 		fmt.Fprintln(t.Err, "choir: note:", note)
 	}

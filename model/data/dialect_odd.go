@@ -1,0 +1,167 @@
+package data
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"choir.example/internal/errkind"
+	core "choir.example/model/internal/data"
+)
+
+// A file that contradicts a table's memory is either a stray one or the first of a changed export,
+// and only the next file can tell. So the table keeps both forms. The next file that shows a form,
+// or is given one by a setting, decides. One that could be read both ways is refused.
+
+// OddForms are the forms in which one file has contradicted a Dialect. They are empty where the
+// last file that showed a form has agreed with it.
+type OddForms struct {
+	Separator string `json:"separator,omitempty"` // of the file that Numbers holds for
+	Numbers   string `json:"numbers,omitempty"`
+	Dates     string `json:"dates,omitempty"`
+	Encoding  string `json:"encoding,omitempty"`
+	Positive  string `json:"positive,omitempty"` // ordinaryWords for those that need no setting
+	Negative  string `json:"negative,omitempty"`
+}
+
+const ordinaryWords = "true"
+
+// String describes the forms as flags.
+func (o OddForms) String() string {
+	if o.Positive == ordinaryWords {
+		o.Positive = ""
+		return strings.TrimSpace(o.String() + " with ordinary labels")
+	}
+	return Dialect{Separator: o.Separator, Numbers: o.Numbers, Dates: o.Dates, Encoding: o.Encoding,
+		Positive: o.Positive}.String()
+}
+
+// weigh returns the usual and the odd form after a file has shown one, or none.
+func weigh(usual, odd, shown string) (_, _ string) {
+	switch {
+	case shown == "":
+		return usual, odd
+	case usual == "", shown == usual, shown == odd:
+		return shown, ""
+	}
+	return usual, shown
+}
+
+// weighNumbers is weigh for numbers. Forms agree if they have the same decimal sign, and files the
+// same separator.
+func (d *Dialect) weighNumbers(s signs) {
+	agrees := func(separator, form string) bool {
+		return form != "" && separator == s.separator && hasDecimalComma(form) == hasDecimalComma(s.form)
+	}
+	switch {
+	case s.separator == "" && !s.given && d.Separator != "": // it is no CSV
+	case d.Numbers == "":
+		d.Separator, d.Numbers = s.separator, s.form
+	case s.form == "" || s.unsure:
+	case agrees(d.Separator, d.Numbers), agrees(d.Odd.Separator, d.Odd.Numbers):
+		d.Separator, d.Numbers, d.Odd.Separator, d.Odd.Numbers = s.separator, s.form, "", ""
+	default:
+		d.Odd.Separator, d.Odd.Numbers = s.separator, s.form
+	}
+}
+
+// weighEncoding is weigh for the encodings that a file does not show for sure.
+func (d *Dialect) weighEncoding(shown string) {
+	switch shown {
+	case EncodingUTF8:
+		d.Encoding, d.Odd.Encoding = "", ""
+	case EncodingUTF16:
+		d.Encoding = cmp.Or(d.Encoding, shown)
+	default:
+		if d.Encoding == EncodingUTF16 && shown != "" {
+			d.Encoding = ""
+		}
+		d.Encoding, d.Odd.Encoding = weigh(d.Encoding, d.Odd.Encoding, shown)
+	}
+}
+
+// weighWords is weigh for the words of a label.
+func (d *Dialect) weighWords(f *fields) {
+	yes, no := f.yes, f.no
+	switch w := &f.words; {
+	case yes != "":
+	case w.yes == "":
+		yes = ordinaryWords
+	case w.rulesOut(d.Odd):
+		yes, no = w.yes, w.no
+	default:
+		return
+	}
+	switch yes {
+	case d.Positive:
+		no = cmp.Or(no, d.Negative)
+	case d.Odd.Positive:
+		no = cmp.Or(no, d.Odd.Negative)
+	default:
+		if d.Positive != "" {
+			d.Odd.Positive, d.Odd.Negative = yes, no
+			return
+		}
+	}
+	if no == "" { // see usualWords
+		yes = ""
+	}
+	d.Positive, d.Negative, d.Odd.Positive, d.Odd.Negative = yes, no, "", ""
+}
+
+// label reads a word as the odd file would.
+func (o OddForms) label(word string) (value, ok bool) {
+	if o.Positive != ordinaryWords {
+		return word == o.Positive, word == o.Positive || word == o.Negative
+	}
+	var x [1]float64
+	err := core.FromText(&Column{Kind: Boolean}, word, x[:])
+	return x[0] == 1, err == nil
+}
+
+// rulesOut reports whether the file has a remembered word that the odd file could not have.
+func (w *usualWords) rulesOut(odd OddForms) bool {
+	_, yes := odd.label(w.yes)
+	_, no := odd.label(w.no)
+	return w.usedYes && !yes || w.usedNo && !no
+}
+
+// inDoubt reports whether the file's labels would be others in the words of the odd file.
+func (w *usualWords) inDoubt(odd OddForms) bool {
+	yes, _ := odd.label(w.yes)
+	no, _ := odd.label(w.no)
+	return !w.rulesOut(odd) && (w.usedYes && !yes || w.usedNo && no)
+}
+
+// undecided returns an error if the file was read by a remembered form, but could as well have the
+// odd one.
+func (f *fields) undecided() error {
+	d, s := f.how.earlier(), f.signs
+	either := func(kind error, what, flag, usual, odd string) error {
+		return errkind.Of(fmt.Errorf("its %s can be read in two ways, and the table's files disagree: "+
+			"earlier ones had %s, and then one had %s; say with --%s how this one is written",
+			what, usual, odd, flag), kind)
+	}
+	switch {
+	case d.Odd.Dates != "" && f.times.guessed && f.times.order == "":
+		return either(ErrDates, "dates", "dates", d.Dates, d.Odd.Dates)
+	case s.disputed && s.twoWays:
+		return either(ErrThousands, "numbers", "numbers", d.Numbers, d.Odd.Numbers)
+	case d.Odd.Encoding != "" && f.how.Encoding == "" && f.how.clues.given != "" &&
+		guessEncoding(f.how.clues.lines) != f.how.clues.given:
+		return either(ErrEncoding, "letters", "encoding", d.Encoding, d.Odd.Encoding)
+	case d.Odd.Positive != "" && f.words.inDoubt(d.Odd):
+		return either(ErrLabelWords, "labels", "positive", d.Positive+" for true",
+			strings.TrimPrefix(OddForms{Positive: d.Odd.Positive}.String(), "with "))
+	}
+	return nil
+}
+
+// oddNews says in a line in which forms a file is the first to differ; it may be empty.
+func (d Dialect) oddNews(earlier Dialect) string {
+	if d.Odd == earlier.Odd || d.Odd == (OddForms{}) {
+		return ""
+	}
+	return fmt.Sprintf("unlike the others, one file was read as %s; the table remembers that only if "+
+		"the next file agrees, and meanwhile refuses one that can be read both ways", d.Odd)
+}

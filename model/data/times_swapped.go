@@ -1,0 +1,45 @@
+package data
+
+import (
+	"fmt"
+	"time"
+
+	"choir.example/internal/doubt"
+	core "choir.example/model/internal/data"
+)
+
+// swapWatch notices a file whose dates show no order, and go on from the table's newest rows only
+// if they are read against the remembered one.
+type swapWatch struct {
+	last    string // the start of the last date, which need not be looked at again
+	far     bool   // a date is weeks away from those rows, and only days if it is swapped
+	cleared bool   // another one is not
+}
+
+// see takes a date that was read by the remembered order.
+func (w *swapWatch) see(text, usual string, newest time.Time) {
+	const day, weeks, days = 24 * time.Hour, 20, 7
+	start := text[:min(len(text), len(time.DateOnly))]
+	if w.cleared || newest.IsZero() || start == w.last {
+		return
+	}
+	w.last = start
+	read, err := core.ReadTime(core.YearFirst(text, usual), time.UTC)
+	swapped := time.Date(read.Year(), time.Month(read.Day()), int(read.Month()), 0, 0, 0, 0, time.UTC)
+	if err == nil && read.Sub(newest).Abs() > weeks*day && swapped.Sub(newest).Abs() <= days*day {
+		w.far = w.far || read.Day() > 1 // monthly exports name the first
+	} else {
+		w.cleared = true
+	}
+}
+
+// doubts returns the doubt about the order of day and month, if there is one.
+func (f *fileTimes) doubts() []doubt.Doubt {
+	if !f.swaps.far || f.swaps.cleared || f.order != "" {
+		return nil
+	}
+	return []doubt.Doubt{{Kind: doubt.Dates, Level: doubt.Likely,
+		What: fmt.Sprintf("read %s like earlier files, its dates are weeks away from the table's "+
+			"newest rows, and with day and month swapped they are next to them", f.usual),
+		Cure: "say with --dates how it is written"}}
+}

@@ -1,0 +1,183 @@
+package store
+
+import (
+	"archive/zip"
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"choir.example/internal/doubt"
+	"choir.example/model/data"
+)
+
+// visitTable returns a table that grows, with a time and these keys.
+func visitTable(t *testing.T, keys ...string) *Store {
+	t.Helper()
+	schema := &data.Schema{Name: "visits", Unit: "row", Label: "y", Grow: true, Columns: []data.Column{
+		{Name: "id", Kind: data.Numeric, Max: 99}, {Name: "at", Kind: data.Time},
+		{Name: "hour", Part: data.PartHour, Of: "at"}, {Name: "y", Kind: data.Boolean}}}
+	for _, key := range keys {
+		if key == "id" {
+			schema.Columns[0] = data.Column{Name: "id", Key: true}
+		} else {
+			schema.Columns[1].Key = true
+		}
+	}
+	schema.Complete()
+	s := openTestStore(t, t.TempDir())
+	must(t, s.SetSchema(schema))
+	return s
+}
+
+func visit(t *testing.T, s *Store, how data.CSV, id int, at string) (Imported, error) {
+	return s.Import(t.Context(), strings.NewReader(fmt.Sprintf("id,at,y\n%d,%s,1\n", id, at)),
+		Source{Name: "f.csv", Part: Train, CSV: how})
+}
+
+// wantVisit imports one row, and checks the number of rows and the time of the last.
+func wantVisit(t *testing.T, s *Store, how data.CSV, id int, at, want string) Imported {
+	t.Helper()
+	done, err := visit(t, s, how, id, at)
+	must(t, err)
+	rows, err := s.RowsAs(s.Schema(), Train)
+	must(t, err)
+	place, _ := s.Schema().Place("at")
+	last := data.TimeOf(rows[len(rows)-1][place])
+	if got := fmt.Sprint(len(rows), last.Format(" Jan 2 15:04")); got != want {
+		t.Errorf("after %s the table has %s, want %s", at, got, want)
+	}
+	return done
+}
+
+var (
+	dayFirst   = data.CSV{Dates: data.DatesDayFirst}
+	monthFirst = data.CSV{Dates: data.DatesMonthFirst}
+)
+
+func TestOneOddFileDoesNotBecomeTheMemory(t *testing.T) {
+	t.Parallel()
+	for _, keys := range [][]string{nil, {"id"}} {
+		s := visitTable(t, keys...)
+		wantVisit(t, s, data.CSV{}, 1, "21/03/2026", "1 Mar 21 00:00")
+		for range 2 {
+			wantVisit(t, s, data.CSV{}, 2, "04/14/2026", "2 Apr 14 00:00")
+		}
+		if _, err := visit(t, s, data.CSV{}, 3, "05/04/2026"); !errors.Is(err, data.ErrDates) {
+			t.Errorf("a file that can be read both ways: %v", err)
+		}
+		wantVisit(t, s, dayFirst, 3, "05/04/2026", "3 Apr 5 00:00")
+		wantVisit(t, s, data.CSV{}, 4, "06/04/2026", "4 Apr 6 00:00")
+
+		// The export changes for good, and the owner says so by the same file.
+		wantVisit(t, s, data.CSV{}, 5, "04/30/2026", "5 Apr 30 00:00")
+		if done := wantVisit(t, s, monthFirst, 5, "04/30/2026", "5 Apr 30 00:00"); !done.Already ||
+			!strings.Contains(fmt.Sprint(done.Skipped.Notes), "month-first instead of") {
+			t.Errorf("the same rows with a flag: %+v", done)
+		}
+		wantVisit(t, s, data.CSV{}, 6, "05/01/2026", "6 May 1 00:00")
+	}
+}
+
+func TestOtherFlagsCorrectAFileOrNameTheCure(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		first, then data.CSV
+		at, want    string
+	}{
+		{monthFirst, dayFirst, "05/04/2026 10:00", "1 Apr 5 10:00"},
+		{data.CSV{}, data.CSV{Zone: "Asia/Tokyo"}, "2026-04-05 10:00", "1 Apr 5 01:00"},
+	} {
+		for _, keys := range [][]string{nil, {"id"}, {"id", "at"}} {
+			s := visitTable(t, keys...)
+			first, err := visit(t, s, c.first, 1, c.at)
+			must(t, err)
+			if len(keys) != 1 {
+				_, err := visit(t, s, c.then, 1, c.at)
+				if !strings.Contains(fmt.Sprint(err), "choir data delete "+first.Import.ID) {
+					t.Fatalf("%s with keys %v: %v", c.at, keys, err)
+				}
+				_, err = s.Delete(first.Import.ID)
+				must(t, err)
+			}
+			wantVisit(t, s, c.then, 1, c.at, c.want)
+			if again := wantVisit(t, s, c.then, 1, c.at, c.want); !again.Already {
+				t.Errorf("%s with keys %v and the same flags: %v", c.at, keys, again)
+			}
+		}
+	}
+}
+
+func TestAKnownFileWithHarmlessFlagsIsAlreadyImported(t *testing.T) {
+	t.Parallel()
+	s := visitTable(t)
+	file := func() *strings.Reader { return strings.NewReader("id,at,y,n\n1,2026-04-05,1,7\n") }
+	_, err := s.Import(t.Context(), file(), Source{})
+	must(t, err)
+	gained := *s.Schema()
+	gained.Columns = append(gained.Columns[:4:4], data.Column{Name: "n", Kind: data.Numeric, Max: 9})
+	must(t, s.SetSchema(&gained))
+	if done, err := s.Import(t.Context(), file(), Source{CSV: dayFirst}); err != nil || !done.Already {
+		t.Errorf("%v, %v", done, err)
+	}
+}
+
+func TestEachSheetOfAWorkbookIsImportedOnce(t *testing.T) {
+	t.Parallel()
+	sheet := func(id string) string {
+		cell := func(v string) string { return `<c t="inlineStr"><is><t>` + v + `</t></is></c>` }
+		return "<worksheet><sheetData><row>" + cell("id") + cell("y") + "</row><row>" + cell(id) +
+			cell("1") + "</row></sheetData></worksheet>"
+	}
+	var book bytes.Buffer
+	z := zip.NewWriter(&book)
+	for _, part := range [][2]string{
+		{"xl/workbook.xml", `<workbook><sheets><sheet name="a" r:id="1"/><sheet name="b" r:id="2"/>` +
+			`</sheets></workbook>`},
+		{"xl/_rels/workbook.xml.rels", `<r><R Id="1" Type="/worksheet" Target="a.xml"/>` +
+			`<R Id="2" Type="/worksheet" Target="b.xml"/></r>`},
+		{"xl/a.xml", sheet("1")}, {"xl/b.xml", sheet("2")},
+	} {
+		w, err := z.Create(part[0])
+		must(t, err)
+		fmt.Fprint(w, part[1])
+	}
+	must(t, z.Close())
+	s := visitTable(t)
+	for i, name := range []string{"a", "b", "a", "b"} {
+		done, err := s.Import(t.Context(), bytes.NewReader(book.Bytes()),
+			Source{CSV: data.CSV{Sheet: name}})
+		if err != nil || done.Already != (i >= 2) {
+			t.Errorf("import %d, of sheet %s: %v, %v", i, name, done, err)
+		}
+	}
+}
+
+func TestZoneSaysWhereStoredTimesWere(t *testing.T) {
+	t.Parallel()
+	for _, at := range []string{"2026-03-25T08:00:00+01:00", "2026-03-25T07:00:00Z"} {
+		for _, zone := range []string{"+01:00", "Europe/Berlin"} {
+			s := visitTable(t, "id")
+			wantVisit(t, s, data.CSV{}, 1, "2026-03-25 08:00", "1 Mar 25 08:00")
+			for _, wrong := range []string{"", "+02:00"} {
+				if _, err := visit(t, s, data.CSV{Zone: wrong}, 1, at); !errors.Is(err, doubt.ErrDoubt) {
+					t.Errorf("%s in zone %q: %v", at, wrong, err)
+				}
+			}
+			wantVisit(t, s, data.CSV{Zone: zone}, 1, at, "1 Mar 25 07:00")
+		}
+	}
+}
+
+func TestDatesThatFitOnlyTheOtherWayAreDoubted(t *testing.T) {
+	t.Parallel()
+	s := visitTable(t)
+	wantVisit(t, s, dayFirst, 1, "01/01/2026", "1 Jan 1 00:00")
+	wantVisit(t, s, data.CSV{}, 2, "01/02/2026", "2 Feb 1 00:00") // a monthly export
+	wantVisit(t, s, data.CSV{}, 3, "07/04/2026", "3 Apr 7 00:00")
+	if _, err := visit(t, s, data.CSV{}, 4, "04/08/2026"); !errors.Is(err, doubt.ErrDoubt) {
+		t.Errorf("August after 7 April: %v", err)
+	}
+	wantVisit(t, s, monthFirst, 4, "04/08/2026", "4 Apr 8 00:00")
+}
