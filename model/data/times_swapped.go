@@ -27,7 +27,8 @@ func (w *swapWatch) see(text, usual string, newest time.Time) {
 	read, err := core.ReadTime(core.YearFirst(text, usual), time.UTC)
 	swapped := time.Date(read.Year(), time.Month(read.Day()), int(read.Month()), 0, 0, 0, 0, time.UTC)
 	if err == nil && read.Sub(newest).Abs() > weeks*day && swapped.Sub(newest).Abs() <= days*day {
-		w.far = w.far || read.Day() > 1 // monthly exports name the first
+		monthly := read.Day() == 1 || read.Day() == newest.Day()
+		w.far = w.far || !monthly
 	} else {
 		w.cleared = true
 	}

@@ -64,10 +64,11 @@ func (st *state) importOf(digest string, src *Source) *record {
 	return cmp.Or(same, st.byDigest(digest))
 }
 
-// otherSheet reports whether the file may be another sheet of the workbook of an import.
+// otherSheet reports whether the file may be another sheet of the workbook of an import. An import
+// without a sheet has read the only one, or is of an earlier release.
 func (f *importWriter) otherSheet(old *record) bool {
 	sheet := f.src.readWith().Sheet
-	return sheet != "" && sheet != old.Sheet
+	return sheet != "" && old.Sheet != "" && sheet != old.Sheet
 }
 
 // misses reports whether an import has more rows than the file has found again or has left out.
@@ -100,7 +101,8 @@ func (f *importWriter) readsOtherwise(
 		found++
 		return nil
 	})
-	return f.misses(old, found) || read.Rows < old.Skipped && found < f.file.rows, err
+	mayHaveMore := read.Rows < old.Skipped || f.otherSheet(old)
+	return f.misses(old, found) || mayHaveMore && found < f.file.rows, err
 }
 
 // earlierImport returns the import that the file repeats, or nil. It is an error if the file has
@@ -135,6 +137,10 @@ func (f *importWriter) checkKeysAgain(old *record, done *Imported) error {
 }
 
 func (f *importWriter) readOtherwise(old *record, how string) error {
+	again := "import it again with these flags"
+	if f.src.CSV.Sheet != "" && old.Sheet == "" {
+		again = "import each sheet that you want with its --sheet and flags"
+	}
 	return fmt.Errorf("%s was imported before as %s; with these flags it has %s; run "+
-		"choir data delete %s, then import it again with these flags", f.src.Name, old.File, how, old.ID)
+		"choir data delete %s, then %s", f.src.Name, old.File, how, old.ID, again)
 }
