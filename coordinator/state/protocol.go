@@ -253,7 +253,7 @@ func Needs(c *choirv1.Command) uint32 {
 // boolean labels only, and no pruned ones.
 func SpecNeeds(s *choirv1.JobSpec) uint32 {
 	if s.GetMinGainPpm() > 0 || s.GetImported() || len(s.GetAlgorithm()) > maxAlgorithm {
-		return protocol.V3
+		return max(SchemaNeeds(s.GetSchema()), protocol.V3)
 	}
 	label := task.LabelKind(s.GetSchema())
 	least := max(SchemaNeeds(s.GetSchema()), algorithmNeeds(s.GetAlgorithm()),

@@ -105,8 +105,9 @@ func instant(text string) (t time.Time, ok bool) {
 	return t, err == nil && !core.Zoneless(text)
 }
 
-// giveZone gives a draft's time column its zone. If none is known, it takes the one that keeps the
-// file's hours as they are written, and says so: without a zone one instant would have many hours.
+// giveZone gives a draft's time column its zone. If none is known, it takes UTC where that keeps
+// the file's hours as they are written: without a zone one instant would have many hours. An offset
+// would be wrong in summer, so then it asks for the zone.
 func (d *drafting) giveZone(out *Draft) {
 	columns := out.Schema.Columns
 	at := slices.IndexFunc(columns, func(c Column) bool { return c.Kind == Time })
@@ -126,13 +127,14 @@ func (d *drafting) giveZone(out *Draft) {
 	note := "its times name no zone, so they count as UTC; if requests will name one, " + cure
 	switch {
 	case named && offset != 0:
-		columns[at].Zone = cmp.Or(knownZone(t.Format("-07:00")), "UTC")
-		note = "its zone is the offset of its times, which knows no summer time; for that, " + cure
+		columns[at].Zone = ""
+		note = "its hours and days are taken as they are written, because an offset names no zone; " +
+			"so that one instant has one hour, " + cure
 	case named:
 		note = "its times are in UTC, and so are their hours and days; for local ones, " + cure
 	}
 	if slices.ContainsFunc(columns, func(c Column) bool { return c.Part == PartHour }) ||
-		named && !isMidnight(t) {
+		named && (offset != 0 || !isMidnight(t)) {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", when.name, note))
 	}
 	out.Notes[when.name] = join(out.Notes[when.name], note)

@@ -61,6 +61,7 @@ type Submission struct {
 	Resolved   bool // defaults filled in the architecture or the rounds
 
 	source
+	zoneLeftOut bool // for older members
 }
 
 // source is a job's file as it was written.

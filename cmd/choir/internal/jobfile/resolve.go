@@ -56,6 +56,9 @@ type Federation interface {
 // Fit adapts the job's defaults to a federation. A job that starts from a release inherits its
 // architecture and inputs. Older nodes or coordinators get the earlier defaults, with a note.
 func (s *Submission) Fit(ctx context.Context, to Federation, talk io.Writer) error {
+	if err := s.fitZone(ctx, to, talk); err != nil {
+		return err
+	}
 	version, err := s.inherit(ctx, to)
 	if err != nil {
 		return err
