@@ -27,7 +27,7 @@ func (c nodesService) Poll(
 	node := caller(ctx).Name
 	defer c.presence.BeginCall(node)()
 	c.presence.NotePoll(node, req)
-	c.presence.NoteReport(node, req.Report, caller(ctx).Certificate.NotAfter)
+	c.presence.NoteReport(ctx, node, req.Report, caller(ctx).Certificate.NotAfter)
 	c.canaries.Note(c.replica.State(), node, req.Serving, c.deps.Now())
 	if len(req.Declined) > 0 {
 		c.rounds.NoteDeclines(c.replica.State(), node, req.Declined)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"math"
@@ -323,7 +324,8 @@ func (l *life) checkShop(s *lifeShop, told view.Delivery) {
 		l.release(*told.Version).Version == 0 && l.restores > 0: // the same, of a release that is lost
 	case len(l.releases) == 0 && l.restores > 0: // the restored federation knows no model to show
 	case told.Version == nil || *told.Version != served.Version:
-		l.failf(ruleServes, "%s serves release %d, and is shown with another", s.name, served.Version)
+		shown, _ := json.Marshal(told)
+		l.failf(ruleServes, "%s serves release %d, and is shown as %s", s.name, served.Version, shown)
 	case r.Version > 0 && !strings.Contains(fmt.Sprint(r.Variants), served.Digest):
 		l.failf(ruleServes, "%s serves another file than those of release %d", s.name, r.Version)
 	case served.Version == told.Due:

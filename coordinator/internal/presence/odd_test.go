@@ -19,7 +19,8 @@ func TestOddColumnsReachOtherCoordinatorsClean(t *testing.T) {
 	tell := func(columns ...*choirv1.OddColumn) string {
 		defer polled.BeginCall("harbour")()
 		polled.NotePoll("harbour", &choirv1.PollRequest{})
-		polled.NoteReport("harbour", &choirv1.NodeReport{OddColumns: columns}, now.Add(time.Hour))
+		polled.NoteReport(t.Context(), "harbour", &choirv1.NodeReport{OddColumns: columns},
+			now.Add(time.Hour))
 		schema := &data.Schema{Columns: []data.Column{{Name: "paid", Kind: data.Category},
 			{Name: "total", Kind: data.Numeric}}}
 		var text string

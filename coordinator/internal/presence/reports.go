@@ -1,6 +1,7 @@
 package presence
 
 import (
+	"context"
 	"time"
 
 	"choir.example/internal/protocol"
@@ -11,9 +12,16 @@ import (
 const maxModels = 64
 
 // NoteReport records when a node's certificate expires and, unless it is nil, the node's report.
-func (p *Tracker) NoteReport(node string, report *choirv1.NodeReport, expires time.Time) {
+// It ignores a poll that the node has given up: that may be handled after the next one, whose report
+// the node does not repeat.
+func (p *Tracker) NoteReport(
+	poll context.Context, node string, report *choirv1.NodeReport, expires time.Time,
+) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if poll.Err() != nil {
+		return
+	}
 	r := p.of(node)
 	r.expires = expires.UnixMilli()
 	if report != nil {

@@ -1,6 +1,7 @@
 package presence
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"testing"
@@ -20,6 +21,18 @@ func TestExchangeShowsTheProtocol(t *testing.T) {
 	defer p.BeginExchange("a")()
 	if got := p.Recent(time.Now(), time.Minute, "job")["a"].Protocol; got != protocol.V3 {
 		t.Errorf("it speaks protocol %d", got)
+	}
+}
+
+func TestAPollThatWasGivenUpDoesNotReplaceANewerReport(t *testing.T) {
+	p := New(Config{Now: time.Now})
+	defer p.BeginCall("a")()
+	older, giveUp := context.WithCancel(t.Context())
+	giveUp()
+	p.NoteReport(t.Context(), "a", &choirv1.NodeReport{Version: "new"}, time.Now())
+	p.NoteReport(older, "a", &choirv1.NodeReport{Version: "old"}, time.Now())
+	if got := p.Recent(time.Now(), time.Minute, "")["a"].Report.GetVersion(); got != "new" {
+		t.Errorf("it keeps the report %q", got)
 	}
 }
 
@@ -83,7 +96,7 @@ func TestRestartRemembersNodes(t *testing.T) {
 			Box: fixture.NewBox(t)}
 		p := New(cfg)
 		call(p, "a", &choirv1.PollRequest{Protocol: protocol.V3})
-		p.NoteReport("a", &choirv1.NodeReport{Version: "1.2\n"}, time.Now())
+		p.NoteReport(t.Context(), "a", &choirv1.NodeReport{Version: "1.2\n"}, time.Now())
 		if err := p.Save(); err != nil {
 			t.Fatal(err)
 		}

@@ -51,7 +51,12 @@ type sentReport struct {
 	link   *link
 	dial   int64
 	report *choirv1.NodeReport
+	at     time.Time
 }
+
+// reportAgain is when an unchanged report is repeated. An older poll may have reached the
+// coordinator after it, over a connection that the node has given up.
+const reportAgain = 3 * time.Minute
 
 // pollAt polls one coordinator. It changes the request.
 func (c *Client) pollAt(
@@ -64,7 +69,8 @@ func (c *Client) pollAt(
 	if req.WaitMs == 0 || req.Working != nil {
 		attended = always
 	}
-	if sent.link == l && sent.dial == l.dials.Load() && proto.Equal(sent.report, req.Report) {
+	if sent.link == l && sent.dial == l.dials.Load() && proto.Equal(sent.report, req.Report) &&
+		time.Since(sent.at) < reportAgain {
 		req.Report = nil
 	}
 	roundTrip, _ := c.line.state()
@@ -79,7 +85,7 @@ func (c *Client) pollAt(
 	}
 	c.reported = sent
 	if req.Report != nil {
-		c.reported = sentReport{l, l.dials.Load(), req.Report}
+		c.reported = sentReport{l, l.dials.Load(), req.Report, time.Now()}
 	}
 	c.line.noteBusy(time.Duration(reply.BusyMs) * time.Millisecond)
 	c.reachability.noteAnswer()
