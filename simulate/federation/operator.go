@@ -165,20 +165,31 @@ func (f *Federation) WatchJob(ctx context.Context, name string) func() (*choirv1
 
 // Blob fetches a model or variant.
 func (f *Federation) Blob(ctx context.Context, id []byte) ([]byte, error) {
-	stream, err := f.Operator().GetBlob(ctx, &choirv1.BlobRequest{Id: id})
-	if err != nil {
-		return nil, err
-	}
-	return readStream(stream.Recv)
+	return download(ctx, func() (chunks, error) {
+		return f.Operator().GetBlob(ctx, &choirv1.BlobRequest{Id: id})
+	})
 }
 
 // Bundle exports the audit log.
 func (f *Federation) Bundle(ctx context.Context) ([]byte, error) {
-	stream, err := f.Operator().GetBundle(ctx, &choirv1.BundleRequest{})
-	if err != nil {
-		return nil, err
+	return download(ctx, func() (chunks, error) {
+		return f.Operator().GetBundle(ctx, &choirv1.BundleRequest{})
+	})
+}
+
+type chunks = grpc.ServerStreamingClient[choirv1.BlobChunk]
+
+// download reads a stream. It waits for a coordinator that has just started, or lacks a leader.
+func download(ctx context.Context, open func() (chunks, error)) (body []byte, _ error) {
+	for end := time.Now().Add(leaderPatience); ; pause(ctx) {
+		stream, err := open()
+		if err == nil {
+			body, err = readStream(stream.Recv)
+		}
+		if status.Code(err) != codes.Unavailable || ctx.Err() != nil || time.Now().After(end) {
+			return body, err
+		}
 	}
-	return readStream(stream.Recv)
 }
 
 func readStream(recv func() (*choirv1.BlobChunk, error)) ([]byte, error) {
