@@ -37,7 +37,7 @@ func (r *Replica) leads(term uint64) bool {
 // little: it also counts answers to earlier messages, and replicas without a vote.
 func (r *Replica) confirmLead(ctx context.Context, term uint64) error {
 	since := r.acks.stamp(term)
-	_, lost := await(ctx, r.Raft.VerifyLeader)
+	_, lost := await(ctx, r, r.Raft.VerifyLeader)
 	for ctx.Err() == nil {
 		servers, err := r.Servers()
 		if lost != nil || err != nil || !r.leads(term) {

@@ -45,6 +45,8 @@ type Replica struct {
 	Snapshots *SnapshotStore
 	trans     raftTransport
 	acks      *acks
+	awaited   atomic.Int64 // operations that raft has not answered
+	closing   atomic.Bool
 
 	state atomic.Pointer[state.State]
 	// the term in which this replica leads and has applied everything committed before
@@ -248,7 +250,7 @@ func (r *Replica) Propose(ctx context.Context, command []byte) (index uint64, er
 	if err := r.mayApprove(command); err != nil {
 		return 0, err
 	}
-	f, err := await(ctx, func() raft.ApplyFuture { return r.Raft.Apply(command, ApplyTimeout) })
+	f, err := await(ctx, r, func() raft.ApplyFuture { return r.Raft.Apply(command, ApplyTimeout) })
 	if err != nil {
 		if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 			return 0, ErrNotLeader
@@ -268,13 +270,19 @@ func (r *Replica) AnnounceCommit() { r.Raft.Barrier(ApplyTimeout) }
 // await starts a raft operation and waits for it or for the end of ctx. If ctx ends first, the
 // outcome is unknown. Raft has no deadlines of its own: its main loop blocks while the disk cannot
 // store a term and while a snapshot arrives.
-func await[F raft.Future](ctx context.Context, ask func() F) (F, error) {
+func await[F raft.Future](ctx context.Context, r *Replica, ask func() F) (none F, _ error) {
 	type answer struct {
 		future F
 		err    error
 	}
 	answered := make(chan answer, 1)
-	go func() { // ends when raft answers; never if raft was shut down just before
+	r.awaited.Add(1)
+	if r.closing.Load() {
+		r.awaited.Add(-1)
+		return none, raft.ErrRaftShutdown
+	}
+	go func() {
+		defer r.awaited.Add(-1)
 		f := ask()
 		answered <- answer{f, f.Error()}
 	}()
@@ -282,7 +290,6 @@ func await[F raft.Future](ctx context.Context, ask func() F) (F, error) {
 	case a := <-answered:
 		return a.future, a.err
 	case <-ctx.Done():
-		var none F
 		return none, ctx.Err()
 	}
 }
@@ -324,7 +331,7 @@ func (r *Replica) StepDown() error { return r.Raft.LeadershipTransfer().Error() 
 
 // StepDownFor hands leadership to a certain voter.
 func (r *Replica) StepDownFor(ctx context.Context, v state.Coordinator) error {
-	_, err := await(ctx, func() raft.Future {
+	_, err := await(ctx, r, func() raft.Future {
 		return r.Raft.LeadershipTransferToServer(raft.ServerID(v.Name), raft.ServerAddress(v.Address))
 	})
 	return err
@@ -406,7 +413,7 @@ func (r *Replica) RunWhileLeader(ctx context.Context, f func(ctx context.Context
 func (r *Replica) takeLead(ctx context.Context) (term uint64, leads bool) {
 	for ctx.Err() == nil && r.Raft.State() == raft.Leader {
 		term := r.Term()
-		_, err := await(ctx, func() raft.Future { return r.Raft.Barrier(ApplyTimeout) })
+		_, err := await(ctx, r, func() raft.Future { return r.Raft.Barrier(ApplyTimeout) })
 		if err == nil && r.leads(term) {
 			r.leadTerm.Store(term)
 			return term, true
@@ -424,9 +431,20 @@ func (r *Replica) Close(handOn bool) error {
 		_ = r.Raft.LeadershipTransfer().Error() // a lone voter has no successor
 	}
 	r.StopWaitingForDisk()
+	r.drain()
 	ended := r.Raft.Shutdown()
 	err := r.trans.Close() // ends the calls that raft's goroutines wait for
 	return errors.Join(err, ended.Error(), r.RaftLog.Close())
+}
+
+// drain gives raft a moment for the operations that are awaited. It never answers those that its
+// shutdown finds in a queue, and their goroutines would stay for ever.
+func (r *Replica) drain() {
+	const moment = 5 * time.Millisecond
+	r.closing.Store(true)
+	for end := time.Now().Add(moment); r.awaited.Load() > 0 && time.Now().Before(end); {
+		time.Sleep(moment / 5)
+	}
 }
 
 // FSM is the replica as raft's state machine.

@@ -35,7 +35,7 @@ func (r *Replica) Scrub(ctx context.Context, found func(what string)) error {
 	for _, id := range snapshots {
 		found("snapshot " + id)
 	}
-	future, err := await(ctx, r.Raft.Snapshot)
+	future, err := await(ctx, r, r.Raft.Snapshot)
 	if err != nil {
 		return fmt.Errorf("take a snapshot: %w", err)
 	}
