@@ -165,31 +165,32 @@ func (f *Federation) WatchJob(ctx context.Context, name string) func() (*choirv1
 
 // Blob fetches a model or variant.
 func (f *Federation) Blob(ctx context.Context, id []byte) ([]byte, error) {
-	return download(ctx, func() (chunks, error) {
+	return f.download(ctx, func() (chunks, error) {
 		return f.Operator().GetBlob(ctx, &choirv1.BlobRequest{Id: id})
 	})
 }
 
 // Bundle exports the audit log.
 func (f *Federation) Bundle(ctx context.Context) ([]byte, error) {
-	return download(ctx, func() (chunks, error) {
+	return f.download(ctx, func() (chunks, error) {
 		return f.Operator().GetBundle(ctx, &choirv1.BundleRequest{})
 	})
 }
 
 type chunks = grpc.ServerStreamingClient[choirv1.BlobChunk]
 
-// download reads a stream. It waits for a coordinator that has just started, or lacks a leader.
-func download(ctx context.Context, open func() (chunks, error)) (body []byte, _ error) {
-	for end := time.Now().Add(leaderPatience); ; pause(ctx) {
-		stream, err := open()
-		if err == nil {
+// download reads a stream, and waits for a leader if need be. It works in a failed federation too.
+func (f *Federation) download(
+	ctx context.Context, open func() (chunks, error),
+) (body []byte, err error) {
+	_ = f.Retry(ctx, func(context.Context) error { // the stream may outlast the attempt
+		var stream chunks
+		if stream, err = open(); err == nil {
 			body, err = readStream(stream.Recv)
 		}
-		if status.Code(err) != codes.Unavailable || ctx.Err() != nil || time.Now().After(end) {
-			return body, err
-		}
-	}
+		return err
+	})
+	return body, err
 }
 
 func readStream(recv func() (*choirv1.BlobChunk, error)) ([]byte, error) {

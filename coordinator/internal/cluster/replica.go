@@ -437,8 +437,8 @@ func (r *Replica) Close(handOn bool) error {
 	return errors.Join(err, ended.Error(), r.RaftLog.Close())
 }
 
-// drain gives raft a moment for the operations that are awaited. It never answers those that its
-// shutdown finds in a queue, and their goroutines would stay for ever.
+// drain gives raft a moment to answer what await has asked. Raft never answers an operation that is
+// still queued at its shutdown, so that goroutine of await would stay for ever.
 func (r *Replica) drain() {
 	const moment = 5 * time.Millisecond
 	r.closing.Store(true)

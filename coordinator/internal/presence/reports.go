@@ -12,8 +12,8 @@ import (
 const maxModels = 64
 
 // NoteReport records when a node's certificate expires and, unless it is nil, the node's report.
-// It ignores a poll that the node has given up: that may be handled after the next one, whose report
-// the node does not repeat.
+// It ignores a poll that the node has given up: the next poll may have been handled first, and its
+// report is newer.
 func (p *Tracker) NoteReport(
 	poll context.Context, node string, report *choirv1.NodeReport, expires time.Time,
 ) {

@@ -1521,7 +1521,7 @@ type PollRequest struct {
 	Leaving bool     `protobuf:"varint,11,opt,name=leaving,proto3" json:"leaving,omitempty"` // the node shuts down; it drops its task, unless working names it
 	// the task under way. The reply then has no task, and comes at once when the attempt is over.
 	Working     *Progress   `protobuf:"bytes,12,opt,name=working,proto3" json:"working,omitempty"`
-	Report      *NodeReport `protobuf:"bytes,13,opt,name=report,proto3" json:"report,omitempty"`                                 // absent if it is the same as in the last poll on this connection
+	Report      *NodeReport `protobuf:"bytes,13,opt,name=report,proto3" json:"report,omitempty"`                                 // may be absent if it is as in the last poll on this connection
 	RoundTripMs uint32      `protobuf:"varint,14,opt,name=round_trip_ms,json=roundTripMs,proto3" json:"round_trip_ms,omitempty"` // of the node's line, as measured
 	// how the node's releases do, for the models in the last reply's canaries
 	Serving       []*Serving `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"`
