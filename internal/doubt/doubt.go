@@ -97,6 +97,9 @@ type Review struct {
 	Totals int     // result: rows of totals that were left out
 	Held   []Doubt // result: jumps that are not decided yet
 
+	Sheet     string // result: the name of the sheet that was read, if the file is a workbook
+	OnlySheet bool   // result: no other sheet has values, not even a hidden one
+
 	confirmed []Doubt // the jumps that the owner has called right
 }
 

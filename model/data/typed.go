@@ -158,6 +158,9 @@ func (c CSV) openSheet(t *table, file grid.File, s *Schema) error {
 	if err != nil {
 		return t.typed.wrong(err)
 	}
+	if c.Review != nil {
+		c.Review.Sheet, c.Review.OnlySheet = r.Sheet()
+	}
 	rows := t.typed
 	rows.from, rows.closers = r, []func(){r.Close}
 	if err := rows.readAhead(); err != nil {

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -16,10 +15,11 @@ import (
 // comes with other settings is read again, and compared with what its import has stored.
 
 // readWith says with which settings a file was read. It is zero without any, and for the imports of
-// earlier releases.
+// earlier releases. The sheet is known only once the file is open.
 type readWith struct {
 	Settings string `json:"settings,omitempty"` // a digest, because they may name values
-	Sheet    string `json:"sheet,omitempty"`    // a digest too
+	// a digest of the name of the sheet, if the file is a workbook with several
+	Sheet string `json:"sheet,omitempty"`
 }
 
 func (src *Source) readWith() (w readWith) {
@@ -45,30 +45,35 @@ func (src *Source) readWith() (w readWith) {
 	if all != [len(all)]string{} {
 		w.Settings = short(all)
 	}
-	if how.Sheet != "" {
-		w.Sheet = short(how.Sheet)
+	if read := how.Review; read != nil && read.Sheet != "" && !read.OnlySheet {
+		w.Sheet = short(read.Sheet)
 	}
 	return w
 }
 
 // rereads reports whether the source has settings that an import of the same bytes did not have.
 func (src *Source) rereads(old *record) bool {
-	w := src.readWith()
-	return w != readWith{} && w != old.readWith
+	settings := src.readWith().Settings
+	return settings != "" && settings != old.Settings
 }
 
-// importOf returns the import of a file, or nil. Of a workbook it prefers that of the same sheet.
+// importOf returns the import of a file, or nil. Of a workbook it is that of the same sheet.
 func (st *state) importOf(digest string, src *Source) *record {
 	sheet := src.readWith().Sheet
-	same := st.importWhere(func(r *record) bool { return r.Digest == digest && r.Sheet == sheet })
-	return cmp.Or(same, st.byDigest(digest))
+	return st.importWhere(func(r *record) bool {
+		return r.Digest == digest && (sheet == "" || r.Sheet == sheet)
+	})
 }
 
-// otherSheet reports whether the file may be another sheet of the workbook of an import. An import
-// without a sheet has read the only one, or is of an earlier release.
-func (f *importWriter) otherSheet(old *record) bool {
-	sheet := f.src.readWith().Sheet
-	return sheet != "" && old.Sheet != "" && sheet != old.Sheet
+// whole reports whether an import has got all rows of its file, and damage has taken none.
+func (r *record) whole() bool { return r != nil && r.Lost == 0 && !r.Partial }
+
+// repeated returns the import to which reading the source again would add nothing, or nil.
+func (st *state) repeated(digest string, src *Source) *Import {
+	if r := st.importOf(digest, src); r.whole() && !src.rereads(r) {
+		return &r.Import
+	}
+	return nil
 }
 
 // misses reports whether an import has more rows than the file has found again or has left out.
@@ -76,57 +81,60 @@ func (f *importWriter) misses(old *record, found int) bool {
 	return found+f.gate.Expired+f.gate.Blocked < old.Rows
 }
 
-// readsOtherwise reports whether a file without keys now has other rows than its import.
-func (f *importWriter) readsOtherwise(
-	ctx context.Context, old *record, read data.Skipped,
-) (bool, error) {
+// equalRows pairs the rows of a file without keys with equal rows of an import. It returns the
+// numbers of the former.
+func (f *importWriter) equalRows(
+	ctx context.Context, file arriving, old *record, absent []string,
+) (pairs marks, v overlap.Verdict, err error) {
 	c := f.c
 	blocks := slices.DeleteFunc(slices.Clone(c.base.state.blocks),
 		func(b *block) bool { return b.owner != old.ID })
 	filled := make([]bool, c.shape.width()) // the table may have gained columns since
-	err := c.eachRow(ctx, blocks, func(_ *block, rows *Batch, i int) error {
+	err = c.eachRow(ctx, blocks, func(_ *block, rows *Batch, i int) error {
 		for at, x := range rows.Row(i) {
 			filled[at] = filled[at] || !math.IsNaN(x)
 		}
 		return nil
 	})
 	if err != nil {
-		return false, err
+		return nil, v, err
 	}
-	found := 0
-	m := &matching{c: c, file: f.file.each, blocks: blocks, counts: everyRow,
+	m := &matching{c: c, file: file, absent: absent, blocks: blocks, counts: everyRow,
 		skips:  func(column *data.Column) bool { return !filled[c.shape.columns[column.Name][0]] },
 		trusts: func(overlap.Verdict) bool { return true }}
-	err = m.run(ctx, func(_, _ uint64) error {
+	pairs, found := marks{}, 0
+	err = m.run(ctx, func(n, _ uint64) error {
+		pairs.add(n)
 		found++
 		return nil
 	})
-	mayHaveMore := read.Rows < old.Skipped || f.otherSheet(old)
-	return f.misses(old, found) || mayHaveMore && found < f.file.rows, err
+	if err != nil {
+		return nil, v, err
+	}
+	v = m.verdicts[m.importNumbers()[old.ID]]
+	v.Equal = found
+	return pairs, v, nil
 }
 
-// earlierImport returns the import that the file repeats, or nil. It is an error if the file has
-// other rows now, and no keys by which they could replace the stored ones.
-func (f *importWriter) earlierImport(
-	ctx context.Context, digest string, read data.Skipped,
-) (*record, error) {
-	old := f.c.base.state.importOf(digest, &f.src)
-	if old == nil || f.keyed != nil || old.Lost > 0 && !f.otherSheet(old) || !f.src.rereads(old) {
-		return old, nil
+// checkRowsAgain returns an error if the settings give a known file without keys other rows, which
+// cannot replace the stored ones. old may be nil.
+func (f *importWriter) checkRowsAgain(ctx context.Context, old *record, read data.Skipped) error {
+	if old == nil || !f.src.rereads(old) {
+		return nil
 	}
-	switch other, err := f.readsOtherwise(ctx, old, read); {
-	case err != nil || !other:
-		return old, err
-	case f.otherSheet(old):
-		return nil, nil
+	_, v, err := f.equalRows(ctx, f.file.each, old, nil)
+	if err == nil && (f.misses(old, v.Equal) || read.Rows < old.Skipped && v.Equal < f.file.rows) {
+		return f.readOtherwise(old, noKeyToReplace)
 	}
-	return nil, f.readOtherwise(old, "other rows, and the table has no key by which to replace them")
+	return err
 }
+
+const noKeyToReplace = "other rows, and the table has no key by which to replace them"
 
 // checkKeysAgain returns an error if the settings give a known file other keys, so that its rows
 // would stand beside those that they are to correct.
 func (f *importWriter) checkKeysAgain(old *record, done *Imported) error {
-	if old == nil || !old.ByKey || !f.src.rereads(old) || f.otherSheet(old) {
+	if old == nil || !old.ByKey || !f.src.rereads(old) {
 		return nil
 	}
 	if done.Added > 0 && f.misses(old, f.file.rows-done.Added) {
@@ -137,10 +145,6 @@ func (f *importWriter) checkKeysAgain(old *record, done *Imported) error {
 }
 
 func (f *importWriter) readOtherwise(old *record, how string) error {
-	again := "import it again with these flags"
-	if f.src.CSV.Sheet != "" && old.Sheet == "" {
-		again = "import each sheet that you want with its --sheet and flags"
-	}
 	return fmt.Errorf("%s was imported before as %s; with these flags it has %s; run "+
-		"choir data delete %s, then %s", f.src.Name, old.File, how, old.ID, again)
+		"choir data delete %s, then import it again with these flags", f.src.Name, old.File, how, old.ID)
 }

@@ -1,11 +1,8 @@
 package store
 
 import (
-	"archive/zip"
-	"bytes"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -121,67 +118,6 @@ func TestAKnownFileWithHarmlessFlagsIsAlreadyImported(t *testing.T) {
 	must(t, s.SetSchema(&gained))
 	if done, err := s.Import(t.Context(), file(), Source{CSV: dayFirst}); err != nil || !done.Already {
 		t.Errorf("%v, %v", done, err)
-	}
-}
-
-// workbook has the sheets a, b and all, with visits of these ids on 5 April.
-func workbook(t *testing.T, a, b []string) *bytes.Reader {
-	sheet := func(ids ...string) string {
-		if len(ids) == 0 {
-			return "<worksheet><sheetData/></worksheet>"
-		}
-		row := func(cells ...string) string {
-			const open, end = `<c t="inlineStr"><is><t>`, `</t></is></c>`
-			return "<row>" + open + strings.Join(cells, end+open) + end + "</row>"
-		}
-		rows := row("id", "at", "y")
-		for _, id := range ids {
-			rows += row(id, "05/04/2026", "1")
-		}
-		return "<worksheet><sheetData>" + rows + "</sheetData></worksheet>"
-	}
-	var all []string
-	if b != nil {
-		all = slices.Concat(a, b)
-	}
-	var book bytes.Buffer
-	z := zip.NewWriter(&book)
-	for _, part := range [][2]string{
-		{"xl/workbook.xml", `<workbook><sheets><sheet name="a" r:id="1"/><sheet name="b" r:id="2"/>` +
-			`<sheet name="all" r:id="3"/></sheets></workbook>`},
-		{"xl/_rels/workbook.xml.rels", `<r><R Id="1" Type="/worksheet" Target="a.xml"/>` +
-			`<R Id="2" Type="/worksheet" Target="b.xml"/><R Id="3" Type="/worksheet" Target="c.xml"/></r>`},
-		{"xl/a.xml", sheet(a...)}, {"xl/b.xml", sheet(b...)}, {"xl/c.xml", sheet(all...)},
-	} {
-		w, err := z.Create(part[0])
-		must(t, err)
-		fmt.Fprint(w, part[1])
-	}
-	must(t, z.Close())
-	return bytes.NewReader(book.Bytes())
-}
-
-func TestEachSheetOfAWorkbookIsImportedOnce(t *testing.T) {
-	t.Parallel()
-	s := visitTable(t)
-	for i, name := range []string{"a", "b", "all", "a", "b", "all"} {
-		done, err := s.Import(t.Context(), workbook(t, []string{"1"}, []string{"2"}),
-			Source{CSV: data.CSV{Sheet: name, Dates: data.DatesDayFirst}})
-		if err != nil || done.Already != (i >= 3) {
-			t.Errorf("import %d, of sheet %s: %v, %v", i, name, done, err)
-		}
-	}
-}
-
-func TestASheetThatIsCorrectedDoesNotCountTwice(t *testing.T) {
-	t.Parallel()
-	s := visitTable(t)
-	_, err := s.Import(t.Context(), workbook(t, []string{"1"}, nil), Source{CSV: monthFirst})
-	must(t, err)
-	_, err = s.Import(t.Context(), workbook(t, []string{"1"}, nil),
-		Source{CSV: data.CSV{Sheet: "a", Dates: data.DatesDayFirst}})
-	if !strings.Contains(fmt.Sprint(err), "import each sheet") {
-		t.Errorf("the same sheet with other dates: %v", err)
 	}
 }
 

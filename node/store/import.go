@@ -112,7 +112,8 @@ func (i Imported) String() string {
 // If the schema has a key, Import skips the rows that the table has and replaces the changed ones.
 // Without a key all rows count, but Import does nothing if a file with the same bytes was imported
 // before, except to bring back rows that Repair has dropped; it is an error if other settings give
-// that file other rows. Stored rows that lack an owner get it from equal rows of the file. A schema
+// that file other rows. A sheet of a workbook adds the rows that it does not share with the sheets
+// that were imported. Stored rows that lack an owner get it from equal rows of the file. A schema
 // with Grow takes the new categories and ranges of the rows that are stored, in the same commit.
 // The result says what happened.
 func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, error) {
@@ -127,8 +128,11 @@ func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, 
 }
 
 func (s *Store) importFile(ctx context.Context, r io.Reader, src Source) (Imported, error) {
+	settled := func(old *Import) bool {
+		return old != nil && !s.mayGainOwners(old) && !src.dry.identifies()
+	}
 	old, err := s.importedBefore(ctx, r, &src)
-	if err != nil || old != nil && !s.mayGainOwners(old) && !src.dry.identifies() {
+	if err != nil || settled(old) {
 		return s.alreadyImported(old, src, err)
 	}
 	s.watchZones(&src)
@@ -143,7 +147,11 @@ func (s *Store) importFile(ctx context.Context, r io.Reader, src Source) (Import
 		}
 		return skipped, err
 	}, func() string { return in.digest() })
-	if old != nil && errors.Is(err, data.ErrMissingColumn) { // it has no owners to give
+	if err != nil && src.CSV.Review.Sheet != "" && !s.Schema().Keyed() {
+		old = s.state.Load().repeated(in.digest(), &src) // a workbook is read whole before any row
+	}
+	noOwners := old != nil && errors.Is(err, data.ErrMissingColumn)
+	if noOwners || err != nil && settled(old) {
 		return s.alreadyImported(old, src, nil)
 	}
 	return done, err
@@ -169,7 +177,8 @@ func (s *Store) ImportIDX(
 }
 
 // importedBefore looks for a file in the store by its digest, if the file can be read twice. With
-// keys the digest says nothing: rows of the file may have been replaced or deleted since.
+// keys the digest says nothing: rows of the file may have been replaced or deleted since. Nor does
+// it say which sheet of a workbook is meant.
 func (s *Store) importedBefore(ctx context.Context, r io.Reader, src *Source) (*Import, error) {
 	file, ok := r.(io.ReadSeeker)
 	if !ok || keyColumns(s.Schema()) != nil {
@@ -180,16 +189,17 @@ func (s *Store) importedBefore(ctx context.Context, r io.Reader, src *Source) (*
 		return nil, nil // a pipe has the type of a file, but cannot seek
 	}
 	in := newInput(ctx, file, &Source{}, 0)
+	workbook := isWorkbook(in)
 	if _, err := io.Copy(io.Discard, in); err != nil {
 		return nil, err
 	}
 	if _, err := file.Seek(start, io.SeekStart); err != nil {
 		return nil, err
 	}
-	if r := s.state.Load().importOf(in.digest(), src); r != nil && r.Lost == 0 && !src.rereads(r) {
-		return &r.Import, nil
+	if workbook {
+		return nil, nil
 	}
-	return nil, nil
+	return s.state.Load().repeated(in.digest(), src), nil
 }
 
 func (s *Store) alreadyImported(old *Import, src Source, err error) (Imported, error) {
@@ -254,6 +264,8 @@ type importWriter struct {
 	gate  *forget.Gate
 	part  Part    // of all rows; empty if keys or the file's digest deal them
 	keyed *upsert // nil without a key
+
+	sheetWarnings []string // about rows that a sheet may share with others
 
 	from   *data.Schema // the table's, when the import began
 	growth *data.Growth // its schema is the change's until the lock is taken
@@ -328,35 +340,25 @@ func (f *importWriter) commit(
 	}
 	schema := f.c.schema.Digest()
 	r.Time, r.Schema = f.c.s.now().UTC().Truncate(time.Second), hex.EncodeToString(schema[:])
-	old, err := f.earlierImport(ctx, digest, skipped)
-	switch {
-	case err != nil:
-	case f.keyed != nil:
-		r, err = f.keyed.mergeFile(ctx, &f.file, &done)
-		if err == nil {
-			err = f.checkKeysAgain(old, &done)
-		}
-	case old != nil && old.Lost > 0:
-		r, done.Added, err = f.c.refill(ctx, &f.file, old)
-		done.Unchanged, old = f.file.rows-done.Added, nil
-	default:
-		r, err = f.mergeKeyless(ctx, old, &done)
-	}
+	r, old, err := f.merge(ctx, &done)
 	if err == nil {
 		err = f.judgeNews(&done)
 	}
+	unchanged := done.Added+done.Replaced+done.Recognised+done.Named == 0
 	switch {
 	case err != nil:
 		return Imported{}, err
-	case old != nil && (f.keyed == nil && done.Named == 0 || done.Unchanged == f.file.rows):
+	case unchanged && old != nil:
 		done = Imported{Import: old.Import, Already: true, Unchanged: done.Unchanged}
+		done.Skipped.Warnings = f.sheetWarnings
 		if f.src.rereads(old) { // the rows are the same, but the settings hold for later files
 			done.Skipped.Dialect, done.Skipped.Notes = skipped.Dialect, skipped.Notes
 		}
 		return done, nil
-	case done.Unchanged == f.file.rows && f.src.readWith() == readWith{}:
+	case unchanged && f.src.readWith().Settings == "":
 		skipped.Dialect, done.Skipped.Notes = nil, nil // a repeated file is no second witness
 	}
+	done.Skipped.Warnings = append(done.Skipped.Warnings, f.sheetWarnings...)
 	f.c.keepReview(r, &f.src)
 	if err = f.c.keepDialect(skipped); err == nil {
 		err = f.c.commit()
@@ -368,6 +370,34 @@ func (f *importWriter) commit(
 		done.Import = r.Import
 	}
 	return done, nil
+}
+
+// merge merges the staged file into the table. It returns the import of the rows that it adds, and
+// the import that the file repeats. Either may be nil.
+func (f *importWriter) merge(ctx context.Context, done *Imported) (added, old *record, err error) {
+	staged := f.file.to.record
+	old = f.c.base.state.importOf(staged.Digest, &f.src)
+	switch {
+	case f.keyed != nil:
+		added, err = f.keyed.mergeFile(ctx, &f.file, done)
+		if err == nil {
+			err = f.checkKeysAgain(old, done)
+		}
+		if err == nil && old == nil {
+			old, err = f.checkKeyedSheet(done)
+		}
+	case staged.Sheet != "" && !old.whole():
+		return f.mergeSheet(ctx, old, done)
+	case old != nil && old.Lost > 0:
+		added, done.Added, err = f.c.refill(ctx, &f.file, old)
+		done.Unchanged, old = f.file.rows-done.Added, nil
+	default:
+		err = f.checkRowsAgain(ctx, old, done.Skipped)
+		if err == nil {
+			added, err = f.mergeKeyless(ctx, old, done)
+		}
+	}
+	return added, old, err
 }
 
 // input reads a file. It counts bytes, computes the digest, reports progress and stops when ctx

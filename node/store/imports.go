@@ -39,6 +39,8 @@ type record struct {
 	// Rows that damage took. The record stays even without rows: it gives those that come back their
 	// first day, and so keeps them from a second privacy budget.
 	Lost int `json:"lost,omitempty"`
+	// it lacks rows of its sheet, because other imports of the workbook had them
+	Partial bool `json:"partial,omitempty"`
 	reviewed
 	readWith
 }

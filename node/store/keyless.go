@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"choir.example/internal/errkind"
+	"choir.example/internal/format"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/overlap"
 	"choir.example/node/store/internal/sorter"
@@ -45,21 +46,25 @@ func (c *change) checkOverlap(
 	m := &matching{c: c, file: file.each, absent: absent, blocks: blocks, counts: everyRow,
 		skips:  func(column *data.Column) bool { return column.Owner && grown },
 		trusts: func(v overlap.Verdict) bool { return v.Overlaps }}
-	if err := m.run(ctx, func(_, _ uint64) error { return nil }); err != nil {
+	equal := 0
+	err := m.run(ctx, func(_, _ uint64) error {
+		equal++
+		return nil
+	})
+	if err != nil {
 		return "", err
 	}
-	var most *record
-	equal := 0
+	var others []*record
 	for i, v := range m.verdicts {
-		if v.Overlaps && v.Equal >= equal {
-			most, equal = c.base.state.imports[i], v.Equal
+		if v.Overlaps {
+			others = append(others, c.base.state.imports[i])
 		}
 	}
-	if most == nil {
+	if len(others) == 0 {
 		return "", nil
 	}
-	text := fmt.Sprintf("%s overlaps %s (import %s): %d of its %d rows equal rows there", src.Name,
-		most.File, most.public().ID, equal, file.rows)
+	text := fmt.Sprintf("%s overlaps %s: %d of its %s equal rows there", src.Name,
+		nameImports(others), equal, format.Count(file.rows, "row"))
 	const cure = "; give the column that identifies a row key: true in the schema, " +
 		"or export only new rows"
 	if src.Overlap == OverlapRefuse {
@@ -67,6 +72,19 @@ func (c *change) checkOverlap(
 			ErrOverlap)
 	}
 	return text + ", and count twice now" + cure, nil
+}
+
+// nameImports names the newest few of some imports, for a message.
+func nameImports(all []*record) string {
+	const most = 3
+	var names []string
+	for _, r := range all[max(0, len(all)-most):] {
+		names = append(names, fmt.Sprintf("%s (import %s)", r.File, r.public().ID))
+	}
+	if len(all) > most {
+		names = append(names, format.Count(len(all)-most, "earlier import"))
+	}
+	return strings.Join(names, " and ")
 }
 
 // recognise gives their keys to stored rows without one that equal arriving rows. It returns the

@@ -37,6 +37,12 @@ type marks map[uint64]uint64
 func (m marks) add(n uint64)      { m[n/64] |= 1 << (n % 64) }
 func (m marks) has(n uint64) bool { return m[n/64]>>(n%64)&1 != 0 }
 
+func (m marks) addAll(other marks) {
+	for k, bits := range other {
+		m[k] |= bits
+	}
+}
+
 // run calls do for each pair: the number of a row in the file, and place<<16|index of a stored one.
 func (m *matching) run(ctx context.Context, do func(n, stored uint64) error) (err error) {
 	gained := m.gained()

@@ -64,19 +64,20 @@ func (s *Store) mayGainOwners(r *Import) bool {
 func (f *importWriter) mergeKeyless(
 	ctx context.Context, old *record, done *Imported,
 ) (_ *record, err error) {
-	n := &naming{c: f.c, file: &f.file, old: old, owners: forget.OwnersOf(f.c.schema),
-		absent: done.Skipped.Absent, paired: marks{}}
-	if done.Named, err = n.run(ctx); err != nil {
+	n := f.newNaming(old, done.Skipped.Absent)
+	named, err := n.run(ctx)
+	if err != nil {
 		return nil, err
 	}
 	staged := f.file.to.record
-	if done.Added -= done.Named; old != nil || done.Added == 0 {
+	done.Named, done.Added = done.Named+named, done.Added-named
+	if old != nil || done.Added == 0 {
 		done.Added = 0
 		f.c.dropImport(staged.ID)
 		return nil, nil
 	}
-	if done.Named > 0 {
-		err = n.dropPaired()
+	if named > 0 {
+		err = f.file.drop(n.paired)
 	}
 	if err == nil {
 		done.Overlap, err = f.c.checkOverlap(ctx, &f.file, n.absent, &f.src)
@@ -98,7 +99,10 @@ type naming struct {
 	paired marks    // the rows of the file that stored rows stand for
 }
 
-func (n *naming) isPaired(i int) bool { return n.paired.has(uint64(i)) }
+func (f *importWriter) newNaming(old *record, absent []string) *naming {
+	return &naming{c: f.c, file: &f.file, old: old, owners: forget.OwnersOf(f.c.schema),
+		absent: absent, paired: marks{}}
+}
 
 // run returns the number of stored rows that lacked an owner and now stand for rows of the file.
 func (n *naming) run(ctx context.Context) (recognised int, err error) {
@@ -136,8 +140,8 @@ func (n *naming) run(ctx context.Context) (recognised int, err error) {
 func (n *naming) pair(
 	ctx context.Context, blocks []*block, names string, counts choice,
 ) (int, error) {
-	m := &matching{c: n.c, file: n.eachLeft, absent: n.absent, blocks: blocks, counts: counts,
-		skips: namedIn(names), trusts: func(v overlap.Verdict) bool {
+	m := &matching{c: n.c, file: n.file.without(n.paired), absent: n.absent, blocks: blocks,
+		counts: counts, skips: namedIn(names), trusts: func(v overlap.Verdict) bool {
 			return n.old != nil || v.Overlaps || v.Distinct && v.Equal == n.file.rows
 		}}
 	pairs, gains := n.c.newSorter(), n.c.newSorter()
@@ -158,16 +162,6 @@ func (n *naming) pair(
 		return 0, err
 	}
 	return pairs.Len(), n.write(ctx, gains)
-}
-
-// eachLeft yields the rows of the file that are not paired yet.
-func (n *naming) eachLeft(each func(i int, row data.Row) error) error {
-	return n.file.each(func(i int, row data.Row) error {
-		if n.isPaired(i) {
-			return nil
-		}
-		return each(i, row)
-	})
 }
 
 // collect adds to gains the stored row, the place in it and the value of each owner that it gets.
@@ -209,25 +203,4 @@ func (n *naming) write(ctx context.Context, gains *sorter.Sorter) error {
 		return err
 	}
 	return n.c.rewrite(&rows)
-}
-
-// dropPaired leaves only the new rows in the staged file.
-func (n *naming) dropPaired() error {
-	f, left := n.file, stagedRows{to: n.file.to}
-	var rows Batch
-	for k, place := range f.places {
-		if err := n.c.read(place, &rows); err != nil {
-			return err
-		}
-		rows.deleteFunc(func(i int) bool { return n.isPaired(f.starts[k] + i) })
-		if err := n.c.rewrite(&rows); err != nil {
-			return err
-		}
-		if rows.Len() > 0 {
-			left.places, left.starts = append(left.places, place), append(left.starts, left.rows)
-			left.rows += rows.Len()
-		}
-	}
-	*f = left
-	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/format"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/overlap"
 )
@@ -18,24 +19,32 @@ func (c *change) refill(
 	if err != nil {
 		return nil, 0, err
 	}
-	if added > old.Lost {
-		return nil, 0, fmt.Errorf("import %s lost %d rows of this file, but %d differ from those that "+
+	r, err := c.giveBack(file, old, added, func(n int) bool { return had[n] })
+	return r, added, err
+}
+
+// giveBack is refill for the rows that the table lacks, of which there are so many.
+func (c *change) giveBack(
+	file *stagedRows, old *record, lacks int, has func(n int) bool,
+) (*record, error) {
+	if lacks > old.Lost {
+		return nil, fmt.Errorf("import %s lost %s of this file, but %d differ from those that "+
 			"it has; import it with the options of the first time, or delete the import first",
-			old.ID, old.Lost, added)
+			old.ID, format.Count(old.Lost, "row"), lacks)
 	}
 	to := c.appendTo(old.ID)
 	to.now, to.record.Lost = old.Time.Unix(), 0
 	next := file.numbers()
-	err = file.each(func(n int, row data.Row) error {
+	err := file.each(func(n int, row data.Row) error {
 		number := next()
-		if had[n] {
+		if has(n) {
 			return nil
 		}
 		_, err := to.addUnchecked(row, Meta{Part: old.part(number)})
 		return err
 	})
 	c.dropImport(file.to.record.ID)
-	return to.record, added, err
+	return to.record, err
 }
 
 // rowsLeft reports which of so many arriving rows an import still has, and how many it lacks. Only

@@ -89,6 +89,39 @@ func (f *stagedRows) each(each func(n int, row data.Row) error) error {
 	return nil
 }
 
+// without yields the rows that are not marked.
+func (f *stagedRows) without(marked marks) arriving {
+	return func(each func(n int, row data.Row) error) error {
+		return f.each(func(n int, row data.Row) error {
+			if marked.has(uint64(n)) {
+				return nil
+			}
+			return each(n, row)
+		})
+	}
+}
+
+// drop removes the marked rows.
+func (f *stagedRows) drop(marked marks) error {
+	left := stagedRows{to: f.to}
+	var rows Batch
+	for k, place := range f.places {
+		if err := f.to.c.read(place, &rows); err != nil {
+			return err
+		}
+		rows.deleteFunc(func(i int) bool { return marked.has(uint64(f.starts[k] + i)) })
+		if err := f.to.c.rewrite(&rows); err != nil {
+			return err
+		}
+		if rows.Len() > 0 {
+			left.places, left.starts = append(left.places, place), append(left.starts, left.rows)
+			left.rows += rows.Len()
+		}
+	}
+	*f = left
+	return nil
+}
+
 // mergeFile merges a staged file into the table. It returns the import of the rows that the table
 // did not have, nil if there are none. The change must hold the lock.
 func (u *upsert) mergeFile(ctx context.Context, file *stagedRows, done *Imported) (*record, error) {

@@ -95,10 +95,6 @@ func (st *state) byID(id string) *record {
 	return st.importWhere(func(r *record) bool { return r.ID == id })
 }
 
-func (st *state) byDigest(digest string) *record {
-	return st.importWhere(func(r *record) bool { return r.Digest == digest })
-}
-
 // feedback returns the import that holds feedback, nil before the first.
 func (st *state) feedback() *record {
 	return st.importWhere(func(r *record) bool { return r.Feedback })

@@ -34,9 +34,10 @@ type Reader struct {
 	// whether the workbook asks that all its formulas be calculated when it is opened
 	uncalculated bool
 
-	sheet *part
-	line  int
-	cells []grid.Cell
+	chosen sheet
+	sheet  *part
+	line   int
+	cells  []grid.Cell
 }
 
 type sheet struct {
@@ -61,7 +62,7 @@ func Open(file grid.File, name string) (_ *Reader, err error) {
 	if err != nil {
 		return nil, err
 	}
-	chosen, err := r.choose(name)
+	r.chosen, err = r.choose(name)
 	if err != nil {
 		return nil, err
 	}
@@ -71,10 +72,10 @@ func Open(file grid.File, name string) (_ *Reader, err error) {
 	if err := r.readStrings(strs); err != nil {
 		return nil, err
 	}
-	if r.sheet, err = r.open(chosen.part); err != nil {
+	if r.sheet, err = r.open(r.chosen.part); err != nil {
 		return nil, err
 	}
-	return r, r.readMerged(chosen.part)
+	return r, r.readMerged(r.chosen.part)
 }
 
 // Close frees the temporary files.
@@ -176,6 +177,21 @@ func (r *Reader) readWorkbook() (strs, styles string, err error) {
 	})
 }
 
+// mostTried bounds the number of sheets that are searched for values.
+const mostTried = 1000
+
+// Sheet returns the name of the open sheet, and whether surely no other one has values.
+func (r *Reader) Sheet() (name string, only bool) {
+	mayHaveValues := func(s sheet) bool {
+		if s == r.chosen {
+			return false
+		}
+		values, err := r.hasValues(s)
+		return values || err != nil
+	}
+	return r.chosen.name, len(r.sheets) <= mostTried && !slices.ContainsFunc(r.sheets, mayHaveValues)
+}
+
 // choose returns the sheet with a name, or the only one with values.
 func (r *Reader) choose(name string) (sheet, error) {
 	if name != "" {
@@ -191,7 +207,6 @@ func (r *Reader) choose(name string) (sheet, error) {
 	if len(visible) == 1 {
 		return visible[0], nil
 	}
-	const mostTried = 1000
 	if len(visible) > mostTried {
 		return sheet{}, fmt.Errorf("the workbook has %d sheets; choose one with --sheet", len(visible))
 	}
