@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/format"
 	"choir.example/internal/placeholder"
 	core "choir.example/model/internal/data"
 )
@@ -63,7 +64,7 @@ func (g *Growth) whyUnknown(c *Column) string {
 	}
 	why := fmt.Sprintf("its list is full at %d", len(c.Categories))
 	if blanked := len(c.Categories) - len(placeholder.Without(c.Categories)); blanked > 0 {
-		why += fmt.Sprintf(", with %d places of removed values", blanked)
+		why += fmt.Sprintf(", with %s of removed values", format.Count(blanked, "place"))
 	}
 	return why
 }
@@ -80,8 +81,8 @@ func (all Grown) String() string {
 				strconv.FormatFloat(c.Range[0], 'f', -1, 64), strconv.FormatFloat(c.Range[1], 'f', -1, 64)))
 		}
 		if c.Unknown > 0 {
-			parts = append(parts, fmt.Sprintf("%d values of %s count as unknown (%s)", c.Unknown,
-				c.Column, c.Why))
+			parts = append(parts, fmt.Sprintf("%s as unknown (%s)", format.Plural(fmt.Sprint(c.Unknown),
+				"value of "+c.Column+" counts", "values of "+c.Column+" count"), c.Why))
 		}
 	}
 	return strings.Join(parts, "; ")

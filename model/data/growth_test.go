@@ -60,7 +60,7 @@ func TestNewValuesGrowASchema(t *testing.T) {
 		values, rows, say string // the values of CSV and JSON alike
 	}{
 		{grownKind, `"skis"|"SKIS"|"Shoes"|"T  Shirt"|"NULL"|7.0|7`, "2 2 0 1 NaN 3 3",
-			`new in x: "skis", "7"; 1 values of x count as unknown ("NULL": ` + nullCure + ")"},
+			`new in x: "skis", "7"; 1 value of x counts as unknown ("NULL": ` + nullCure + ")"},
 		{with(grownKind, func(c *Column) { c.Key = true }), `"Shoes"|"shoes"`, "2 0",
 			`new in x: "Shoes"`},
 		{with(grownKind, func(c *Column) { c.Open = true }), `"skis"|"SHOES"`, "2 0",
@@ -68,7 +68,7 @@ func TestNewValuesGrowASchema(t *testing.T) {
 		{with(grownKind, func(c *Column) { c.Categories = numberedWords(1023) }), `"a"|"b"|"A"|"c"`,
 			"1023 NaN 1023 NaN", `new in x: "a"; 2 values of x count as unknown (its list is full at 1024)`},
 		{grownKind, `"` + strings.Repeat("long ", 60) + `"`, "NaN",
-			"1 values of x count as unknown (too long for a category)"},
+			"1 value of x counts as unknown (too long for a category)"},
 		{Column{Kind: ID, Categories: []string{"a", "b"}}, `"A"|"b"|"A"`, "3 2 3", `new in x: "A"`},
 		{Column{Kind: ID, Min: 10, Max: 100}, `101|3`, "101 3", "x now ranges from 1 to 200"},
 		{grownCount, `8|8.5|"$8"`, "8 8.5 8", "x now ranges from 0 to 9"},
@@ -77,7 +77,7 @@ func TestNewValuesGrowASchema(t *testing.T) {
 			"x now ranges from -100 to 400"},
 		{Column{Kind: Sequence, Length: 2, Max: 10}, `"3 17"`, "3 17", "x now ranges from 0 to 20"},
 		{Column{Kind: Boolean}, `2|1`, "NaN 1",
-			"1 values of x count as unknown (neither true nor false)"},
+			"1 value of x counts as unknown (neither true nor false)"},
 	} {
 		c.column.Name = "x"
 		table, objects := "x,y\n", ""

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/internal/doubt"
+	"choir.example/internal/format"
 	"choir.example/internal/timezone"
 	"choir.example/model/data"
 )
@@ -91,13 +92,16 @@ func (u *upsert) doubtKey() []doubt.Doubt {
 	}
 	if m.swapped == m.rows {
 		return []doubt.Doubt{{Kind: doubt.Keys, Level: doubt.Likely, Column: m.column, Line: m.first + 1,
-			What: fmt.Sprintf("the file swaps day and month in %d stored rows", m.rows),
+			What: fmt.Sprintf("the file swaps day and month in %s", format.Count(m.rows, "stored row")),
 			Cure: "say with --dates how it is written"}}
 	}
-	key := strings.Join(u.index.Columns, ", ")
+	key, have := strings.Join(u.index.Columns, ", "), "have"
+	if m.rows == 1 {
+		have = "has"
+	}
 	return []doubt.Doubt{{Kind: doubt.Keys, Level: doubt.Likely, Column: m.column, Line: m.first + 1,
-		What: fmt.Sprintf("%d of the %d stored rows that the file replaces have another time, so the "+
-			"key (%s) may be a row number", m.rows, u.counts.replaced, key),
+		What: fmt.Sprintf("%d of the %s that the file replaces %s another time, so the key (%s) may "+
+			"be a row number", m.rows, format.Count(u.counts.replaced, "stored row"), have, key),
 		Cure: "if its times or the stored ones are local times that name no zone, say which with " +
 			"--zone; if its keys start again, give key: true to a further column, such as " + m.column}}
 }

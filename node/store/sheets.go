@@ -140,8 +140,8 @@ func (f *importWriter) mergeSheet(
 	return added, nil, err
 }
 
-const ifSheetsShare = "if the sheets share rows, these count twice: delete the workbook's imports " +
-	"with choir data delete, and import only sheets that share none"
+const ifSheetsShare = "if the sheets share rows, these count twice: delete the workbook's " +
+	"imports with choir data delete, and import only sheets that share none"
 
 // nameShared gives the rows of some imports the owners that the sheet has for them. It returns the
 // number of these rows.

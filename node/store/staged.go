@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/format"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/keyindex"
 	"choir.example/node/store/internal/sorter"
@@ -137,9 +138,9 @@ func (u *upsert) mergeFile(ctx context.Context, file *stagedRows, done *Imported
 	done.Added, done.Replaced, done.Unchanged, done.Recognised = u.left(), u.counts.replaced,
 		u.counts.unchanged, u.counts.recognised
 	if copies += u.index.Copies; copies > 0 {
-		done.Overlap = fmt.Sprintf("%d rows were stored more than once before the table had the key %s, "+
-			"and still count twice; delete the earlier imports, and import their files again",
-			copies, strings.Join(u.index.Columns, ", "))
+		done.Overlap = fmt.Sprintf("%s stored more than once before the table had the key %s, "+
+			"and the copies still count; delete the earlier imports, and import their files again",
+			format.Plural(fmt.Sprint(copies), "row was", "rows were"), strings.Join(u.index.Columns, ", "))
 	}
 	if u.left() == 0 {
 		c.dropImport(staged.record.ID)

@@ -11,6 +11,7 @@ import (
 
 	"choir.example/internal/doubt"
 	"choir.example/internal/errkind"
+	"choir.example/internal/format"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/keyindex"
@@ -154,8 +155,9 @@ func (u *upsert) lookUp(known *sorter.Sorter) error {
 	if err != nil || repeats == 0 {
 		return err
 	}
-	return errkind.Of(fmt.Errorf("%s: %s have the same key (%s), and %d of its rows repeat "+
-		"a key; %s", u.name, twoLines(u.place, lines), strings.Join(u.index.Columns, ", "), repeats,
+	return errkind.Of(fmt.Errorf("%s: %s have the same key (%s), and %s a key; %s", u.name,
+		twoLines(u.place, lines), strings.Join(u.index.Columns, ", "),
+		format.Plural(fmt.Sprint(repeats), "of its rows repeats", "of its rows repeat"),
 		u.repeatCure()), ErrRepeatedKey)
 }
 

@@ -28,8 +28,9 @@ func PrintTableRows(w io.Writer, tables []store.Table) {
 		case len(table.Rows) == 0:
 			fmt.Fprintf(w, "table %s: cannot be opened\n", table.Name)
 		default:
-			fmt.Fprintf(w, "table %s: %d rows for training, %d for validation, %d held back\n",
-				table.Name, table.Rows[node.Train], table.Rows[node.Validation], table.Rows[node.Held])
+			fmt.Fprintf(w, "table %s: %s for training, %d for validation, %d held back\n", table.Name,
+				format.Count(table.Rows[node.Train], "row"),
+				table.Rows[node.Validation], table.Rows[node.Held])
 		}
 		for _, doubt := range table.Doubts {
 			fmt.Fprintf(w, "warning: table %s, %s\n", table.Name, doubt)

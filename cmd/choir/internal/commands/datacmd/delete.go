@@ -8,6 +8,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/format"
 	"choir.example/node/store"
 )
 
@@ -47,6 +48,7 @@ func (c *deleteCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, gone)
 	}
-	_, err = fmt.Fprintf(t.Out, "import %s is deleted: %d rows of %s\n", gone.ID, gone.Rows, gone.File)
+	_, err = fmt.Fprintf(t.Out, "import %s is deleted: %s of %s\n", gone.ID,
+		format.Count(gone.Rows, "row"), gone.File)
 	return err
 }

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/format"
 )
 
 // dropCommand is `choir data drop`.
@@ -47,7 +48,8 @@ func (c *dropCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	case len(gone.Rows) == 0:
 		_, err = fmt.Fprintf(t.Out, "table %s is dropped\n", gone.Name)
 	default:
-		_, err = fmt.Fprintf(t.Out, "table %s is dropped: %d rows\n", gone.Name, rowsIn(gone))
+		_, err = fmt.Fprintf(t.Out, "table %s is dropped: %s\n", gone.Name,
+			format.Count(rowsIn(gone), "row"))
 	}
 	return err
 }

@@ -71,8 +71,8 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	}
 	fmt.Fprintf(t.Out, "%s of federation %s %s; certificate until %s\n", s.Name, s.Federation, state,
 		s.CertificateExpires.UTC().Format(time.RFC3339))
-	fmt.Fprintf(t.Out, "holds %d rows for training, %d for validation, %d held back",
-		s.Rows[node.Train], s.Rows[node.Validation], s.Rows[node.Held])
+	fmt.Fprintf(t.Out, "holds %s for training, %d for validation, %d held back",
+		format.Count(s.Rows[node.Train], "row"), s.Rows[node.Validation], s.Rows[node.Held])
 	if s.Schema != "" && len(s.Tables) < 2 {
 		fmt.Fprintf(t.Out, ", of schema %s", s.Schema)
 	}
