@@ -20,8 +20,8 @@ import (
 )
 
 // Operator returns a client with an operator's certificate. Each call goes to a running
-// coordinator. It fails with code Unavailable if there is none, or if the coordinator dies during
-// the call.
+// coordinator. It fails with code Unavailable if none can answer. A stream also fails if its
+// coordinator dies.
 func (f *Federation) Operator() choirv1.OperatorsClient {
 	return choirv1.NewOperatorsClient(&anyCoordinator{f})
 }
@@ -34,37 +34,57 @@ func (f *Federation) Rollouts() choirv1.RolloutsClient {
 // anyCoordinator opens a connection for each call, to the first running coordinator.
 type anyCoordinator struct{ f *Federation }
 
-func (a *anyCoordinator) connect() (*grpc.ClientConn, error) {
+var errNoCoordinator = status.Error(codes.Unavailable, "no coordinator is running")
+
+// addresses returns those of the running coordinators.
+func (a *anyCoordinator) addresses() (all []string) {
 	a.f.mu.Lock()
 	defer a.f.mu.Unlock()
 	for _, v := range a.f.voters {
-		if a.f.running[v.Name] == nil {
-			continue
+		if a.f.running[v.Name] != nil {
+			all = append(all, v.Address)
 		}
-		config := seal.ClientTLS(a.f.operator, a.f.root, a.f.cfg.Now, "h2", nil)
-		return rpc.Dial(v.Address, a.f.cfg.Network.Dialer("operator"), config,
-			grpc.WithDefaultCallOptions(grpc.WaitForReady(true)))
 	}
-	return nil, status.Error(codes.Unavailable, "no coordinator is running")
+	return all
 }
 
-// Invoke makes one call.
+func (a *anyCoordinator) connect(address string, wait bool) (*grpc.ClientConn, error) {
+	a.f.mu.Lock()
+	defer a.f.mu.Unlock()
+	config := seal.ClientTLS(a.f.operator, a.f.root, a.f.cfg.Now, "h2", nil)
+	return rpc.Dial(address, a.f.cfg.Network.Dialer("operator"), config,
+		grpc.WithDefaultCallOptions(grpc.WaitForReady(wait)))
+}
+
+// Invoke makes one call. Like the command line, it asks the next coordinator if one is unavailable:
+// after a restart it may be behind for many seconds, until the leader tries it again.
 func (a *anyCoordinator) Invoke(
 	ctx context.Context, method string, args, reply any, opts ...grpc.CallOption,
 ) error {
-	conn, err := a.connect()
-	if err != nil {
-		return err
+	failed := errNoCoordinator
+	for i, address := range a.addresses() {
+		conn, err := a.connect(address, i == 0)
+		if err != nil {
+			return err
+		}
+		failed = conn.Invoke(ctx, method, args, reply, opts...)
+		_ = conn.Close()
+		if status.Code(failed) != codes.Unavailable {
+			break
+		}
 	}
-	defer conn.Close()
-	return conn.Invoke(ctx, method, args, reply, opts...)
+	return failed
 }
 
 // NewStream opens a stream on a connection that ends with it, or with ctx.
 func (a *anyCoordinator) NewStream(
 	ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
-	conn, err := a.connect()
+	running := a.addresses()
+	if len(running) == 0 {
+		return nil, errNoCoordinator
+	}
+	conn, err := a.connect(running[0], true)
 	if err != nil {
 		return nil, err
 	}
