@@ -91,6 +91,7 @@ type Review struct {
 	Open   int  // rows without an outcome
 	// the latest time in the table's last rows; zero if it is not known
 	Newest time.Time
+	Daily  bool // whether those rows are of several days within a few weeks, unlike monthly ones
 
 	Notes  Notes   // result: what the table should remember
 	Warned []Doubt // result: the doubts that did not stop the file

@@ -92,7 +92,7 @@ func (f *fields) recall(form string) {
 	d := f.how.earlier()
 	f.times.usual, f.signs = d.Dates, signs{form: form, given: form != ""}
 	if f.how.Review != nil {
-		f.times.newest = f.how.Review.Newest
+		f.times.swaps.newest, f.times.swaps.daily = f.how.Review.Newest, f.how.Review.Daily
 	}
 	if f.how.Positive == "" {
 		f.words.yes, f.words.no = d.Positive, d.Negative

@@ -23,7 +23,6 @@ type fileTimes struct {
 	usual    string // the order in earlier files, which holds until a date shows one
 	guessed  bool   // whether a date with two readings was read by it
 	conflict error
-	newest   time.Time // of the table; may be zero
 	swaps    swapWatch
 
 	zones     core.Zones
@@ -61,7 +60,7 @@ func (f *fileTimes) yearFirst(text string) string {
 	turned := core.YearFirst(text, order)
 	if f.order == "" && turned != text && !core.SameEitherWay(text) {
 		f.guessed = true
-		f.swaps.see(text, f.usual, f.newest)
+		f.swaps.see(text, f.usual)
 	}
 	return turned
 }

@@ -11,15 +11,18 @@ import (
 // swapWatch notices a file whose dates show no order, and go on from the table's newest rows only
 // if they are read against the remembered one.
 type swapWatch struct {
+	newest time.Time // of the table; may be zero
+	daily  bool      // the table is known not to have one date a month
+
 	last    string // the start of the last date, which need not be looked at again
 	far     bool   // a date is weeks away from those rows, and only days if it is swapped
 	cleared bool   // another one is not
 }
 
 // see takes a date that was read by the remembered order.
-func (w *swapWatch) see(text, usual string, newest time.Time) {
+func (w *swapWatch) see(text, usual string) {
 	const day, weeks, days = 24 * time.Hour, 20, 7
-	start := text[:min(len(text), len(time.DateOnly))]
+	start, newest := text[:min(len(text), len(time.DateOnly))], w.newest
 	if w.cleared || newest.IsZero() || start == w.last {
 		return
 	}
@@ -27,7 +30,7 @@ func (w *swapWatch) see(text, usual string, newest time.Time) {
 	read, err := core.ReadTime(core.YearFirst(text, usual), time.UTC)
 	swapped := time.Date(read.Year(), time.Month(read.Day()), int(read.Month()), 0, 0, 0, 0, time.UTC)
 	if err == nil && read.Sub(newest).Abs() > weeks*day && swapped.Sub(newest).Abs() <= days*day {
-		monthly := read.Day() == 1 || read.Day() == newest.Day()
+		monthly := !w.daily && (read.Day() == 1 || read.Day() == newest.Day())
 		w.far = w.far || !monthly
 	} else {
 		w.cleared = true

@@ -151,4 +151,15 @@ func TestDatesThatFitOnlyTheOtherWayAreDoubted(t *testing.T) {
 	s = visitTable(t) // a monthly export on the fifth
 	wantVisit(t, s, dayFirst, 1, "05/05/2026", "1 May 5 00:00")
 	wantVisit(t, s, data.CSV{}, 2, "05/06/2026", "2 Jun 5 00:00")
+	wantVisit(t, s, data.CSV{}, 3, "05/07/2026", "3 Jul 5 00:00")
+
+	for _, days := range [][3]string{{"04/05", "05/05", "05/06"}, {"02/01", "03/01", "01/04"}} {
+		s = visitTable(t) // a daily export, whose swapped date looks like a monthly one
+		for i, day := range days {
+			_, err := visit(t, s, []data.CSV{dayFirst, {}, {}}[i], i, day+"/2026")
+			if doubted := errors.Is(err, doubt.ErrDoubt); doubted != (i == 2) {
+				t.Errorf("%s of %v: %v", day, days, err)
+			}
+		}
+	}
 }

@@ -42,7 +42,9 @@ func (s *Store) reviewFile() *doubt.Review {
 	sn := s.Snapshot()
 	defer sn.Close()
 	past, _ := sn.past()
-	return &doubt.Review{Past: past, Keyed: keyColumns(sn.Schema()) != nil, Newest: sn.newestTime()}
+	review := &doubt.Review{Past: past, Keyed: keyColumns(sn.Schema()) != nil}
+	review.Newest, review.Daily = sn.newestTime()
+	return review
 }
 
 // past returns what the newest imports show of each column, and the number of rows that it read.

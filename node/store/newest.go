@@ -8,24 +8,48 @@ import (
 	"choir.example/model/data"
 )
 
-// newestTime returns the latest time in the last block of rows; zero if there is none.
-func (sn *Snapshot) newestTime() (newest time.Time) {
+// newestTime returns the latest time in the last block of rows; zero if there is none. daily says
+// that this block, or the last of the import before, has another day within a few weeks of it.
+func (sn *Snapshot) newestTime() (newest time.Time, daily bool) {
+	blocks := sn.state.inOrder()
+	if len(blocks) == 0 {
+		return newest, false
+	}
+	last := blocks[len(blocks)-1]
+	times := sn.times(last)
+	if len(times) == 0 {
+		return newest, false
+	}
+	newest = slices.MaxFunc(times, time.Time.Compare)
+	for _, b := range slices.Backward(blocks) {
+		if b.owner != last.owner {
+			times = append(times, sn.times(b)...)
+			break
+		}
+	}
+	const day, weeks = 23 * time.Hour, 20 * 24 * time.Hour // summer time begins with a short day
+	return newest, slices.ContainsFunc(times, func(t time.Time) bool {
+		apart := newest.Sub(t).Abs()
+		return apart >= day && apart < weeks
+	})
+}
+
+// times returns the times of a block's visible rows.
+func (sn *Snapshot) times(b *block) (all []time.Time) {
 	schema := sn.Schema()
 	if schema == nil {
-		return newest
+		return nil
 	}
 	k := slices.IndexFunc(schema.Columns, func(c data.Column) bool { return c.Kind == data.Time })
 	var rows Batch
-	blocks := sn.state.inOrder()
-	if k < 0 || len(blocks) == 0 || sn.read(blocks[len(blocks)-1], &rows) != nil {
-		return newest // damage must not stop an import
+	if k < 0 || sn.read(b, &rows) != nil { // damage must not stop an import
+		return nil
 	}
 	at := sn.state.shape.columns[schema.Columns[k].Name][0]
 	for i := range rows.Len() {
-		x := rows.Row(i)[at]
-		if rows.Meta[i].Hidden == 0 && !math.IsNaN(x) && data.TimeOf(x).After(newest) {
-			newest = data.TimeOf(x)
+		if x := rows.Row(i)[at]; rows.Meta[i].Hidden == 0 && !math.IsNaN(x) {
+			all = append(all, data.TimeOf(x))
 		}
 	}
-	return newest
+	return all
 }
