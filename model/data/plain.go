@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	core "choir.example/model/internal/data"
 )
@@ -45,7 +46,13 @@ func (f Format) Plain(
 			if how.Growth != nil && how.Growth.lists(i) && isMissingWord(texts[i]) {
 				continue // the import reports it
 			}
-			if c := &inFile.Columns[i]; c.Kind != Text && c.Kind != Key && !c.Hashed {
+			c, date := &inFile.Columns[i], ""
+			if c.Kind == Time {
+				date = plainDate(texts[i], s, how.Growth != nil)
+			}
+			if date != "" {
+				texts[i] = date
+			} else if c.Kind != Text && c.Kind != Key && !c.Hashed {
 				texts[i] = core.ToText(c, row[places[i]:places[i+1]])
 			}
 		}
@@ -56,6 +63,22 @@ func (f Format) Plain(
 		err = out.Error()
 	}
 	return rows, skipped, err
+}
+
+// plainDate returns a time as a date if seconds since 1970 would lose something, and else "".
+// Seconds have no offset, which gives the hour under a schema without a zone. An import also needs
+// to know whether a time is local, because the table has its own zone.
+func plainDate(text string, s *Schema, forImport bool) string {
+	t, err := core.ReadTime(text, time.UTC)
+	_, offset := t.Zone()
+	needed := forImport || hasParts(s) && (offset != 0 && s.Zone() == "" || core.ClockOnly(text))
+	switch {
+	case err != nil || !needed:
+		return ""
+	case core.Zoneless(text):
+		return t.Format("2006-01-02T15:04:05.999999999")
+	}
+	return t.Format(time.RFC3339Nano)
 }
 
 // objectWriter returns a function that writes the row which g has just read as a line of JSON.

@@ -311,6 +311,9 @@ func (f *reading) setText(row Row, k int, text string) error {
 	if zoneless := f.fields.how.Zoneless; zoneless != nil {
 		*zoneless = (f.fields.how.Zone == "" || f.fields.times.recalled != "") && core.Zoneless(text)
 	}
+	if texts := f.fields.how.texts; texts != nil {
+		(*texts)[k] = f.fields.times.inZone(text)
+	}
 	f.fields.times.checkZone(text)
 	return core.SetParts(f.schema, row, f.places, text, f.fields.times.zones)
 }

@@ -51,10 +51,7 @@ func newCalendar(every string, dates bool, zone string, oldest, newest float64) 
 		}
 		return c, nil
 	}
-	c.zone = time.UTC
-	if named, err := timezone.Load(zone); zone != "" && err == nil { // the schema was validated
-		c.zone = named
-	}
+	c.zone = location(zone)
 	if c.months > 0 {
 		c.start = math.Floor(c.position(oldest)/float64(c.months)) * float64(c.months)
 		c.length = float64(c.months)
@@ -173,10 +170,20 @@ func (c *calendar) parse(text string) (float64, error) {
 	return 0, fmt.Errorf("%q is not a date such as %s", text, c.name(1))
 }
 
+// location returns the zone of a valid schema, or UTC if it has none.
+func location(zone string) *time.Location {
+	if named, err := timezone.Load(zone); err == nil {
+		return named
+	}
+	return time.UTC
+}
+
 // timeReader reads the values of the column that orders the rows.
 type timeReader struct {
 	dates          bool // the column is the schema's time column, or has dates
 	numbers, texts bool // it has had such values
+
+	zone *time.Location // of dates that name none
 }
 
 func (r *timeReader) read(text string) (float64, error) {
@@ -184,7 +191,7 @@ func (r *timeReader) read(text string) (float64, error) {
 	if err == nil && !math.IsNaN(x) && !math.IsInf(x, 0) {
 		r.numbers = true
 	} else {
-		if x, err = readDate(text); err != nil {
+		if x, err = readDate(text, r.zone); err != nil {
 			return 0, err
 		}
 		r.dates, r.texts = true, true
@@ -195,11 +202,11 @@ func (r *timeReader) read(text string) (float64, error) {
 	return x, nil
 }
 
-func readDate(text string) (float64, error) {
+func readDate(text string, zone *time.Location) (float64, error) {
 	for _, layout := range []string{time.DateOnly, time.DateTime, time.RFC3339, "2006-01-02T15:04:05",
 		"2006-01-02 15:04", "2006-01"} {
-		if t, err := time.Parse(layout, text); err == nil {
-			return float64(t.Unix()), nil
+		if t, err := time.ParseInLocation(layout, text, zone); err == nil {
+			return float64(t.Unix()) + float64(t.Nanosecond())/1e9, nil
 		}
 	}
 	return 0, fmt.Errorf("%.40q is neither a number nor a date", text)

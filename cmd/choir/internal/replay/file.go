@@ -119,7 +119,8 @@ func (f *File) read() (rows []dated, dates bool, err error) {
 	if len(texts) == 0 {
 		return nil, false, fmt.Errorf("%s has no rows with a value of %s", s.Name, s.Schema.Label)
 	}
-	times := &timeReader{dates: strings.EqualFold(s.Time, timeColumn(s.Schema))}
+	times := &timeReader{dates: strings.EqualFold(s.Time, timeColumn(s.Schema)),
+		zone: location(s.Schema.Zone())}
 	for _, r := range texts {
 		if r[when] == "" {
 			f.Undated++
