@@ -20,6 +20,7 @@ type observed struct {
 	name     string
 	header   coltype.Header
 	zone     string // that the file has noted for its times
+	offsets  offsets
 	fields   fields
 	sampler  *sampler
 	sample   []string // its values in the sample's rows; empty if missing
@@ -92,7 +93,8 @@ const (
 func newObserved(name string, how CSV, among int, s *sampler) *observed {
 	o := &observed{name: name, header: coltype.Of(name), sampler: s, words: map[string]int{},
 		room: min(roomOfOne, roomOfAll/among), unique: true, whole: true, rising: true, bare: true,
-		line: new(int), low: math.Inf(1), high: math.Inf(-1), last: math.Inf(-1)}
+		line: new(int), low: math.Inf(1), high: math.Inf(-1), last: math.Inf(-1),
+		offsets: offsets{}}
 	for _, c := range []Column{
 		{Kind: Boolean}, {Kind: Numeric, Min: -most, Max: most}, {Kind: Time},
 		{Kind: Sequence, Length: 1, Max: core.MaxID},
@@ -211,6 +213,7 @@ func (o *observed) try(t *trial, text string) {
 		var x float64
 		t.out = core.ParseNumber(text, &x) == nil
 		o.clock = o.clock || core.ClockOnly(text)
+		o.offsets.see(o.fields.times.yearFirst(text))
 	case c.Kind == Sequence:
 		o.sequence(text)
 	}

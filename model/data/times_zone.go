@@ -105,41 +105,6 @@ func instant(text string) (t time.Time, ok bool) {
 	return t, err == nil && !core.Zoneless(text)
 }
 
-// giveZone gives a draft's time column its zone. If none is known, it takes UTC where that keeps
-// the file's hours as they are written: without a zone one instant would have many hours. An offset
-// would be wrong in summer, so then it asks for the zone.
-func (d *drafting) giveZone(out *Draft) {
-	columns := out.Schema.Columns
-	at := slices.IndexFunc(columns, func(c Column) bool { return c.Kind == Time })
-	if at < 0 {
-		return
-	}
-	when := d.columns[slices.IndexFunc(d.columns,
-		func(o *observed) bool { return o.name == columns[at].Name })]
-	columns[at].Zone = zoneOfFile(d.how, when.zone)
-	if columns[at].Zone != "" || !hasParts(out.Schema) {
-		return
-	}
-	t, named := instant(when.before)
-	_, offset := t.Zone()
-	const cure = "draft again with --zone, such as --zone Europe/Berlin"
-	columns[at].Zone = "UTC"
-	note := "its times name no zone, so they count as UTC; if requests will name one, " + cure
-	switch {
-	case named && offset != 0:
-		columns[at].Zone = ""
-		note = "its hours and days are taken as they are written, because an offset names no zone; " +
-			"so that one instant has one hour, " + cure
-	case named:
-		note = "its times are in UTC, and so are their hours and days; for local ones, " + cure
-	}
-	if slices.ContainsFunc(columns, func(c Column) bool { return c.Part == PartHour }) ||
-		named && (offset != 0 || !isMidnight(t)) {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", when.name, note))
-	}
-	out.Notes[when.name] = join(out.Notes[when.name], note)
-}
-
 // localTime returns a drafted column's time on the clock of its file.
 func (d *drafting) localTime(when *observed, x float64) time.Time {
 	t, unit := core.TimeOf(x)

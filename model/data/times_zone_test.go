@@ -69,7 +69,7 @@ func TestDraftGivesAnInstantOneHour(t *testing.T) {
 		{"Local", time.DateTime, "UTC", "count as UTC"},
 		{"", time.DateTime, "UTC", "count as UTC"},
 		{"", time.DateOnly, "UTC", "count as UTC"},
-		{"", "2006-01-02T15:04:05+09:00", "", "as they are written"},
+		{"", "2006-01-02T15:04:05+09:00", "+09:00", "guessed from the offsets"},
 		{"", time.RFC3339, "UTC", "in UTC, and so"},
 	} {
 		file := "at,price,back\n"
@@ -89,12 +89,71 @@ func TestDraftGivesAnInstantOneHour(t *testing.T) {
 		rows, err := d.Schema.RowsFromInputs(2, func(yield func(string, []any) bool) {
 			yield("at", []any{"2026-07-01T23:30:00Z", "2026-07-02T01:30:00+02:00"})
 		})
-		if err != nil || c.zone != "" && fmt.Sprint(rows[0]) != fmt.Sprint(rows[1]) {
+		if err != nil || fmt.Sprint(rows[0]) != fmt.Sprint(rows[1]) {
 			t.Errorf("%+v: one instant is read as %v, %v", c, rows, err)
 		}
 	}
 	if err := ordersWithTime(t, "").WithZone("Europe/Berln").Validate(); err == nil {
 		t.Error("a schema may have an unknown zone")
+	}
+}
+
+func TestDraftGuessesAZoneFromAllOffsets(t *testing.T) {
+	t.Parallel()
+	for want, times := range map[string][]string{
+		"Europe/Berlin":    {"2026-01-05T00:00:00+01:00"},
+		"Europe/London":    {"2026-10-20T09:30:00+01:00", "2026-11-05T09:30:00+00:00"},
+		"America/New_York": {"2026-07-05T09:30:00-04:00"},
+		"Europe/Athens":    {"2026-07-05T09:30:00+03:00", "2026-01-05T09:30:00+02:00"},
+		"+03:00":           {"2026-07-05T09:30:00+03:00"},
+		"+01:00":           {"2026-07-05T09:30:00+01:00", "2026-01-05T09:30:00+01:00"},
+		"+05:30":           {"2026-07-05T09:30:00+05:30", "2026-07-05T09:30:00Z"},
+		"UTC":              {"2026-07-05T09:30:00+00:00"},
+	} {
+		file := "at,price,back\n"
+		for i := range 60 {
+			first, _ := time.Parse(time.RFC3339, times[i*len(times)/60])
+			_, offset := first.Zone()
+			at := first.In(time.FixedZone("", offset)).Add(time.Duration(i%30) * 3 * time.Hour)
+			file += fmt.Sprintf("%s,%d,%v\n", at.Format(time.RFC3339), i%7, i%3 == 0)
+		}
+		d, err := FormatCSV.Draft(strings.NewReader(file), "f", CSV{})
+		if err != nil || d.Schema.Zone() != want {
+			t.Errorf("%v: want %s, got %+v, %v", times, want, d, err)
+		}
+	}
+}
+
+// Validation files, replays and imports of images pass through Plain.
+func TestPlainRowsKeepTheirHours(t *testing.T) {
+	t.Parallel()
+	read := func(s *Schema, file string, how CSV) (got string) {
+		_, err := FormatCSV.Read(strings.NewReader(file), "f", s, how, func(_ int, row Row) error {
+			got = fmt.Sprint(row)
+			return nil
+		})
+		if err != nil {
+			t.Errorf("%q: %v", file, err)
+		}
+		return got
+	}
+	for _, at := range []string{"2026-07-01T23:30:00.5+09:00", "2026-07-01T23:30:00Z", "16:30",
+		"2026-07-01 23:30", "25/07/2026 23:30", "2026-07-01", "20260701", "1782948600", ""} {
+		for _, zone := range []string{"", "Europe/Berlin"} {
+			s := &Schema{Name: "z", Unit: "row", Label: "y", Columns: []Column{
+				{Name: "at", Kind: Time, Zone: zone}, {Name: "hour", Part: PartHour, Of: "at"},
+				{Name: "y", Kind: Boolean}}}
+			s.Complete()
+			for _, growth := range []*Growth{nil, NewGrowth(s)} {
+				var plain strings.Builder
+				file := "at,y\n" + at + ",true\n"
+				_, _, err := FormatCSV.Plain(strings.NewReader(file), "f", s, CSV{Growth: growth}, &plain)
+				got, want := read(s, plain.String(), CSV{}), read(s, file, CSV{})
+				if err != nil || got != want {
+					t.Errorf("%q in zone %q becomes %q: %s, want %s; %v", at, zone, &plain, got, want, err)
+				}
+			}
+		}
 	}
 }
 
