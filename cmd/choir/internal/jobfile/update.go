@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"choir.example/coordinator/state"
 	"choir.example/internal/format"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
@@ -19,6 +20,11 @@ func (s *Submission) FitUpdate(
 ) (err error) {
 	if s.Spec.Start != nil { // the job has inherited from that release, which may be gone
 		if s.start, err = jobspec.Settings(present); err != nil {
+			return err
+		}
+	}
+	if state.SchemaNeeds(present.Schema) < protocol.V4 { // it has no zone, and may have older nodes
+		if err := s.fitZone(ctx, to, talk); err != nil {
 			return err
 		}
 	}

@@ -2,12 +2,14 @@ package jobfile
 
 import (
 	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"choir.example/internal/protocol"
+	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -22,35 +24,75 @@ func (f withoutZones) Older(_ context.Context, than uint32) (*choirv1.StatusRepl
 	return &choirv1.StatusReply{Protocol: f.protocol, OlderCount: f.older}, nil
 }
 
+// zonedJob reads a job whose schema has a zone.
+func zonedJob(t *testing.T, keys string) *Submission {
+	t.Helper()
+	dir := t.TempDir()
+	for name, text := range map[string]string{"job.yaml": "name: j\nschema: toy.yaml\n" + keys,
+		"toy.yaml": "name: toy\nunit: row\nlabel: y\ncolumns:\n  - {name: at, kind: time, zone: UTC}" +
+			"\n  - {name: hour, part: hour, of: at}\n  - {name: y, kind: boolean}\n"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s, err := Read(filepath.Join(dir, "job.yaml"), Overrides{}, io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+var upgraded, mixed = federation{protocol: protocol.V4}, federation{protocol: protocol.V4, older: 1}
+
 func TestADraftedZoneDoesNotKeepOlderMembersOut(t *testing.T) {
 	for _, c := range []struct {
-		zone, note string
+		keys, note string
 		to         federation
 		needs      uint32
 	}{
-		{"UTC", "", federation{protocol: protocol.V4}, protocol.V4},
-		{"UTC", "as they are written", federation{protocol: protocol.V3}, protocol.V3},
-		{"UTC", "as they are written", federation{protocol: protocol.V4, older: 1}, protocol.V3},
-		{"Asia/Tokyo", "remove zone from", federation{protocol: protocol.V3}, protocol.V4},
+		{"", "", upgraded, protocol.V4},
+		{"", "upgrade all of them", federation{protocol: protocol.V3}, protocol.V3},
+		{"", "set protocol: 4", mixed, protocol.V3},
+		{"protocol: 4", "", mixed, protocol.V4},
+		{"protocol: 3", "says protocol: 3", upgraded, protocol.V3},
+		{"protocol: 2", "says protocol: 2", upgraded, protocol.V2},
 	} {
-		dir := t.TempDir()
-		for name, text := range map[string]string{"job.yaml": "name: j\nschema: toy.yaml\n",
-			"toy.yaml": "name: toy\nunit: row\nlabel: y\ncolumns:\n  - {name: at, kind: time, zone: " +
-				c.zone + "}\n  - {name: hour, part: hour, of: at}\n  - {name: y, kind: boolean}\n"} {
-			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
 		var talk strings.Builder
-		s, err := Read(filepath.Join(dir, "job.yaml"), Overrides{}, &talk)
-		if err == nil {
-			err = s.Fit(t.Context(), withoutZones{c.to}, &talk)
-		}
-		if err != nil {
+		s := zonedJob(t, c.keys)
+		if err := s.Fit(t.Context(), withoutZones{c.to}, &talk); err != nil {
 			t.Fatal(err)
 		}
-		if s.Spec.Protocol != c.needs || !strings.Contains(talk.String(), c.note) || s.ZoneNote() != "" {
-			t.Errorf("%+v: protocol %d; %s%s", c, s.Spec.Protocol, &talk, s.ZoneNote())
+		said := talk.String()
+		if s.Spec.Protocol != c.needs || !strings.Contains(said, c.note) || c.note == "" && said != "" ||
+			s.ZoneNote() != "" {
+			t.Errorf("%+v: protocol %d; %s%s", c, s.Spec.Protocol, said, s.ZoneNote())
+		}
+	}
+}
+
+func TestAnUpdateBringsNoZoneThatKeepsOlderNodesOut(t *testing.T) {
+	for _, c := range []struct {
+		submitted, updated federation
+		zone               bool
+	}{{mixed, mixed, false}, {mixed, upgraded, true}, {upgraded, mixed, true}} {
+		job, update := zonedJob(t, "every: 24h"), zonedJob(t, "every: 24h")
+		err := job.Fit(t.Context(), withoutZones{c.submitted}, io.Discard)
+		if err == nil {
+			err = update.FitUpdate(t.Context(), withoutZones{c.updated}, job.Spec, io.Discard)
+		}
+		if zone := strings.Contains(string(update.Spec.Schema), "UTC"); err != nil || zone != c.zone {
+			t.Errorf("%+v: the schema is %s, %v", c, update.Spec.Schema, err)
+		}
+	}
+}
+
+func TestAPushedZoneDoesNotKeepOlderNodesOut(t *testing.T) {
+	for to, want := range map[*federation]string{&upgraded: "UTC", &mixed: ""} {
+		var talk strings.Builder
+		p := Pushed{Model: &model.Model{Schema: zonedJob(t, "").schema}, Talk: &talk}
+		err := p.FitZone(t.Context(), withoutZones{*to})
+		if err != nil || p.Model.Schema.Zone() != want || (talk.Len() > 0) != (want == "") {
+			t.Errorf("%+v: zone %q, %v; %s", *to, p.Model.Schema.Zone(), err, &talk)
 		}
 	}
 }

@@ -91,6 +91,9 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if p.Masks, err = c.masks(ctx, t, f); err != nil {
 		return err
 	}
+	if err := p.FitZone(ctx, f); err != nil {
+		return client.Explain(err)
+	}
 	req, file, err := p.Job()
 	if cure := rowsfile.Hint(err); cure != "" {
 		return cli.WithHint(err, cure)
