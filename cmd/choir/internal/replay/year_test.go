@@ -60,10 +60,15 @@ func (y *year) checkPromises(t *testing.T) {
 		{"it renews its statistics", longTrips + 3, y.renews},
 		{"new categories are counted", buses + 4, y.countsBuses},
 		{"an update takes them in", busesInJob + 7, y.takesBuses},
+		{"an update of settings waits for the officer", 0, awaitsOfficer},
 		{"kiosks alone release nothing", firstDays + 6, y.needsFairShare},
+		{"shops that are gone for good stop counting", 0, outlivesShops},
+		{"a masked job waits for a person to regroup it", 0, keepsSets},
 		{"most nodes outvote a shop in cents", cents + 2, y.outvotes},
 		{"a node refuses a worse release on few rows", sale + 4, y.refusesOnFewRows},
 		{"the odd node is named", cents + 3, y.namesCents},
+		{"under masks only its owner sees that", 0, tellsOwner},
+		{"model show counts nodes and rows", 0, showsBasis},
 		{"a failed run is tried again", badLine + 1, y.retries},
 		{"metrics keep their precision", newPrices, y.keepsPrecision},
 		{"also for errors far below the label's deviation", 0, pricesCharters},
@@ -105,17 +110,14 @@ type report struct {
 const lineDelay = 15 * time.Second
 
 func (y *year) live(t *testing.T) {
-	// Virtual time begins in 2000, which nodes take for a clock that was never set.
-	time.Sleep(time.Until(time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC)))
+	beginYear()
 	ctx, rng := t.Context(), rand.New(rand.NewPCG(*yearSeed, 0))
 	schema, job := yearJob(t, "car, van")
-	c := Config{Job: job, sending: func(string) {
+	c := yearConfig(t, job)
+	c.sending = func(string) {
 		if y.slowLine.Load() {
 			time.Sleep(lineDelay)
 		}
-	}}
-	if *yearLogs {
-		c.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
 	}
 	var err error
 	y.player, err = newPlayer(ctx, newTable(schema), yearNodes, c)
@@ -130,6 +132,17 @@ func (y *year) live(t *testing.T) {
 	for day := firstDays; day < *yearDays; day++ {
 		y.days = append(y.days, y.liveDay(t, day, tripsOf(day, rng)))
 	}
+}
+
+// beginYear moves virtual time on from 2000, which nodes take for a clock that was never set.
+func beginYear() { time.Sleep(time.Until(time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC))) }
+
+func yearConfig(t *testing.T, job *choirv1.SubmitJobRequest) Config {
+	c := Config{Job: job}
+	if *yearLogs {
+		c.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
+	}
+	return c
 }
 
 func (y *year) liveDay(t *testing.T, day int, trips [][]trip) (d yearDay) {
@@ -257,15 +270,22 @@ func yearJob(t *testing.T, vehicles string) (*data.Schema, *choirv1.SubmitJobReq
 // readJob reads a schema and a job's keys as the command does.
 func readJob(t *testing.T, schema, keys string) (*data.Schema, *choirv1.SubmitJobRequest) {
 	t.Helper()
-	dir := t.TempDir()
-	schemaFile, jobFile := filepath.Join(dir, "schema.yaml"), filepath.Join(dir, "job.yaml")
-	must(t, os.WriteFile(schemaFile, []byte(schema), 0o600))
-	must(t, os.WriteFile(jobFile, []byte("name: j\nschema: schema.yaml\n"+keys+"\n"), 0o600))
-	s, err := rowsfile.ReadTableSchema(schemaFile)
+	jobFile := writeJob(t, schema, keys)
+	s, err := rowsfile.ReadTableSchema(filepath.Join(filepath.Dir(jobFile), "schema.yaml"))
 	must(t, err)
 	job, err := jobfile.Read(jobFile, jobfile.Overrides{Adapt: Adapt}, io.Discard)
 	must(t, err)
 	return s, job.SubmitJobRequest
+}
+
+// writeJob writes the file of job j beside its schema.yaml, and returns its path.
+func writeJob(t *testing.T, schema, keys string) string {
+	t.Helper()
+	dir := t.TempDir()
+	jobFile := filepath.Join(dir, "job.yaml")
+	must(t, os.WriteFile(filepath.Join(dir, "schema.yaml"), []byte(schema), 0o600))
+	must(t, os.WriteFile(jobFile, []byte("name: j\nschema: schema.yaml\n"+keys+"\n"), 0o600))
+	return jobFile
 }
 
 func must(t *testing.T, err error) {

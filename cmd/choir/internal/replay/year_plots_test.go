@@ -1,0 +1,190 @@
+package replay
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/model"
+	"choir.example/node"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+)
+
+// An absent node counts for 14 days from the first run that it misses. A job that lacks judges
+// runs every fifth day, so it notices at most that much later.
+const goneAfter, noticedAfter = 14, goneAfter + 5
+
+// Three of five shops close, and the other two lower their fares.
+func outlivesShops(t *testing.T) {
+	tell(t, 5, yearSchema("car, van"), "", func(s *story) {
+		s.closeShops("shop-1", "shop-2", "shop-3")
+		s.sell("car", 12)
+		n := s.pass()
+		s.says(n.Reason, "it waits for shop-1, shop-2, shop-3")
+		days := 0
+		for ; n.Release == 0 && days < noticedAfter; days++ {
+			n = s.pass()
+		}
+		if n.Release == 0 || days < goneAfter {
+			s.t.Errorf("release %d after %d days, want one after %d to %d; the job says %q", n.Release,
+				days, goneAfter, noticedAfter, n.Reason)
+		}
+	})
+}
+
+// The first release is judged on all rows of four shops. Then one closes, and the others lower
+// their fares, so the next is judged on the newest rows of three.
+func showsBasis(t *testing.T) {
+	tell(t, 4, yearSchema("car, van"), "", func(s *story) {
+		all := s.rows(node.Validation)
+		if got := s.basis("all", 4); got != all {
+			s.t.Errorf("%d rows stand behind the first release, want %d", got, all)
+		}
+		s.closeShops("shop-1")
+		old := s.rows(node.Validation)
+		s.sell("car", 12)
+		s.pass()
+		fresh := s.rows(node.Validation) - old
+		if got := s.basis("the newest", 3); got < fresh/2 || got > fresh {
+			s.t.Errorf("%d rows stand behind the next, want most of the %d new ones", got, fresh)
+		}
+	})
+}
+
+// basis checks that model show has so many nodes behind each figure, and which rows of theirs. It
+// returns the number of those rows.
+func (s *story) basis(which string, nodes int) int {
+	s.t.Helper()
+	shown := s.choir(seal.RoleOperator, "model", "show", "j")
+	find := func(format string, args ...any) []string {
+		s.t.Helper()
+		pattern := fmt.Sprintf(format, args...)
+		found := regexp.MustCompile("(?m)^" + pattern + "$").FindStringSubmatch(shown)
+		if found == nil {
+			s.t.Fatalf("want a line %q in:\n%s", pattern, shown)
+		}
+		return found
+	}
+	sentence := find(`measured on %s (\d+) validation rows of %d nodes`, which, nodes)
+	rows, err := strconv.Atoi(sentence[1])
+	must(s.t, err)
+	find("VARIANT .* NODES +ROWS")
+	for _, variant := range []string{model.VariantFloat32, model.VariantInt8} {
+		find("%s .* %d +%d", variant, nodes, rows)
+	}
+	return rows
+}
+
+// Two of nine shops close, and break two of the three sets. The others lower their fares.
+func keepsSets(t *testing.T) {
+	tell(t, 9, yearSchema("car, van"), "privacy: {updates: masked}", func(s *story) {
+		sets := s.firstSets()
+		if len(sets) != 3 {
+			s.t.Fatalf("the sets are %v, want three", sets)
+		}
+		s.closeShops(sets[0][0], sets[1][0])
+		s.sell("car", 12)
+		for day := range noticedAfter + 1 {
+			if n := s.pass(); n.Release > 0 || !strings.Contains(n.Reason, "choir job regroup j") {
+				s.t.Fatalf("day %d: release %d, want none and the command; the job says %q", day,
+					n.Release, n.Reason)
+			}
+		}
+		s.says(s.choir(seal.RoleOperator, "job", "show", "j"), "choir job regroup j")
+		s.choir(seal.RoleOperator, "job", "regroup", "j", "--yes")
+		time.Sleep(10 * time.Second) // so that the clock does not jump in an overdue run
+		if n := s.pass(); n.Release == 0 {
+			s.t.Fatalf("the regrouped job releases nothing: %s", n.Reason)
+		}
+		s.basis("(?:all|the newest)", 7)
+	})
+}
+
+// firstSets returns the groups of a masked job's statistics round, which are its fixed sets.
+func (s *story) firstSets() [][]string {
+	file, err := s.Bundle(s.t.Context())
+	must(s.t, err)
+	bundle, err := audit.DecodeBundle(file)
+	must(s.t, err)
+	records, err := bundle.Decoded()
+	must(s.t, err)
+	var cohort []string
+	for _, record := range records {
+		switch r := record.(type) {
+		case *audit.RoundOpened:
+			cohort = r.Cohort
+		case *audit.GroupsFixed:
+			return r.Members(cohort)
+		}
+	}
+	return nil
+}
+
+// In a masked job only the owner of the shop in cents learns of it.
+func tellsOwner(t *testing.T) {
+	tell(t, 3, yearSchema("car, van"), "privacy: {updates: masked}", func(s *story) {
+		s.sellAt(centsShop, "car", 22, 100)
+		time.Sleep(6 * time.Second) // until the node has looked at its new rows
+		if odd := oddNodes(s.pass()); len(odd) > 0 {
+			s.t.Errorf("the centre sees %v", odd)
+		}
+		var named []string
+		for _, m := range s.nodes {
+			status, err := s.Node(m.name).Status()
+			must(s.t, err)
+			for _, fit := range status.Fit {
+				for _, odd := range fit.Odd {
+					named = append(named, m.name+":"+odd.Column)
+				}
+			}
+		}
+		if want := []string{s.nodes[centsShop].name + ":fare"}; !slices.Equal(named, want) {
+			s.t.Errorf("the nodes name %v, want %v", named, want)
+		}
+	})
+}
+
+// The job requires a vehicle that it knows, so it leaves out whole rows of buses. The update that
+// takes them in has another purpose, which an officer must approve, and a run every other day.
+func awaitsOfficer(t *testing.T) {
+	schema := func(vehicles string) string {
+		return strings.Replace(yearSchema(vehicles), "]}", "], required: true}", 1)
+	}
+	tell(t, 3, schema("car, van"), "", func(s *story) {
+		s.choir(seal.RoleOfficer, "cluster", "policy", "--officer", "required")
+		s.choir(seal.RoleOfficer, "job", "approve", "j", "--yes")
+		cars := s.rows(node.Train) + s.rows(node.Validation)
+		s.sell("bus", 40)
+		buses := s.rows(node.Train) + s.rows(node.Validation) - cars
+		s.choir(seal.RoleOperator, "job", "update", "j", writeJob(s.t, schema("car, van, bus"),
+			linearJob+"purpose: buses\nevery: 48h\nstudent_rows: 1\nstudent_epochs: 1"))
+		if n := s.pass(); n.Rounds == 0 || leftOutRows(n) != buses {
+			s.t.Fatalf("before the approval, %d rounds leave out %d rows; want a run without the %d buses",
+				n.Rounds, leftOutRows(n), buses)
+		}
+		s.says(s.choir(seal.RoleOperator, "job", "show", "j"), "choir job approve j")
+		s.choir(seal.RoleOfficer, "job", "approve", "j", "--yes")
+		if n := s.pass(); n.Rounds > 0 {
+			s.t.Errorf("%d rounds after one day, want none", n.Rounds)
+		}
+		if n := s.pass(); n.Release == 0 || leftOutRows(n) > 0 {
+			s.t.Errorf("after two days, release %d leaves out %d rows; the job says %q", n.Release,
+				leftOutRows(n), n.Reason)
+		}
+	})
+}
+
+// leftOutRows returns the number of rows that a job's status counts as left out for their vehicle.
+func leftOutRows(n Night) int {
+	for _, c := range n.status.GetReview().GetColumns() {
+		if c.Name == "vehicle" {
+			return int(c.LeftOutRows)
+		}
+	}
+	return 0
+}

@@ -1,0 +1,157 @@
+package replay
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/commands/clustercmd"
+	"choir.example/cmd/choir/internal/commands/jobcmd"
+	"choir.example/cmd/choir/internal/commands/modelcmd"
+	"choir.example/node"
+	"choir.example/privacy/seal"
+
+	"github.com/alecthomas/kong"
+)
+
+// A story plays what does not fit into the year, with a small job on a fleet of its own. Its people
+// use the real commands.
+type story struct {
+	*fleet
+	t        *testing.T
+	rng      *rand.Rand
+	contexts map[seal.Role]string // directories
+}
+
+// linearJob has the keys of a job that learns a story's fares in two rounds.
+const linearJob = "rounds: 2\narchitecture: {name: linear}\n" +
+	"local: {epochs: 20, learning_rate: 0.05}\n"
+
+// tell starts so many shops with trips at a base fare of 22, and a job with further keys. It calls
+// plot once they serve the first release.
+func tell(t *testing.T, nodes int, schema, keys string, plot func(*story)) {
+	synctest.Test(t, func(t *testing.T) {
+		beginYear()
+		var names []string
+		for i := range nodes {
+			names = append(names, fmt.Sprint("shop-", i+1))
+		}
+		parsed, job := readJob(t, schema, linearJob+keys)
+		f, err := startFleet(t.Context(), newTable(parsed), names, yearConfig(t, job))
+		must(t, err)
+		defer func() { must(t, f.close()) }()
+		s := &story{f, t, rand.New(rand.NewPCG(*yearSeed, 2)), map[seal.Role]string{}}
+		s.admit(seal.RoleOperator)
+		s.admit(seal.RoleOfficer)
+		s.sell("car", 22)
+		first, err := s.submit(t.Context())
+		must(t, err)
+		if first.Release == 0 {
+			t.Fatalf("the first run released nothing: %s", first.Reason)
+		}
+		plot(s)
+	})
+}
+
+// admit writes a person's context. Commands do not follow the fleet's clock, so it comes before the
+// first night.
+func (s *story) admit(role seal.Role) {
+	credential, err := s.Credential(role, string(role))
+	must(s.t, err)
+	dir := s.t.TempDir()
+	must(s.t, client.Save(dir, client.ContextFile{Cluster: "replay", Root: s.Fingerprint(),
+		Addresses: s.Addresses()}, seal.LineageFrom(s.Root())))
+	must(s.t, client.SaveCredential(dir, role, credential))
+	s.contexts[role] = dir
+}
+
+// choir runs a command as a person, and returns its output.
+func (s *story) choir(as seal.Role, args ...string) string {
+	s.t.Helper()
+	var commands struct {
+		Cluster clustercmd.Command `cmd:""`
+		Job     jobcmd.Command     `cmd:""`
+		Model   modelcmd.Command   `cmd:""`
+	}
+	parser, err := kong.New(&commands)
+	must(s.t, err)
+	command, err := parser.Parse(append(args, "--context", s.contexts[as]))
+	must(s.t, err)
+	command.BindTo(s.t.Context(), (*context.Context)(nil))
+	var out, talk strings.Builder
+	err = command.Run(&cli.Terminal{Out: &out, Err: &talk, Dial: s.network.Dialer(string(as))})
+	if err != nil {
+		s.t.Fatalf("choir %s: %v\n%s", strings.Join(args, " "), err, &talk)
+	}
+	return out.String()
+}
+
+// storyTrips is how many trips a shop sells at once. They always include some validation rows.
+const storyTrips = 200
+
+// sell imports trips on each node that is on. A fare is the base, one for each km, and noise.
+func (s *story) sell(vehicle string, base float64) {
+	for at, m := range s.nodes {
+		if !m.off {
+			s.sellAt(at, vehicle, base, 1)
+		}
+	}
+}
+
+// sellAt is sell for one node, with fares in a unit as in rowsOf.
+func (s *story) sellAt(at int, vehicle string, base, unit float64) {
+	trips := make([]trip, storyTrips)
+	for i := range trips {
+		km := 1 + 9*s.rng.Float64()
+		trips[i] = trip{id: fmt.Sprint(s.rng.Uint64()), vehicle: vehicle, km: km,
+			fare: base + km + s.rng.NormFloat64()}
+	}
+	must(s.t, s.importRows(s.t.Context(), at, trips[0].id, rowsOf(trips, unit)))
+}
+
+// rows returns how many rows of a part the nodes have that are on.
+func (s *story) rows(part node.Part) (n int) {
+	for _, m := range s.nodes {
+		if !m.off {
+			n += s.Node(m.name).Tables().List()[0].Rows[part]
+		}
+	}
+	return n
+}
+
+// closeShops stops nodes for good.
+func (s *story) closeShops(names ...string) {
+	for _, m := range s.nodes {
+		if slices.Contains(names, m.name) {
+			m.off = true
+			s.StopNode(m.name)
+		}
+	}
+	time.Sleep(time.Second) // until the coordinator has heard of it
+}
+
+// pass lets a night pass.
+func (s *story) pass() Night {
+	s.t.Helper()
+	n, err := s.night(s.t.Context())
+	must(s.t, err)
+	if testing.Verbose() && n.Rounds > 0 {
+		s.t.Logf("%d rounds, release %d: %s", n.Rounds, n.Release, n.Reason)
+	}
+	return n
+}
+
+// says checks that a command's output has a text.
+func (s *story) says(output, text string) {
+	s.t.Helper()
+	if !strings.Contains(output, text) {
+		s.t.Errorf("want %q in:\n%s", text, output)
+	}
+}
