@@ -176,6 +176,9 @@ func awaitsOfficer(t *testing.T) {
 			s.t.Errorf("after two days, release %d leaves out %d rows; the job says %q", n.Release,
 				leftOutRows(n), n.Reason)
 		}
+		if n := s.pass(); n.Rounds > 0 {
+			s.t.Errorf("%d rounds on the day after that run, want none", n.Rounds)
+		}
 	})
 }
 
