@@ -145,6 +145,10 @@ func (f *importWriter) checkKeysAgain(old *record, done *Imported) error {
 }
 
 func (f *importWriter) readOtherwise(old *record, how string) error {
-	return fmt.Errorf("%s was imported before as %s; with these flags it has %s; run "+
-		"choir data delete %s, then import it again with these flags", f.src.Name, old.File, how, old.ID)
+	why, again := "with these flags", " with these flags"
+	if !f.src.rereads(old) {
+		why, again = "as the table reads files now,", ""
+	}
+	return fmt.Errorf("%s was imported before as %s; %s it has %s; run choir data delete %s, then "+
+		"import it again%s", f.src.Name, old.File, why, how, old.ID, again)
 }

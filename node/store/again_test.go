@@ -162,4 +162,13 @@ func TestDatesThatFitOnlyTheOtherWayAreDoubted(t *testing.T) {
 			}
 		}
 	}
+
+	s = visitTable(t) // several files a day
+	for i, day := range []string{"04/05", "05/05", "05/05", "05/05"} {
+		_, err := visit(t, s, dayFirst, i, day+"/2026")
+		must(t, err)
+	}
+	if _, err := visit(t, s, data.CSV{}, 9, "05/06/2026"); !errors.Is(err, doubt.ErrDoubt) {
+		t.Errorf("June after three files of 5 May: %v", err)
+	}
 }

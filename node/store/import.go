@@ -328,6 +328,9 @@ func (f *importWriter) commit(
 ) (Imported, error) {
 	r, done := f.file.to.record, Imported{Added: f.file.rows, Skipped: skipped}
 	r.Digest, r.Skipped, r.readWith = digest, skipped.Rows, f.src.readWith()
+	if r.Sheet != "" {
+		r.Forms = formsOf(skipped, f.c.schema)
+	}
 	err := f.file.to.deal(ctx, f.file.numbers())
 	if err == nil {
 		err = f.c.lock(ctx)

@@ -41,6 +41,8 @@ type record struct {
 	Lost int `json:"lost,omitempty"`
 	// it lacks rows of its sheet, because other imports of the workbook had them
 	Partial bool `json:"partial,omitempty"`
+	// only of a workbook with several sheets
+	Forms sheetForms `json:"forms,omitzero"`
 	reviewed
 	readWith
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // newestTime returns the latest time in the last block of rows; zero if there is none. daily says
-// that this block, or the last of the import before, has another day within a few weeks of it.
+// that this block, or the last of one of the imports before, has another day within a few weeks of it.
 func (sn *Snapshot) newestTime() (newest time.Time, daily bool) {
 	blocks := sn.state.inOrder()
 	if len(blocks) == 0 {
@@ -21,17 +21,22 @@ func (sn *Snapshot) newestTime() (newest time.Time, daily bool) {
 		return newest, false
 	}
 	newest = slices.MaxFunc(times, time.Time.Compare)
-	for _, b := range slices.Backward(blocks) {
-		if b.owner != last.owner {
-			times = append(times, sn.times(b)...)
-			break
-		}
-	}
 	const day, weeks = 23 * time.Hour, 20 * 24 * time.Hour // summer time begins with a short day
-	return newest, slices.ContainsFunc(times, func(t time.Time) bool {
+	otherDay := func(t time.Time) bool {
 		apart := newest.Sub(t).Abs()
 		return apart >= day && apart < weeks
-	})
+	}
+	daily = slices.ContainsFunc(times, otherDay)
+	owner, left := last.owner, 25 // a day may come as a file for each hour
+	for _, b := range slices.Backward(blocks) {
+		if daily || left == 0 {
+			break
+		}
+		if b.owner != owner {
+			daily, owner, left = slices.ContainsFunc(sn.times(b), otherDay), b.owner, left-1
+		}
+	}
+	return newest, daily
 }
 
 // times returns the times of a block's visible rows.

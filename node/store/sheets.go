@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -47,6 +48,27 @@ func (f *importWriter) workbookImports() []*record {
 	return slices.Concat(same, unknown, others)
 }
 
+// sheetForms says how a sheet was read. Unlike flags, it includes what the table remembered then.
+type sheetForms struct {
+	Numbers string `json:"numbers,omitempty"`
+	Dates   string `json:"dates,omitempty"`
+	Zone    string `json:"zone,omitempty"`  // of times that name none
+	Hours   string `json:"hours,omitempty"` // the table's zone
+}
+
+func formsOf(read data.Skipped, schema *data.Schema) sheetForms {
+	d := cmp.Or(read.Dialect, &data.Dialect{})
+	hours := cmp.Or(read.Zone, schema.Zone())
+	return sheetForms{d.Numbers, d.Dates, cmp.Or(d.Zone, hours), hours}
+}
+
+// differ reports whether one cell may have two values. Without a form, a sheet had no cell for it.
+func (a sheetForms) differ(b sheetForms) bool {
+	other := func(a, b string) bool { return a != b && a != "" && b != "" }
+	return other(a.Numbers, b.Numbers) || other(a.Dates, b.Dates) || a.Zone != b.Zone ||
+		a.Hours != b.Hours
+}
+
 // sharedRows says which rows of a sheet the imports of its workbook have.
 type sharedRows struct {
 	rows    marks     // by their numbers in the sheet
@@ -55,7 +77,7 @@ type sharedRows struct {
 
 	foreign int       // of count, those in imports that are not known to be of this sheet
 	unsure  int       // further rows that equal stored ones, perhaps by chance
-	apart   []*record // the imports that are no holders
+	apart   []*record // the imports of which the sheet seems to lack rows
 	damaged *record   // a holder that may be of this sheet, and has lost rows
 }
 
@@ -81,6 +103,8 @@ func (f *importWriter) findShared(
 			continue
 		case mayBeSame && r.Lost > 0:
 			s.damaged = r
+		case f.misses(r, v.Equal): // its other rows may be here too, read in another way
+			s.apart = append(s.apart, r)
 		}
 		s.rows.addAll(pairs)
 		s.count, s.holders = s.count+v.Equal, append(s.holders, r)
@@ -113,8 +137,12 @@ func (f *importWriter) mergeSheet(
 		return nil, nil, err
 	}
 	done.Added, done.Unchanged = f.file.rows-s.count, max(0, s.count-done.Named)
-	f.warnOfShared(&s)
 	staged := f.file.to.record
+	if f.repeatsCommand(&s, done) {
+		f.c.dropImport(staged.ID)
+		return nil, s.holders[0], nil
+	}
+	f.warnOfShared(&s)
 	switch {
 	case done.Added == 0:
 		f.c.dropImport(staged.ID)
@@ -124,7 +152,7 @@ func (f *importWriter) mergeSheet(
 			func(n int) bool { return s.rows.has(uint64(n)) })
 		return added, nil, err
 	case old == nil:
-		err = f.checkApart(s.apart)
+		err = f.checkApart(s.apart, true)
 	}
 	if err == nil && s.count > 0 {
 		staged.Partial = true
@@ -138,6 +166,25 @@ func (f *importWriter) mergeSheet(
 			"chance, and all are stored; %s", f.src.Name, format.Count(s.unsure, "row"), ifSheetsShare)
 	}
 	return added, nil, err
+}
+
+// repeatsCommand reports whether a workbook comes without flags, and its first sheet is the one that
+// an earlier release has imported. Such a release did not fill merged cells, so some rows may differ.
+func (f *importWriter) repeatsCommand(s *sharedRows, done *Imported) bool {
+	if f.src.CSV.Sheet != "" || f.src.readWith().Settings != "" || s.damaged != nil ||
+		len(s.holders) != 1 || s.holders[0].Sheet != "" {
+		return false
+	}
+	old := s.holders[0]
+	if done.Added > 0 && !f.misses(old, s.count) { // it has all rows of that import, and more
+		return false
+	}
+	if done.Added > 0 {
+		f.warnOfSheet("sheet %.40q has %s that import %s lacks, or has read in another way; to have "+
+			"them, %s", f.src.CSV.Review.Sheet, format.Count(done.Added, "row"), old.ID, deleteFirst(old))
+	}
+	done.Added = 0
+	return true
 }
 
 const ifSheetsShare = "if the sheets share rows, these count twice: delete the workbook's " +
@@ -182,30 +229,39 @@ func (f *importWriter) checkKeyedSheet(done *Imported) (repeats *record, err err
 	var apart []*record
 	for _, r := range f.workbookImports() {
 		switch {
-		case r.ByKey && done.Added > 0 && f.misses(r, f.file.rows-done.Added):
+		case r.ByKey && done.Added > 0 && f.misses(r, f.file.rows-done.Added) && f.keysHaveForms():
 			apart = append(apart, r)
 		case r.Sheet == "":
 			repeats = r
 		}
 	}
-	return repeats, f.checkApart(apart)
+	return repeats, f.checkApart(apart, f.src.readWith().Settings != "")
+}
+
+// keysHaveForms reports whether a key has a time or a number, which can be read in several ways.
+func (f *importWriter) keysHaveForms() bool {
+	return slices.ContainsFunc(f.c.schema.Columns, func(c data.Column) bool {
+		return c.Key && (c.Kind == data.Time || c.Kind == data.Numeric)
+	})
 }
 
 // checkApart is given the imports whose rows a new sheet does not seem to have. It may still have
-// them, if it reads them in another way.
-func (f *importWriter) checkApart(apart []*record) error {
+// them, if it reads them in another way. With strict, an import of an unknown sheet is an error.
+func (f *importWriter) checkApart(apart []*record, strict bool) error {
 	for _, r := range apart {
-		if r.Sheet == "" && f.src.Overlap != OverlapAllow {
+		if r.Sheet == "" && strict && f.src.Overlap != OverlapAllow {
 			return errkind.Of(fmt.Errorf("%s was imported before as %s, from a sheet that is not known; "+
 				"sheet %.40q has other rows, or reads those in another way, and then they would count "+
 				"twice; to be sure, %s", f.src.Name, r.File, f.src.CSV.Review.Sheet, deleteFirst(r)),
 				ErrOverlap)
 		}
 	}
-	at := slices.IndexFunc(apart, func(r *record) bool { return r.Sheet == "" || f.src.rereads(r) })
+	at := slices.IndexFunc(apart, func(r *record) bool {
+		return r.Sheet == "" || f.src.rereads(r) || r.Forms.differ(f.file.to.record.Forms)
+	})
 	if at >= 0 {
-		f.warnOfSheet("import %s may have read the workbook with other flags, which can make equal "+
-			"rows differ; %s", apart[at].ID, ifSheetsShare)
+		f.warnOfSheet("import %s may have read the workbook with other flags or in another zone, "+
+			"which can make equal rows differ; %s", apart[at].ID, ifSheetsShare)
 	}
 	return nil
 }

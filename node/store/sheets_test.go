@@ -18,7 +18,7 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// sheet has visits of these ids on 05/04/2026.
+// sheet has visits of these ids: on 05/04/2026, and from 50 on on 04/04/2026.
 type sheet struct {
 	name string
 	ids  []int
@@ -44,7 +44,7 @@ func workbook(t *testing.T, sheets ...sheet) []byte {
 		state = "hidden"
 		rows := ""
 		for _, id := range s.ids {
-			rows += row(fmt.Sprint(id), "05/04/2026", "1")
+			rows += row(fmt.Sprint(id), []string{"05/04/2026", "04/04/2026"}[id/50], "1")
 		}
 		if rows != "" {
 			rows = row("id", "at", "y") + rows
@@ -145,7 +145,8 @@ func TestEachSheetOfAWorkbookIsImportedOnce(t *testing.T) {
 			}
 			done, err := s.try(name)
 			unknown := ids[order[0]]
-			if earlier && len(want) > before && i > 0 && !slices.Contains(ids[name], unknown[0]) {
+			lacks := !slices.Contains(ids[name], unknown[0]) && !s.Schema().Keyed()
+			if earlier && len(want) > before && i > 0 && lacks {
 				if !errors.Is(err, ErrOverlap) || s.stored() != before {
 					s.t.Fatalf("%q, import %d: %v, %v", order, i, done, err)
 				}
@@ -266,7 +267,9 @@ func TestAnImportOfAnUnknownSheet(t *testing.T) {
 		s.src.Overlap = OverlapAllow
 		s.want("a", 3, "already")
 		s.src.CSV = data.CSV{}
-		s.want("b", 5, "may have read the workbook with other flags")
+		if done := s.want("b", 5, "2 rows added"); (done.Skipped.Warnings == nil) != (keys != nil) {
+			t.Errorf("key %v: %q", keys, done.Skipped.Warnings)
+		}
 		s.src.Overlap = ""
 		s.want("b", 5, "already")
 	}
@@ -298,6 +301,65 @@ func TestASheetThatIsCorrectedDoesNotCountTwice(t *testing.T) {
 			s.want("all", 8, "read the workbook with other flags")
 		}
 	}
+}
+
+// Day and month of 4 April can be swapped, so two readings of a sheet have those rows in common.
+func TestASheetThatMatchesInPartDoesNotCountTwice(t *testing.T) {
+	t.Parallel()
+	month := []int{1, 2, 3}
+	for id := 50; id < 90; id++ {
+		month = append(month, id)
+	}
+	start := func(earlier bool) *sheetTable {
+		s := newSheetTable(t, []sheet{{"a", month}, {"all", append([]int{4}, month...)}})
+		s.src.CSV = monthFirst
+		s.want("", 43, "")
+		if earlier {
+			s.forgetSheets()
+		}
+		s.src.CSV = dayFirst
+		return s
+	}
+	start(false).want("all", 47, "read the workbook with other flags")
+
+	s := start(true)
+	_, err := s.try("a")
+	s.deleteAsTold(err)
+	s.want("a", 43, "43 rows added")
+
+	s = start(true) // the same command as then
+	s.src.CSV = data.CSV{}
+	if done := s.want("", 43, "already"); done.Skipped.Warnings != nil {
+		t.Errorf("no row differs: %q", done.Skipped.Warnings)
+	}
+	must(t, s.SetDialect(t.Context(), data.Dialect{Dates: dayFirst.Dates}))
+	s.src.CSV.AsIs = true
+	s.want("", 43, "has 3 rows that import")
+}
+
+func TestASheetWarnsIfTheTableReadsInAnotherWayNow(t *testing.T) {
+	t.Parallel()
+	for _, now := range []data.Dialect{
+		{Dates: monthFirst.Dates}, {Dates: dayFirst.Dates, Zone: "Asia/Tokyo"},
+	} {
+		s := newSheetTable(t, fourSheets)
+		s.want("a", 3, "")
+		s.src.CSV = data.CSV{AsIs: true}
+		if done := s.want("c", 4, ""); done.Skipped.Warnings != nil {
+			t.Errorf("a sheet that is read alike: %q", done.Skipped.Warnings)
+		}
+		must(t, s.SetDialect(t.Context(), now))
+		s.want("all", 9, "with other flags or in another zone")
+	}
+}
+
+func TestANewSheetWithKeysFollowsAnImportOfAnUnknownSheet(t *testing.T) {
+	t.Parallel()
+	s := newSheetTable(t, fourSheets, "id", "at")
+	s.want("a", 3, "")
+	s.forgetSheets()
+	s.src.CSV = data.CSV{}
+	s.want("b", 5, "may have read the workbook with other flags")
 }
 
 func TestADamagedSheetGetsItsRowsBackOnce(t *testing.T) {
