@@ -18,6 +18,11 @@ type units struct {
 	fraction int  // first line with a number up to 1, but not 0, that has no unit
 	larger   bool // whether a larger number has none
 	marked   bool // whether the present number has a unit
+
+	// Without earlier imports the first unit counts. lead is the number of its values, less those in
+	// others, which were left out; other is the last of these.
+	lead  int
+	other string
 }
 
 const (
@@ -33,14 +38,23 @@ func (r *Review) Amount(name string, c *Column, line int, text string, cut CutUn
 	u, n := &c.units, len(c.units.names)
 	c.Amount(line, text, cut)
 	if len(u.names) == n {
+		if u.marked {
+			u.lead++
+		}
 		return nil
 	}
 	known, others := u.names[:1], "earlier values"
-	if past := r.Past[name]; past != nil && past.units != "" && past.units != fraction {
+	past := r.Past[name]
+	remembers := past != nil && past.units != "" && past.units != fraction
+	if remembers {
 		known, others = past.unitsFor(u), "earlier imports"
 	}
 	if hasUnit(known, u.names[n]) {
+		u.lead++
 		return nil
+	}
+	if !remembers {
+		u.lead, u.other = u.lead-1, u.names[n]
 	}
 	d := otherUnit(u.names[n], others, known[0])
 	u.names, u.lines, u.marked = u.names[:n], u.lines[:n], false
@@ -120,6 +134,11 @@ func (u *units) judge(numbers *scale, past *Past, note *Note) *Doubt {
 		note.Former = known[0]
 	case len(names) == 0 && u.fraction == 0: // this file shows neither
 		note.Former = past.former
+	}
+	if u.lead < 0 { // the first value was the stray one
+		d := otherUnit(u.names[0], "most others", u.other)
+		d.Line = u.lines[0]
+		return d
 	}
 	others := "earlier imports"
 	if len(known) == 0 && len(names) > 0 {
