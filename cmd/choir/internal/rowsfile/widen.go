@@ -6,9 +6,9 @@ import (
 	"choir.example/model/data"
 )
 
-// Widen returns a table's schema with the categories and ranges of a new draft added. A draft sees
-// one file, so it may lack values of the table, or judge a column in another way. Such a column
-// stays as it is.
+// Widen returns a table's schema with the categories, ranges and aliases of a new draft added. A
+// draft sees one file, so it may lack values of the table, or judge a column in another way. Such a
+// column stays as it is.
 func Widen(held, draft *data.Schema) *data.Schema {
 	wide := *held
 	wide.Columns = slices.Clone(held.Columns)
@@ -19,6 +19,11 @@ func Widen(held, draft *data.Schema) *data.Schema {
 			if next := widened(*c, &draft.Columns[k]); next.Covers(c) {
 				*c = next
 			}
+		}
+		if k >= 0 {
+			added := slices.DeleteFunc(slices.Clone(draft.Columns[k].Aliases),
+				func(alias string) bool { return slices.Contains(c.Aliases, alias) })
+			c.Aliases = append(slices.Clip(c.Aliases), added...)
 		}
 	}
 	for i := range wide.Columns { // a history holds the ids of its column

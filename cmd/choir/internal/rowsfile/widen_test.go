@@ -32,4 +32,11 @@ func TestWidenOnlyAdds(t *testing.T) {
 	if !reflect.DeepEqual(got, want) || !got.Covers(held) {
 		t.Errorf("got %s\nwant %s", got.Encode(), want.Encode())
 	}
+
+	draft := shop("tuesday", 0, 10, data.Numeric, "tea", "jam")
+	held.Columns[0].Aliases, draft.Columns[0].Aliases = []string{"cost"}, []string{"amount", "cost"}
+	if got := Widen(held, draft).Columns[0].Aliases; !reflect.DeepEqual(got,
+		[]string{"cost", "amount"}) {
+		t.Errorf("the aliases are %q", got)
+	}
 }

@@ -56,7 +56,7 @@ PNG and JPEG files come in a folder with a subfolder for each class, or in a fil
 column image has their paths. The schema gives their size, such as image: [224, 224, 3].
 
 The rows go to the table that --table or the schema names. With both, the schema takes the
-table's name: a new draft then only adds its categories and ranges to the table's schema.
+table's name: a new draft then only adds its categories, ranges and aliases to the table's schema.
 
 Text from a pipe must end with a line break, so that an export that was cut off is refused.
 

@@ -121,7 +121,8 @@ func widened(
 	switch {
 	case held.Name != schema.Name && store.SameColumns(held, schema):
 		fmt.Fprintf(t.Err,
-			"table %s keeps its schema; only new categories and wider ranges of %s are added\n",
+			"table %s keeps its schema; only new categories, wider ranges and aliases of %s are added; "+
+				"for a key or any other change, write name: %[1]s in the file\n",
 			held.Name, schema.Name)
 		declared, err := table.DeclaredSchema(ctx) // what is set counts as read by a person
 		if err != nil {
