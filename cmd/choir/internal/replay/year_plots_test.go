@@ -13,6 +13,7 @@ import (
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // An absent node counts for 14 days from the first run that it misses. A job that lacks judges
@@ -52,6 +53,28 @@ func showsBasis(t *testing.T) {
 		fresh := s.rows(node.Validation) - old
 		if got := s.basis("the newest", 3); got < fresh/2 || got > fresh {
 			s.t.Errorf("%d rows stand behind the next, want most of the %d new ones", got, fresh)
+		}
+	})
+}
+
+// A run stops by the figures of its training rounds. After a change of fares, old rows would make
+// each round look worse than the one before.
+func stopsOnNewest(t *testing.T) {
+	tell(t, 3, yearSchema("car, van"), "", func(s *story) {
+		old := s.rows(node.Validation)
+		s.sell("car", 12)
+		fresh, judged := int64(s.rows(node.Validation)-old), int64(0)
+		s.pass()
+		job, err := s.Operator().GetJob(s.t.Context(), &choirv1.GetJobRequest{Name: "j"})
+		must(s.t, err)
+		for _, r := range job.Rounds {
+			if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
+				judged = r.Evaluation.GetExamples()
+			}
+		}
+		if judged < fresh/2 || judged > fresh {
+			s.t.Errorf("the last training round is judged on %d rows, want most of the %d new ones",
+				judged, fresh)
 		}
 	})
 }

@@ -55,6 +55,7 @@ func (y *year) checkPromises(t *testing.T) {
 	}{
 		{"feedback is split", feedbackTo - 3, y.splitsFeedback},
 		{"it is judged on the newest rows", newPrices + 7, y.judgesOnNewest},
+		{"and stops by them", 0, stopsOnNewest},
 		{"it forgets after a change", newPrices + 3, y.forgets},
 		{"a steady world costs one run on all rows", newPrices, y.keepsAllRows},
 		{"it renews its statistics", longTrips + 3, y.renews},
