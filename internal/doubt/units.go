@@ -136,7 +136,7 @@ func (u *units) judge(numbers *scale, past *Past, note *Note) *Doubt {
 		note.Former = past.former
 	}
 	if u.lead < 0 { // the first value was the stray one
-		d := otherUnit(u.names[0], "most others", u.other)
+		d := otherUnit(u.names[0], "many others", u.other)
 		d.Line = u.lines[0]
 		return d
 	}

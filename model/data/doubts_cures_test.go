@@ -146,7 +146,7 @@ func TestConfirmedUnitMayBeAnException(t *testing.T) {
 
 func TestStrayCurrencyIsABadRow(t *testing.T) {
 	n, stray := nights{t: t}, amountsFile("€4", "$5", "6 €")
-	n.want("refused", amountsFile("$5", "€4", "€6"), CSV{SkipBad: 9}) // it would be all that is kept
+	n.want("refused", amountsFile("$5", "€4", "€6"), CSV{SkipBad: 9}) // only $5 would be kept
 	lines := `{"amount":"€4","paid":1}` + "\n" + `{"amount":"$5","paid":1}` + "\n" +
 		`{"amount":6,"paid":1}`
 	for _, file := range []string{stray, lines, amountsFile("$5", "€4", "€6")} {

@@ -131,16 +131,18 @@ func (f *importWriter) checkRowsAgain(ctx context.Context, old *record, read dat
 
 const noKeyToReplace = "other rows, and the table has no key by which to replace them"
 
-// checkKeysAgain returns an error if the settings give a known file other keys, so that its rows
-// would stand beside those that they are to correct.
+// checkKeysAgain returns an error if the settings, or what the table remembers, give a known file
+// other keys, so that its rows would stand beside those that they are to correct.
 func (f *importWriter) checkKeysAgain(old *record, done *Imported) error {
-	if old == nil || !old.ByKey || !f.src.rereads(old) {
+	if old == nil || !old.ByKey || !f.src.rereads(old) && !f.keysHaveForms() {
 		return nil
 	}
 	if done.Added > 0 && f.misses(old, f.file.rows-done.Added) {
 		return f.readOtherwise(old, "other keys, so its rows would count twice")
 	}
-	f.c.ownImport(old.ID).readWith = f.src.readWith()
+	if f.src.rereads(old) {
+		f.c.ownImport(old.ID).readWith = f.src.readWith()
+	}
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/doubt"
 	"choir.example/model/data"
+	"choir.example/node/internal/nodetest"
 )
 
 // visitTable returns a table that grows, with a time and these keys.
@@ -135,6 +136,17 @@ func TestZoneSaysWhereStoredTimesWere(t *testing.T) {
 			wantVisit(t, s, data.CSV{Zone: zone}, 1, at, "1 Mar 25 07:00")
 		}
 	}
+}
+
+func TestAKnownFileIsNotStoredAgainInARememberedZone(t *testing.T) {
+	t.Parallel()
+	s := visitTable(t, "id", "at")
+	_, err := visit(t, s, data.CSV{}, 1, "2026-04-05 10:00")
+	must(t, err)
+	_, err = visit(t, s, data.CSV{Zone: "Europe/Berlin"}, 2, "2026-04-05 11:00")
+	must(t, err)
+	_, err = visit(t, s, data.CSV{}, 1, "2026-04-05 10:00")
+	nodetest.WantError(t, err, "as the table reads files now, it has other keys")
 }
 
 func TestDatesThatFitOnlyTheOtherWayAreDoubted(t *testing.T) {

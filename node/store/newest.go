@@ -9,7 +9,7 @@ import (
 )
 
 // newestTime returns the latest time in the last block of rows; zero if there is none. daily says
-// that this block, or the last of one of the imports before, has another day within a few weeks of it.
+// that this block, or the last of one of the imports before, has another day within a few weeks.
 func (sn *Snapshot) newestTime() (newest time.Time, daily bool) {
 	blocks := sn.state.inOrder()
 	if len(blocks) == 0 {

@@ -168,15 +168,16 @@ func (f *importWriter) mergeSheet(
 	return added, nil, err
 }
 
-// repeatsCommand reports whether a workbook comes without flags, and its first sheet is the one that
-// an earlier release has imported. Such a release did not fill merged cells, so some rows may differ.
+// repeatsCommand reports whether a sheet comes without flags, and seems to be the one that an
+// earlier release has imported. That release did not fill merged cells, so some rows may differ.
 func (f *importWriter) repeatsCommand(s *sharedRows, done *Imported) bool {
-	if f.src.CSV.Sheet != "" || f.src.readWith().Settings != "" || s.damaged != nil ||
-		len(s.holders) != 1 || s.holders[0].Sheet != "" {
+	if f.src.readWith().Settings != "" || s.damaged != nil || len(s.holders) != 1 ||
+		s.holders[0].Sheet != "" {
 		return false
 	}
 	old := s.holders[0]
-	if done.Added > 0 && !f.misses(old, s.count) { // it has all rows of that import, and more
+	if done.Added > 0 && !f.misses(old, s.count) || // it has all rows of that import, and more
+		done.Added == 0 && f.src.CSV.Sheet != "" { // it may be a part of them
 		return false
 	}
 	if done.Added > 0 {

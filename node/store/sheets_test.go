@@ -335,6 +335,7 @@ func TestASheetThatMatchesInPartDoesNotCountTwice(t *testing.T) {
 	must(t, s.SetDialect(t.Context(), data.Dialect{Dates: dayFirst.Dates}))
 	s.src.CSV.AsIs = true
 	s.want("", 43, "has 3 rows that import")
+	s.want("a", 43, "has 3 rows that import")
 }
 
 func TestASheetWarnsIfTheTableReadsInAnotherWayNow(t *testing.T) {

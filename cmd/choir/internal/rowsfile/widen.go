@@ -6,9 +6,9 @@ import (
 	"choir.example/model/data"
 )
 
-// Widen returns a table's schema with the categories, ranges and aliases of a new draft added. A
-// draft sees one file, so it may lack values of the table, or judge a column in another way. Such a
-// column stays as it is.
+// Widen returns a table's schema with the categories and ranges of a new draft added. A draft sees
+// one file, so it may lack values of the table, or judge a column in another way. Such a column
+// stays as it is.
 func Widen(held, draft *data.Schema) *data.Schema {
 	wide := *held
 	wide.Columns = slices.Clone(held.Columns)
@@ -19,11 +19,6 @@ func Widen(held, draft *data.Schema) *data.Schema {
 			if next := widened(*c, &draft.Columns[k]); next.Covers(c) {
 				*c = next
 			}
-		}
-		if k >= 0 {
-			added := slices.DeleteFunc(slices.Clone(draft.Columns[k].Aliases),
-				func(alias string) bool { return slices.Contains(c.Aliases, alias) })
-			c.Aliases = append(slices.Clip(c.Aliases), added...)
 		}
 	}
 	for i := range wide.Columns { // a history holds the ids of its column
@@ -37,6 +32,22 @@ func Widen(held, draft *data.Schema) *data.Schema {
 		return held
 	}
 	return &wide
+}
+
+// WithAliases returns a table's schema with the aliases that another one has for its columns.
+func WithAliases(held, other *data.Schema) (*data.Schema, error) {
+	both := *held
+	both.Columns = slices.Clone(held.Columns)
+	for i := range both.Columns {
+		c := &both.Columns[i]
+		k := slices.IndexFunc(other.Columns, func(d data.Column) bool { return d.Name == c.Name })
+		if k >= 0 {
+			added := slices.DeleteFunc(slices.Clone(other.Columns[k].Aliases),
+				func(alias string) bool { return slices.Contains(c.Aliases, alias) })
+			c.Aliases = append(slices.Clip(c.Aliases), added...)
+		}
+	}
+	return &both, both.Validate()
 }
 
 func widened(c data.Column, draft *data.Column) data.Column {

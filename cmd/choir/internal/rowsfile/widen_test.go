@@ -35,8 +35,12 @@ func TestWidenOnlyAdds(t *testing.T) {
 
 	draft := shop("tuesday", 0, 10, data.Numeric, "tea", "jam")
 	held.Columns[0].Aliases, draft.Columns[0].Aliases = []string{"cost"}, []string{"amount", "cost"}
-	if got := Widen(held, draft).Columns[0].Aliases; !reflect.DeepEqual(got,
-		[]string{"cost", "amount"}) {
-		t.Errorf("the aliases are %q", got)
+	got, err := WithAliases(held, draft)
+	if err != nil || !reflect.DeepEqual(got.Columns[0].Aliases, []string{"cost", "amount"}) {
+		t.Errorf("the aliases are %q: %v", got.Columns[0].Aliases, err)
+	}
+	draft.Columns[0].Aliases, draft.Columns[1].Aliases = nil, []string{"cost"}
+	if _, err := WithAliases(held, draft); err == nil {
+		t.Error("two columns have one alias")
 	}
 }

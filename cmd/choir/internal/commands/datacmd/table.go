@@ -128,7 +128,7 @@ func widened(
 		if err != nil {
 			return nil, err
 		}
-		return rowsfile.Widen(declared, schema), nil
+		return rowsfile.WithAliases(rowsfile.Widen(declared, schema), schema)
 	case held.Grow && rows:
 		return rowsfile.KeepReading(held, schema), nil
 	}
