@@ -217,11 +217,16 @@ func withPurchases(s *shops, cfg *FederationConfig) {
 		{"name": "history", "kind": "sequence", "length": 4, "max": 12, "of": "item", "by": "customer"},
 		{"name": "item", "kind": "id", "min": 1, "max": 12, "required": true}]}`))
 	s.must(err)
-	var customers atomic.Int64
-	purchases := func(w io.Writer, _ []data.Row) error { // everybody buys items in their order
+	before := map[*data.Row]int64{} // customers before a file's own, in whatever order nodes import
+	for _, p := range cfg.Parts {
+		for _, rows := range [][]data.Row{p.Train, p.Validation, p.Held} {
+			before[&rows[0]] = 10 * int64(len(before))
+		}
+	}
+	purchases := func(w io.Writer, rows []data.Row) error { // everybody buys items in their order
 		text := "customer,at,item\n"
-		for range 10 {
-			c := customers.Add(1)
+		for i := range int64(10) {
+			c := before[&rows[0]] + i + 1
 			for k := range int64(6) {
 				text += fmt.Sprintf("c%d,%d,%d\n", c, 1000*c+k, 1+(c+k)%12)
 			}
