@@ -1,0 +1,88 @@
+package personal
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/model/task"
+)
+
+// docs/explanation/personal-models.md gives the reasons for these numbers.
+const (
+	topTrees = 20
+	// With fewer validation rows, the training rows help to choose the step, in so many folds.
+	enoughValidation = 1000
+	folds            = 3
+)
+
+func topGrowth() growth { return growth{depth: 4, penalty: 20, columns: 1} }
+func ownGrowth() growth { return growth{depth: 6, penalty: 5, columns: .7} }
+
+// ownTrees lists the numbers of own trees among which the validation rows choose.
+func ownTrees() []int { return []int{20, 30, 50, 75, 100} }
+
+// ErrNoRows says that there is nothing to adapt to.
+var ErrNoRows = errors.New("there are no training rows")
+
+// Adapt returns the personal model for rows that are in memory. Like a node, it takes the last rows
+// if there are very many.
+func Adapt(
+	ctx context.Context, release *model.Model, p task.Predictor, training, validation []data.Row,
+) (*Model, error) {
+	e := NewExamples(release, p)
+	most, mostHeld, _ := e.Room(mostBytes)
+	e.AddTraining(training[max(len(training)-most, 0):])
+	e.AddValidation(validation[max(len(validation)-mostHeld, 0):])
+	return e.Adapt(ctx, func() {})
+}
+
+// Adapt returns the personal model, and uses up the examples. The same rows in the same order give
+// the same model. It calls pause before each tree.
+func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
+	if len(e.train.y) == 0 {
+		return nil, ErrNoRows
+	}
+	if !model.Finite(e.train.margins) || !model.Finite(e.held.margins) {
+		return nil, errors.New("the release's answers for some rows are not numbers")
+	}
+	e.cut()
+	train, held := e.train.bin(e.columns), e.held.bin(e.columns)
+	m := &Model{Label: e.label, Columns: e.columns}
+	grow := func(b *booster, trees int) (all []tree) {
+		for len(all) < trees && ctx.Err() == nil {
+			pause()
+			all = append(all, b.next())
+		}
+		return all
+	}
+	onTop := func() *booster {
+		return newBooster(topGrowth(), e.label, e.columns, train, slices.Clone(e.train.margins))
+	}
+	m.Top.Trees = grow(onTop(), topTrees)
+	var crossed stepLosses
+	for fold := 0; fold < folds && e.label.evidence(held.y) < enoughValidation; fold++ {
+		b := onTop()
+		b.skips = func(row int) bool { return row%folds == fold }
+		grow(b, topTrees)
+		crossed.addSkipped(b, e.train.margins)
+	}
+	if len(e.columns) > 0 && e.label.evidence(held.y) > 0 { // or else they would get no weight
+		m.Own.Start = e.label.constant(train.y)
+		m.Own.Trees = grow(newBooster(ownGrowth(), e.label, e.columns, train,
+			slices.Repeat(m.Own.Start, len(train.y))), slices.Max(ownTrees()))
+	}
+	if err := context.Cause(ctx); err != nil {
+		return nil, err
+	}
+	all := m.try(held, e.held.margins)
+	var halves [2][]attempt
+	for i, half := range e.halves {
+		halves[half] = append(halves[half], all[i])
+	}
+	m.Served = m.choose(all, crossed)
+	m.Unchosen = [2]blend{m.choose(halves[1], crossed), m.choose(halves[0], crossed)}
+	return m, nil
+}

@@ -1,0 +1,265 @@
+package personal
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+)
+
+// slope has the first and second derivative of a loss, or sums of them.
+type slope struct{ g, h float32 }
+
+// growth says how trees grow.
+type growth struct {
+	depth   int
+	penalty float32 // L2, on the values of leaves
+	columns float64 // the share of the columns that a tree may split by
+}
+
+const (
+	rate = .1
+	// leastWeight is the smallest sum of second derivatives in a leaf.
+	leastWeight = 1
+	// mostLeafValues bounds a tree's size, so labels with many classes get shallower trees.
+	mostLeafValues = 2048
+	mostColumns    = 64 // of a tree
+	// treeWork bounds rows × columns × margins for a tree. With more, it learns from a sample.
+	treeWork = 1 << 20
+)
+
+// booster grows trees by Newton steps on histograms, like XGBoost (Chen and Guestrin, 2016), but
+// with a vector in each leaf. The federation's trees cannot serve here: they grow by rounds of
+// integer sums, and start from nothing.
+type booster struct {
+	growth
+	label   label
+	columns []column
+	rows    *binned
+	margins []float32 // of the rows, after the trees so far
+	rng     *rand.Rand
+	skips   func(row int) bool // says which rows it does not learn from; may be nil
+
+	order  []int32 // of the rows; the first are those of the present tree
+	used   []int   // columns of the present tree
+	slopes []slope // by row and margin
+	spare  [][]slope
+	tree   tree
+}
+
+// newBooster takes over the margins.
+func newBooster(g growth, l label, columns []column, rows *binned, margins []float32) *booster {
+	for g.depth > 0 && l.Margins<<g.depth > mostLeafValues {
+		g.depth--
+	}
+	return &booster{growth: g, label: l, columns: columns, rows: rows, margins: margins,
+		rng: rand.New(rand.NewPCG(1, 2)), slopes: make([]slope, len(margins)),
+		order: make([]int32, 0, len(rows.y))}
+}
+
+// next grows a tree, and adds it to the margins.
+func (b *booster) next() tree {
+	k, n := b.label.Margins, len(b.rows.y)
+	most := min(int(b.growth.columns*float64(len(b.columns))+.999), mostColumns)
+	b.used = b.rng.Perm(len(b.columns))[:most]
+	slices.Sort(b.used)
+	share := treeWork / float64(n*k*max(most, 1))
+	sum, p := make([]slope, k), make([]float32, k)
+	b.order = b.order[:0]
+	for i, y := range b.rows.y {
+		if (b.skips == nil || !b.skips(i)) && (share >= 1 || b.rng.Float64() < share) {
+			b.order = append(b.order, int32(i))
+			b.label.slopes(b.slopes[i*k:][:k], b.margins[i*k:][:k], p, y)
+			addSlopes(sum, b.slopes[i*k:])
+		}
+	}
+	b.tree = tree{Nodes: make([]node, 1)}
+	b.grow(0, b.order, sum, b.histogram(b.order), b.depth)
+	for i := range n {
+		b.tree.add(b.margins[i*k:][:k], b.rows.bins(i))
+	}
+	return tree{slices.Clone(b.tree.Nodes), slices.Clone(b.tree.Values)}
+}
+
+// grow makes a node a split or a leaf. It takes over the histogram, which is nil at depth 0.
+func (b *booster) grow(at int32, rows []int32, sum, histogram []slope, depth int) {
+	var best split
+	if depth > 0 {
+		best = b.bestSplit(histogram, sum)
+	}
+	if best.right == 0 {
+		b.tree.Nodes[at].Next = int32(len(b.tree.Values))
+		for _, s := range sum {
+			b.tree.Values = append(b.tree.Values, -rate*s.g/(s.h+b.penalty))
+		}
+		b.free(histogram)
+		return
+	}
+	first := int32(len(b.tree.Nodes))
+	b.tree.Nodes[at] = node{best.right, int32(best.column), first}
+	b.tree.Nodes = append(b.tree.Nodes, node{}, node{})
+	parts := b.divide(rows, best)
+	subtractSlopes(sum, best.sum)
+	var histograms [2][]slope
+	if depth > 1 { // that of the larger part is the difference
+		small := 0
+		if len(parts[1]) < len(parts[0]) {
+			small = 1
+		}
+		histograms[small], histograms[1-small] = b.histogram(parts[small]), histogram
+		subtractSlopes(histogram, histograms[small])
+	} else {
+		b.free(histogram)
+	}
+	b.grow(first, parts[0], sum, histograms[0], depth-1)
+	b.grow(first+1, parts[1], best.sum, histograms[1], depth-1)
+}
+
+// divide reorders rows, and returns those of each child.
+func (b *booster) divide(rows []int32, s split) [2][]int32 {
+	left, width := 0, b.rows.width
+	for i, row := range rows {
+		rows[i], rows[left] = rows[left], row
+		left += int(^s.right >> (b.rows.all[int(row)*width+s.column] % binCount) & 1)
+	}
+	return [2][]int32{rows[:left], rows[left:]}
+}
+
+// histogram sums up the slopes of rows, by used column, bin and margin.
+func (b *booster) histogram(rows []int32) (h []slope) {
+	k := b.label.Margins
+	if n := len(b.spare); n > 0 {
+		h, b.spare = b.spare[n-1], b.spare[:n-1]
+		clear(h)
+	} else {
+		h = make([]slope, len(b.used)*binCount*k)
+	}
+	for _, row := range rows {
+		bins, s := b.rows.bins(int(row)), b.slopes[int(row)*k:][:k]
+		if k == 1 { // the usual case, and three times as fast
+			one := s[0]
+			for j, c := range b.used {
+				to := &h[j*binCount+int(bins[c])]
+				to.g, to.h = to.g+one.g, to.h+one.h
+			}
+			continue
+		}
+		for j, c := range b.used {
+			addSlopes(h[(j*binCount+int(bins[c]))*k:][:k], s)
+		}
+	}
+	return h
+}
+
+func (b *booster) free(histogram []slope) {
+	if histogram != nil {
+		b.spare = append(b.spare, histogram)
+	}
+}
+
+// split sends the rows with some bins of a column to the second child.
+type split struct {
+	column int
+	right  uint64
+	sum    []slope // of those rows
+	gain   float32
+}
+
+// bestSplit returns the split that lowers the loss most; its right is 0 if none does.
+func (b *booster) bestSplit(histogram, sum []slope) split {
+	k := b.label.Margins
+	best, right := split{sum: make([]slope, k)}, make([]slope, k)
+	for _, s := range sum {
+		best.gain += s.g * s.g / (s.h + b.penalty)
+	}
+	best.gain *= 1 + 1e-5 // rounding is no gain
+	try := func(j int, h []slope, order []uint8) {
+		clear(right)
+		var bins uint64
+		for _, bin := range order {
+			addSlopes(right, h[int(bin)*k:])
+			bins |= 1 << bin
+			if gain := b.gain(sum, right); gain > best.gain {
+				best.column, best.right, best.gain = b.used[j], bins, gain
+				copy(best.sum, right)
+			}
+		}
+	}
+	var order [binCount]uint8
+	for j, at := range b.used {
+		c, h := &b.columns[at], histogram[j*binCount*k:][:binCount*k]
+		if !c.Ordered {
+			try(j, h, b.byValue(order[:0], h, len(c.Values)+1))
+			continue
+		}
+		// from the highest bin down; missing values go left, and if there are any, then right
+		descending := append(order[:0], 0)
+		for bin := len(c.Values) + 1; bin > 0; bin-- {
+			descending = append(descending, uint8(bin))
+		}
+		try(j, h, descending[1:])
+		if weight(h[:k]) > 0 {
+			try(j, h, descending)
+		}
+	}
+	return best
+}
+
+// gain returns how well the two parts of a node can fit their rows; 0 if one is too light.
+func (b *booster) gain(sum, right []slope) (gain float32) {
+	var weights [2]float32
+	for i, r := range right {
+		l := slope{sum[i].g - r.g, sum[i].h - r.h}
+		gain += r.g*r.g/(r.h+b.penalty) + l.g*l.g/(l.h+b.penalty)
+		weights[0], weights[1] = weights[0]+l.h, weights[1]+r.h
+	}
+	if weights[0] < leastWeight || weights[1] < leastWeight {
+		return 0
+	}
+	return gain
+}
+
+// byValue appends the first bins of a category that have rows, in the order of the values that they
+// would get (Fisher, 1958). Of several margins, the one with most to gain decides.
+func (b *booster) byValue(order []uint8, h []slope, bins int) []uint8 {
+	k, margin, most := b.label.Margins, 0, float32(0)
+	for m := 0; m < k && k > 1; m++ {
+		var gain float32
+		for bin := range bins {
+			s := h[bin*k+m]
+			gain += s.g * s.g / (s.h + b.penalty)
+		}
+		if gain > most {
+			margin, most = m, gain
+		}
+	}
+	var values [binCount]float32
+	for bin := range bins {
+		if weight(h[bin*k:][:k]) > 1e-4 { // less is left by a subtraction
+			s := h[bin*k+margin]
+			order, values[bin] = append(order, uint8(bin)), s.g/(s.h+b.penalty)
+		}
+	}
+	slices.SortFunc(order, func(a, b uint8) int {
+		return cmp.Or(cmp.Compare(values[a], values[b]), cmp.Compare(a, b))
+	})
+	return order
+}
+
+func weight(sum []slope) (h float32) {
+	for _, s := range sum {
+		h += s.h
+	}
+	return h
+}
+
+func addSlopes(to, from []slope) {
+	for i, s := range from[:len(to)] {
+		to[i].g, to[i].h = to[i].g+s.g, to[i].h+s.h
+	}
+}
+
+func subtractSlopes(to, from []slope) {
+	for i, s := range from[:len(to)] {
+		to[i].g, to[i].h = to[i].g-s.g, to[i].h-s.h
+	}
+}

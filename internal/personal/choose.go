@@ -1,0 +1,177 @@
+package personal
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/model/data"
+)
+
+const (
+	// The trees on top count with one of so many steps, this far apart, from 0 on.
+	steps    = 9
+	stepSize = .25
+	// Before any row has spoken, the right step is taken to be normal with this mean and deviation.
+	usualStep, stepDeviation = .5, .5
+	// Validation rows overrule the training rows if a step raises their loss by so many standard
+	// errors.
+	harmErrors = 2
+	// halfTrust is the number of validation rows at which the own trees get half of their best
+	// weight.
+	halfTrust = 100
+	// From so many rows on, the weight shrinks only until their loss is so many standard errors above
+	// the least. That is three standard errors of the weight itself.
+	leastProof, proofErrors = 20, 1.5
+)
+
+// attempt has the hits of a model's parts on a row that they have not learnt from.
+type attempt struct {
+	y   float32
+	top [steps]float32
+	own [5]float32 // by ownTrees
+}
+
+// takeSteps notes the hit of each step. z is scratch memory.
+func (a *attempt) takeSteps(l label, shared, trees, z []float32) {
+	for i := range a.top {
+		stepFrom(z, shared, trees, float32(i)*stepSize)
+		a.top[i] = l.hit(z, a.y)
+	}
+}
+
+// try answers rows by each part. shared has the release's margins.
+func (m *Model) try(rows *binned, shared []float32) []attempt {
+	k, all := m.Label.Margins, make([]attempt, len(rows.y))
+	sum, z, counts := make([]float32, k), make([]float32, k), ownTrees()
+	for i, y := range rows.y {
+		a, bins := &all[i], rows.bins(i)
+		a.y = y
+		clear(sum)
+		m.Top.add(sum, bins, len(m.Top.Trees))
+		a.takeSteps(m.Label, shared[i*k:], sum, z)
+		copy(sum, m.Own.Start)
+		for n := range m.Own.Trees {
+			m.Own.Trees[n].add(sum, bins)
+			if at := slices.Index(counts, n+1); at >= 0 {
+				copy(z, sum)
+				a.own[at] = m.Label.hit(z, y)
+			}
+		}
+	}
+	return all
+}
+
+// stepLosses has the loss of each step, summed over rows.
+type stepLosses struct {
+	rows int
+	sums [steps]float64
+}
+
+func (s *stepLosses) add(l label, a *attempt) {
+	s.rows++
+	for i, hit := range a.top {
+		s.sums[i] += l.loss(hit, a.y)
+	}
+}
+
+// addSkipped adds the rows that a booster has not learnt from. It began with the margins shared.
+func (s *stepLosses) addSkipped(b *booster, shared []float32) {
+	k := b.label.Margins
+	trees, z := make([]float32, k), make([]float32, k)
+	for i, y := range b.rows.y {
+		if b.skips(i) {
+			for j := range trees {
+				trees[j] = b.margins[i*k+j] - shared[i*k+j]
+			}
+			a := attempt{y: y}
+			a.takeSteps(b.label, shared[i*k:], trees, z)
+			s.add(b.label, &a)
+		}
+	}
+}
+
+// likeliest returns the step with the highest posterior probability.
+func (s *stepLosses) likeliest(l label) int {
+	unit := 1.0 // of the loss, as a negative log likelihood
+	if lowest := slices.Min(s.sums[:]); l.Kind == data.Numeric && lowest > 0 {
+		unit = 2 * lowest / float64(s.rows)
+	} else if l.Kind == data.Numeric && s.rows > 0 {
+		return slices.Index(s.sums[:], 0)
+	}
+	return least(steps, func(i int) float64 {
+		off := (float64(i)*stepSize - usualStep) / stepDeviation
+		return s.sums[i]/unit + off*off/2
+	})
+}
+
+// choose returns the blend that some validation rows speak for. crossed has the losses of the
+// training rows, each without having been learnt from.
+func (m *Model) choose(rows []attempt, crossed stepLosses) blend {
+	var newest stepLosses
+	y := make([]float32, len(rows))
+	for i := range rows {
+		y[i] = rows[i].y
+		newest.add(m.Label, &rows[i])
+		crossed.add(m.Label, &rows[i])
+	}
+	step := crossed.likeliest(m.Label)
+	stepped := func(step int) guess { return func(a *attempt) float32 { return a.top[step] } }
+	if m.isWorse(rows, stepped(step), stepped(0), harmErrors) { // the training rows are out of date
+		step = least(steps, func(i int) float64 { return newest.sums[i] })
+	}
+	b := blend{Step: float32(step) * stepSize}
+	if len(m.Own.Trees) > 0 {
+		b.Trees, b.Weight = m.weigh(rows, step, m.Label.evidence(y))
+	}
+	return b
+}
+
+// A guess returns the hit of some blend.
+type guess func(*attempt) float32
+
+// weigh returns the number of own trees and their weight, for rows that are worth so much evidence.
+func (m *Model) weigh(rows []attempt, step int, evidence float64) (trees int, weight float32) {
+	mixed := func(own int, weight float32) guess {
+		return func(a *attempt) float32 { return a.top[step] + weight*(a.own[own]-a.top[step]) }
+	}
+	const tenths = 10
+	own := least(len(ownTrees()), func(i int) float64 { return m.loss(rows, mixed(i, 1)) })
+	best := float32(least(tenths+1, func(i int) float64 {
+		return m.loss(rows, mixed(own, float32(i)/tenths))
+	})) / tenths
+	weight = best * float32(evidence/(evidence+halfTrust))
+	for evidence >= leastProof && m.isWorse(rows, mixed(own, weight), mixed(own, best), proofErrors) {
+		weight = min(weight+.5/tenths, best)
+	}
+	return ownTrees()[own], weight
+}
+
+func (m *Model) loss(rows []attempt, of guess) (sum float64) {
+	for i := range rows {
+		sum += m.Label.loss(of(&rows[i]), rows[i].y)
+	}
+	return sum
+}
+
+// isWorse reports whether one blend's loss is above another's by so many standard errors.
+func (m *Model) isWorse(rows []attempt, one, than guess, errors float64) bool {
+	var sum, squares float64
+	for i := range rows {
+		a := &rows[i]
+		d := m.Label.loss(one(a), a.y) - m.Label.loss(than(a), a.y)
+		sum, squares = sum+d, squares+d*d
+	}
+	n := float64(len(rows))
+	return n > 1 && sum > errors*math.Sqrt(max(squares-sum*sum/n, 0)*n/(n-1))
+}
+
+// least returns the first of n choices with the least loss.
+func least(n int, loss func(int) float64) (best int) {
+	lowest := math.Inf(1)
+	for i := range n {
+		if l := loss(i); l < lowest {
+			best, lowest = i, l
+		}
+	}
+	return best
+}

@@ -1,0 +1,160 @@
+package personal
+
+import (
+	"slices"
+
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/model/task"
+)
+
+// Examples are what adapting keeps of a node's rows.
+type Examples struct {
+	release     *model.Model
+	predictor   task.Predictor
+	label       label
+	columns     []column
+	train, held part
+	halves      []uint8   // of the validation rows
+	features    []float32 // scratch
+}
+
+// part has the training or the validation rows.
+type part struct {
+	values  []float32 // by row and column
+	y       []float32
+	margins []float32 // of the release
+}
+
+// NewExamples returns no examples for a release that the package Covers.
+func NewExamples(release *model.Model, p task.Predictor) *Examples {
+	return &Examples{release: release, predictor: p, label: labelOf(release),
+		columns: columnsOf(release.Schema)}
+}
+
+// Further rows than the newest so many would hardly improve the few trees, or their weight.
+const (
+	mostTraining   = 1 << 17
+	mostValidation = 1 << 14
+	mostBytes      = 96 << 20
+)
+
+// Room returns how many of the newest training and validation rows to add, so that adapting takes
+// at most so many bytes, and how many it takes for each row.
+func (e *Examples) Room(bytes int64) (training, validation int, each int64) {
+	each = int64(5*len(e.columns) + 20*e.label.Margins + 40)
+	rows := int(min(bytes, mostBytes) / each)
+	validation = min(rows/5, mostValidation)
+	return min(rows-validation, mostTraining), validation, each
+}
+
+// Reserve makes room for so many rows.
+func (e *Examples) Reserve(training, validation int) {
+	for p, n := range map[*part]int{&e.train: training, &e.held: validation} {
+		p.values, p.y = slices.Grow(p.values, n*len(e.columns)), slices.Grow(p.y, n)
+		p.margins = slices.Grow(p.margins, n*e.label.Margins)
+	}
+}
+
+// AddTraining adds rows of the release's schema to learn from. It keeps none of their memory.
+func (e *Examples) AddTraining(rows []data.Row) { e.add(&e.train, rows) }
+
+// AddValidation adds rows on which the parts of the model are weighted.
+func (e *Examples) AddValidation(rows []data.Row) {
+	e.add(&e.held, rows)
+	for _, row := range rows {
+		e.halves = append(e.halves, uint8(Half(row)))
+	}
+}
+
+func (e *Examples) add(p *part, rows []data.Row) {
+	eachBatch(e.release, e.predictor, rows, &e.features, func(rows []data.Row, out, y []float32) {
+		p.y = append(p.y, y...)
+		for i, row := range rows {
+			p.margins = append(p.margins, out[i*e.label.Outputs:][:e.label.Margins]...)
+			for _, c := range e.columns {
+				p.values = append(p.values, float32(row[c.At]))
+			}
+		}
+	})
+}
+
+// eachBatch calls do with some rows at a time, a release's outputs for them, and their labels.
+func eachBatch(
+	m *model.Model, p task.Predictor, rows []data.Row, scratch *[]float32,
+	do func(rows []data.Row, outputs, y []float32),
+) {
+	inputs, outputs := m.Network.Inputs(), m.Network.Outputs()
+	for some := range slices.Chunk(rows, max(1<<16/(inputs+outputs), 1)) {
+		n := len(some)
+		all := slices.Grow((*scratch)[:0], n*(inputs+outputs+1))[:n*(inputs+outputs+1)]
+		x, out, y := all[:n*inputs], all[n*inputs:][:n*outputs], all[n*(inputs+outputs):]
+		m.Statistics.RowFeatures(some, x)
+		m.Statistics.RowLabels(some, y)
+		p.Predict(x, out)
+		do(some, out, y)
+		*scratch = all
+	}
+}
+
+// Answer returns a release's outputs for rows, and their labels. adjust changes the outputs, and
+// may be nil.
+func Answer(
+	m *model.Model, p task.Predictor, rows []data.Row, adjust func([]data.Row, []float32),
+) (outputs, y []float32) {
+	eachBatch(m, p, rows, new([]float32), func(rows []data.Row, out, labels []float32) {
+		if adjust != nil {
+			adjust(rows, out)
+		}
+		outputs, y = append(outputs, out...), append(y, labels...)
+	})
+	return outputs, y
+}
+
+// Evaluate returns the sums of a release's task over rows. adjust is as in Answer.
+func Evaluate(
+	m *model.Model, t task.Task, p task.Predictor, rows []data.Row,
+	adjust func([]data.Row, []float32),
+) (sum model.Evaluation) {
+	eachBatch(m, p, rows, new([]float32), func(rows []data.Row, out, y []float32) {
+		if adjust != nil {
+			adjust(rows, out)
+		}
+		sum.Add(t.Measure(out, y))
+	})
+	return sum
+}
+
+// binned has rows as trees read them.
+type binned struct {
+	all   []uint8
+	width int
+	y     []float32
+}
+
+func (b *binned) bins(row int) []uint8 { return b.all[row*b.width:][:b.width] }
+
+// cutSample is the number of rows that decide on the bins.
+const cutSample = 1 << 14
+
+// cut chooses the bins of each column by the training rows.
+func (e *Examples) cut() {
+	n, width := len(e.train.y), len(e.columns)
+	sample := make([]float32, min(n, cutSample))
+	for j := range e.columns {
+		for i := range sample {
+			sample[i] = e.train.values[int(int64(i)*int64(n)/int64(len(sample)))*width+j]
+		}
+		e.columns[j].cut(sample)
+	}
+}
+
+// bin gives up the part's values.
+func (p *part) bin(columns []column) *binned {
+	b := &binned{all: make([]uint8, len(p.values)), width: len(columns), y: p.y}
+	for i, v := range p.values {
+		b.all[i] = columns[i%b.width].bin(v)
+	}
+	p.values = nil
+	return b
+}

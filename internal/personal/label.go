@@ -1,0 +1,154 @@
+package personal
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+// label says what a model's outputs mean. The first of them are the margins, which trees add to: a
+// logit for yes, one for each class, or a standardised number. The ends of an interval may follow.
+type label struct {
+	Kind             data.Kind
+	Margins, Outputs int
+}
+
+func labelOf(m *model.Model) label {
+	c := m.Schema.LabelColumn()
+	l := label{Kind: c.Kind, Margins: 1, Outputs: m.Network.Outputs()}
+	if c.Kind == data.Category {
+		l.Margins = len(c.Categories)
+	}
+	return l
+}
+
+func (l label) fits() bool {
+	return l.Outputs == l.Margins || l.Kind == data.Numeric && l.Outputs == model.WindowOutputs
+}
+
+// write puts margins into a row of outputs. An interval moves with its value.
+func (l label) write(out, margins []float32) {
+	for i := l.Margins; i < len(out); i++ {
+		out[i] += margins[0] - out[0]
+	}
+	copy(out, margins)
+}
+
+// answer turns margins into probabilities, in place. A number stays.
+func (l label) answer(z []float32) {
+	switch l.Kind {
+	case data.Boolean:
+		z[0] = float32(1 / (1 + math.Exp(-float64(z[0]))))
+	case data.Category:
+		top, sum := slices.Max(z), float32(0)
+		for i := range z {
+			z[i] = float32(math.Exp(float64(z[i] - top)))
+			sum += z[i]
+		}
+		for i := range z {
+			z[i] /= sum
+		}
+	}
+}
+
+// leastProbability keeps logarithms finite.
+const leastProbability = 1e-7
+
+func logOf(p float32) float64 { return math.Log(float64(max(p, leastProbability))) }
+
+// mix replaces the margins a by those of the weighted mean of two answers. It overwrites b.
+func (l label) mix(a, b []float32, weightOfB float32) {
+	l.answer(a)
+	l.answer(b)
+	for i := range a {
+		p := a[i] + weightOfB*(b[i]-a[i])
+		switch l.Kind {
+		case data.Boolean:
+			p = float32(logOf(p) - logOf(1-p))
+		case data.Category:
+			p = float32(logOf(p))
+		}
+		a[i] = p
+	}
+}
+
+// hit returns the part of an answer that its loss depends on: the number, or the probability of the
+// true label. It overwrites the margins.
+func (l label) hit(z []float32, y float32) float32 {
+	l.answer(z)
+	switch {
+	case l.Kind == data.Category:
+		return z[int(y)]
+	case l.Kind == data.Boolean && y == 0:
+		return 1 - z[0]
+	}
+	return z[0]
+}
+
+// loss returns the squared error or the cross entropy of a hit.
+func (l label) loss(hit, y float32) float64 {
+	if l.Kind == data.Numeric {
+		return float64(hit-y) * float64(hit-y)
+	}
+	return -logOf(hit)
+}
+
+// slopes writes the first and second derivative of the loss by each margin. p is scratch memory.
+func (l label) slopes(to []slope, margins, p []float32, y float32) {
+	if l.Kind == data.Numeric {
+		to[0] = slope{margins[0] - y, 1}
+		return
+	}
+	copy(p, margins)
+	l.answer(p)
+	if l.Kind == data.Boolean {
+		to[0] = slope{p[0] - y, p[0] * (1 - p[0])}
+		return
+	}
+	for i := range to {
+		to[i] = slope{p[i], p[i] * (1 - p[i])}
+	}
+	to[int(y)].g--
+}
+
+// constant returns the margins of the best answer that ignores the row.
+func (l label) constant(y []float32) []float32 {
+	out, n := make([]float32, l.Margins), float64(len(y))
+	if l.Kind == data.Numeric {
+		var sum float64
+		for _, v := range y {
+			sum += float64(v)
+		}
+		out[0] = float32(sum / n)
+		return out
+	}
+	counts := l.counts(y)
+	if l.Kind == data.Boolean {
+		out[0] = float32(math.Log((counts[1] + .5) / (counts[0] + .5)))
+		return out
+	}
+	for i, count := range counts {
+		out[i] = float32(math.Log((count + .5) / n))
+	}
+	return out
+}
+
+func (l label) counts(y []float32) []float64 {
+	counts := make([]float64, max(l.Margins, 2))
+	for _, v := range y {
+		counts[int(v)]++
+	}
+	return counts
+}
+
+// evidence is the number of rows that labels are worth. Of classes, the rows outside the commonest
+// one count, twice: a thousand rows with three positives tell as little as six.
+func (l label) evidence(y []float32) float64 {
+	n := float64(len(y))
+	if l.Kind == data.Numeric {
+		return n
+	}
+	return min(n, 2*(n-slices.Max(l.counts(y))))
+}
