@@ -65,12 +65,14 @@ func (c *Coordinator) release(req *choirv1.ReleaseRequest) (*choirv1.Release, er
 	}
 	out := &choirv1.Release{Model: rel.Model, Version: rel.Version, Job: rel.Job, Round: rel.Round,
 		Deleted: rel.Deleted, Recalled: rel.Recalled, From: rel.From, By: rel.By,
-		TrainWindow: rel.Train.Message(), JudgeWindow: rel.Judge.Message()}
+		TrainWindow: rel.Train.Message(), JudgeWindow: rel.Judge.Message(),
+		Personalise: rel.Personalise}
 	if rel.IsCanary() {
 		out.Canary = &choirv1.Canary{Percent: rel.Canary.Percent, After: rel.Canary.After}
 	}
 	if j := c.replica.State().Jobs[rel.Job]; j != nil {
 		out.PrunePercent = j.MustSpec().PrunePercent
+		out.WindowDays = uint32(j.Declared().Privacy.Window)
 	}
 	out.Variants = variantStatuses(rel)
 	return out, nil

@@ -233,6 +233,8 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 	"choir.v1.ColumnReview.left_out_values": protocol.V4,
 	"choir.v1.ColumnReview.beyond":          protocol.V4,
 
+	"choir.v1.JobSpec.personalise": protocol.V4,
+
 	"choir.v1.AbandonRound.time_ms": protocol.V4,
 	"choir.v1.EndJob.time_ms":       protocol.V4,
 	"choir.v1.SubmitJob.update":     protocol.V4,

@@ -162,6 +162,8 @@ type Release struct {
 	Judge review.Window `json:",omitzero"` // the validation rows of its figures
 	// when a recurring job first released its model, in Unix milliseconds; 0: unknown
 	Time int64 `json:",omitempty"`
+
+	Personalise bool `json:",omitempty"` // nodes adapt it to their own rows
 }
 
 // Task returns what the release's models are asked.

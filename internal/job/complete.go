@@ -22,6 +22,8 @@ type Basis struct {
 	Lines map[string]int
 	// choose the defaults of protocol 2, which older nodes can train
 	Earlier bool
+	// leave personal models off unless the job asks for them, as before protocol 4
+	SharedOnly bool
 }
 
 func (b Basis) names(key string) bool { return b.Lines[key] > 0 }
@@ -32,6 +34,9 @@ func (b Basis) names(key string) bool { return b.Lines[key] > 0 }
 func (d Description) Complete(b Basis) Description {
 	if d.Start != "" && b.Start == nil && isUnnamed(d.Architecture) {
 		d.Architecture.Frozen = nil // until the release's layers are known
+	}
+	if d.Personalise == nil && d.personalisesByDefault(b) {
+		d.Personalise = new(true)
 	}
 	l := d.completeSettings(b)
 	if d.Rounds == 0 && !b.names("rounds") {

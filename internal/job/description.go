@@ -86,6 +86,10 @@ type Description struct {
 	Alert float64 `yaml:"alert"`
 	// for several classes: confidence threshold below which an answer names no class
 	Unsure float64 `yaml:"unsure"`
+	// whether each node adapts the releases to its own rows, and serves that; see
+	// docs/explanation/personal-models.md. Default: true for a table, unless the job is private or
+	// names more of its model than architecture: {name: trees}
+	Personalise *bool `yaml:"personalise"`
 	// file of public rows on which variants are evaluated; default: the nodes' validation splits
 	Validation string `yaml:"validation"`
 	// file of rows that coordinators may see. feddf distils on them, fltrust trains on them, and

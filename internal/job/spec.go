@@ -50,6 +50,9 @@ func (d *Description) bindings(s *choirv1.JobSpec) []binding {
 		unlessDefault(&d.Unseen, &s.Unseen, defaults.Unseen),
 		same(&d.Alert, &s.Alert),
 		same(&d.Unsure, &s.Unsure),
+		converted(&d.Personalise, &s.Personalise,
+			func(*bool) (bool, error) { return d.Personalises(), nil },
+			readSwitch),
 		gate("gate_int8", &d.GateInt8, &s.GateInt8Ppm),
 		percent(&d.Prune, &s.PrunePercent),
 		gate("gate_pruned", &d.GatePruned, &s.GatePrunedPpm),
@@ -79,6 +82,9 @@ func (d Description) Spec(schema *data.Schema) (*choirv1.JobSpec, error) {
 	if d.Publish == jobspec.PublishNone && d.Validation != "" {
 		return nil, setting.Errorf("publish", " is %s, but validation is only for releases",
 			jobspec.PublishNone)
+	}
+	if err := d.checkPersonalise(schema); err != nil {
+		return nil, err
 	}
 	s := &choirv1.JobSpec{}
 	for _, b := range d.bindings(s) {
@@ -168,6 +174,14 @@ const defaultDuration = 30 * time.Second
 func writeDuration(d *time.Duration) (uint64, error) {
 	return inMilliseconds("duration", *cmp.Or(d, new(defaultDuration)), 100*time.Millisecond,
 		7*24*time.Hour)
+}
+
+// readSwitch returns nil for false, as for all keys that a specification leaves empty.
+func readSwitch(on bool) *bool {
+	if !on {
+		return nil
+	}
+	return &on
 }
 
 func readDuration(ms uint64) *time.Duration { return new(ofMilliseconds(ms)) }

@@ -28,6 +28,7 @@ var otherValues = map[string]any{
 	"start":        "purchase@3",
 	"window":       "30d",
 	"duration":     new(time.Minute),
+	"personalise":  new(true),
 }
 
 // change gives a key another value. In a section it changes every key.

@@ -3298,6 +3298,7 @@ type JobSpec struct {
 	MinGainPpm uint32 `protobuf:"varint,67,opt,name=min_gain_ppm,json=minGainPpm,proto3" json:"min_gain_ppm,omitempty"`
 	// whether choir runs the job's external model in its own layers, so that releases have variants
 	Imported      bool `protobuf:"varint,75,opt,name=imported,proto3" json:"imported,omitempty"`
+	Personalise   bool `protobuf:"varint,100,opt,name=personalise,proto3" json:"personalise,omitempty"` // nodes adapt its releases to their own rows
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3727,6 +3728,13 @@ func (x *JobSpec) GetMinGainPpm() uint32 {
 func (x *JobSpec) GetImported() bool {
 	if x != nil {
 		return x.Imported
+	}
+	return false
+}
+
+func (x *JobSpec) GetPersonalise() bool {
+	if x != nil {
+		return x.Personalise
 	}
 	return false
 }
@@ -4667,6 +4675,8 @@ type Release struct {
 	Algorithm     []byte     `protobuf:"bytes,25,opt,name=algorithm,proto3" json:"algorithm,omitempty"`
 	TrainWindow   *RowWindow `protobuf:"bytes,81,opt,name=train_window,json=trainWindow,proto3" json:"train_window,omitempty"` // the rows that its model learnt from; absent: all
 	JudgeWindow   *RowWindow `protobuf:"bytes,82,opt,name=judge_window,json=judgeWindow,proto3" json:"judge_window,omitempty"` // the validation rows of its figures; absent: all
+	Personalise   bool       `protobuf:"varint,100,opt,name=personalise,proto3" json:"personalise,omitempty"`                  // as in JobSpec
+	WindowDays    uint32     `protobuf:"varint,101,opt,name=window_days,json=windowDays,proto3" json:"window_days,omitempty"`  // its private job read the rows of so many days; 0: no such limit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4825,6 +4835,20 @@ func (x *Release) GetJudgeWindow() *RowWindow {
 		return x.JudgeWindow
 	}
 	return nil
+}
+
+func (x *Release) GetPersonalise() bool {
+	if x != nil {
+		return x.Personalise
+	}
+	return false
+}
+
+func (x *Release) GetWindowDays() uint32 {
+	if x != nil {
+		return x.WindowDays
+	}
+	return 0
 }
 
 // Canary says which nodes get a release, until an operator promotes it, and how it does there.
@@ -16526,7 +16550,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
 	"\arequest\x18\x02 \x01(\v2\x19.choir.v1.ExchangeRequestR\arequest\"\f\n" +
 	"\n" +
-	"RelayReply\"\xab\x0e\n" +
+	"RelayReply\"\xcd\x0e\n" +
 	"\aJobSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05model\x18\x02 \x01(\tR\x05model\x12\x16\n" +
@@ -16595,7 +16619,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"schemaBlob\x12 \n" +
 	"\fmin_gain_ppm\x18C \x01(\rR\n" +
 	"minGainPpm\x12\x1a\n" +
-	"\bimported\x18K \x01(\bR\bimported\"L\n" +
+	"\bimported\x18K \x01(\bR\bimported\x12 \n" +
+	"\vpersonalise\x18d \x01(\bR\vpersonalise\"L\n" +
 	"\bExamples\x12\x14\n" +
 	"\x05input\x18\x01 \x03(\rR\x05input\x12\x18\n" +
 	"\aoutputs\x18\x02 \x01(\rR\aoutputs\x12\x10\n" +
@@ -16656,7 +16681,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05fleet\x18\x03 \x01(\bR\x05fleet\x12\x1c\n" +
 	"\talgorithm\x18\x04 \x01(\bR\talgorithm\x12.\n" +
-	"\x04head\x18P \x01(\v2\x1a.choir.v1.ProveHeadRequestR\x04head\"\xed\x04\n" +
+	"\x04head\x18P \x01(\v2\x1a.choir.v1.ProveHeadRequestR\x04head\"\xb0\x05\n" +
 	"\aRelease\x12,\n" +
 	"\x04head\x18P \x01(\v2\x18.choir.v1.ProveHeadReplyR\x04head\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
@@ -16677,7 +16702,10 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05fleet\x18\x18 \x03(\v2\x15.choir.v1.UptakeGroupR\x05fleet\x12\x1c\n" +
 	"\talgorithm\x18\x19 \x01(\fR\talgorithm\x126\n" +
 	"\ftrain_window\x18Q \x01(\v2\x13.choir.v1.RowWindowR\vtrainWindow\x126\n" +
-	"\fjudge_window\x18R \x01(\v2\x13.choir.v1.RowWindowR\vjudgeWindow\"\xac\x01\n" +
+	"\fjudge_window\x18R \x01(\v2\x13.choir.v1.RowWindowR\vjudgeWindow\x12 \n" +
+	"\vpersonalise\x18d \x01(\bR\vpersonalise\x12\x1f\n" +
+	"\vwindow_days\x18e \x01(\rR\n" +
+	"windowDays\"\xac\x01\n" +
 	"\x06Canary\x12\x18\n" +
 	"\apercent\x18\x01 \x01(\rR\apercent\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12&\n" +

@@ -24,7 +24,7 @@ func (s *source) resolve() (*choirv1.JobSpec, error) { return s.resolveFor(proto
 // resolveFor is resolve with the defaults of a protocol version.
 func (s *source) resolveFor(version uint32) (*choirv1.JobSpec, error) {
 	basis := job.Basis{Schema: s.schema, Start: s.start, Lines: s.lines,
-		Earlier: version < protocol.V3}
+		Earlier: version < protocol.V3, SharedOnly: version < protocol.V4}
 	spec, err := s.file.Complete(basis).Spec(s.schema)
 	if err != nil {
 		return nil, yamlfile.Locate(s.path, err)
@@ -67,6 +67,9 @@ func (s *Submission) Fit(ctx context.Context, to Federation, talk io.Writer) err
 		return err
 	}
 	if err := s.fitProtocol(ctx, to, talk); err != nil {
+		return err
+	}
+	if err := s.fitPersonal(ctx, to, talk); err != nil {
 		return err
 	}
 	if version > 0 { // not one that is published meanwhile
@@ -117,6 +120,21 @@ func (s *Submission) fitProtocol(ctx context.Context, to Federation, talk io.Wri
 	s.Spec = older
 	fmt.Fprintf(talk, "choir: the job gets the earlier, weaker defaults, because %s\n", why)
 	return nil
+}
+
+// fitPersonal leaves out the default of personal models if coordinators are too old for it. Older
+// nodes just serve the shared model.
+func (s *Submission) fitPersonal(ctx context.Context, to Federation, talk io.Writer) error {
+	if !s.Spec.Personalise || s.file.Personalise != nil {
+		return nil
+	}
+	fleet, err := to.Older(ctx, protocol.V4)
+	if err == nil && fleet.Protocol < protocol.V4 {
+		s.Spec.Personalise = false
+		fmt.Fprintf(talk, "choir: nodes will serve the shared model as it is, because the coordinators "+
+			"have agreed on protocol %d; upgrade all of them\n", protocol.Of(fleet.Protocol))
+	}
+	return err
 }
 
 // whyOlder says what keeps the job from protocol 3, with the cure, or returns "". Nodes outside

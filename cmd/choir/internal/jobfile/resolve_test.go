@@ -27,7 +27,7 @@ type federation struct {
 }
 
 func (f federation) Older(_ context.Context, than uint32) (*choirv1.StatusReply, error) {
-	if than != protocol.V3 { // which the defaults need
+	if than != protocol.V3 && than != protocol.V4 { // which the defaults need
 		return nil, fmt.Errorf("asked for the nodes that lack protocol %d", than)
 	}
 	return &choirv1.StatusReply{Protocol: f.protocol, OlderCount: f.older,
@@ -119,12 +119,13 @@ func TestOlderFederationGetsTheOldDefaults(t *testing.T) {
 		old  bool
 		note string
 	}{
-		{"", federation{protocol: 3}, false, ""},
+		{"", federation{protocol: 4}, false, ""},
+		{"", federation{protocol: 3}, false, "nodes will serve the shared model"},
 		{"", federation{protocol: 3, older: 5}, true, "a, b, c and 2 more; upgrade or revoke them"},
 		{"where: tier = gold\n", federation{protocol: 3, older: 1}, true, "or set protocol: 3"},
 		{"", federation{protocol: 2}, true, "agreed on protocol 2; upgrade all of them"},
 		{"protocol: 2\n", federation{protocol: 3}, true, "its file says protocol: 2"},
-		{"protocol: 3\n", federation{protocol: 3, older: 1}, false, ""},
+		{"protocol: 3\n", federation{protocol: 4, older: 1}, false, ""},
 		{"inputs: piecewise\n", federation{protocol: 3, older: 1}, false, "needs protocol 3, but"},
 	} {
 		s, _, note := submitted(t, c.keys, c.to)

@@ -108,3 +108,21 @@ func TestAJobWithHoursButNoZoneIsWarnedOf(t *testing.T) {
 		}
 	}
 }
+
+// An update keeps what the job has, and older coordinators cannot take the default.
+func TestPersonalModelsFitTheFederation(t *testing.T) {
+	older := federation{protocol: protocol.V3}
+	for to, want := range map[*federation]bool{&upgraded: true, &mixed: true, &older: false} {
+		var talk strings.Builder
+		job, update := zonedJob(t, "every: 24h"), zonedJob(t, "every: 24h")
+		err := job.Fit(t.Context(), withoutZones{*to}, &talk)
+		if err == nil {
+			err = update.FitUpdate(t.Context(), withoutZones{upgraded}, job.Spec, io.Discard)
+		}
+		if err != nil || job.Spec.Personalise != want || update.Spec.Personalise != want ||
+			strings.Contains(talk.String(), "serve the shared model") == want {
+			t.Errorf("%+v: %v, and %v after an update; %v; %s", *to, job.Spec.Personalise,
+				update.Spec.Personalise, err, &talk)
+		}
+	}
+}
