@@ -48,7 +48,10 @@ type Config struct {
 	ServeWorse bool
 	// train a model on this node's rows alone after a release, for Status to compare; default true
 	Alone bool
-	Poll  time.Duration // how long a poll waits for work, in [100 ms, 30 s]; default 20 s
+	// adapt releases to this node's rows, and serve that; nil: as their jobs say, but never in a
+	// private job or under a policy of differential privacy
+	Personalise *bool
+	Poll        time.Duration // how long a poll waits for work, in [100 ms, 30 s]; default 20 s
 
 	// Certificate and Key are PEM files for TLS on the prediction server; set both or neither. Beyond
 	// loopback the server requires the bearer token in Dir/http.token.

@@ -11,6 +11,8 @@ type LocalEvaluation struct {
 	Others  *float64 `json:"others,omitempty"` // metric of that release, trained with the others
 	// metric of a model that was trained on this node's rows alone
 	Alone *float64 `json:"alone,omitempty"`
+	// metric of the release as adapted to those rows, if the node serves that
+	Personal *float64 `json:"personal,omitempty"`
 	// newest release that does worse here and is therefore not served
 	Refused *RefusedRelease `json:"refused,omitempty"`
 	// why the node's validation rows do not judge the model's releases, with the cure
@@ -21,7 +23,7 @@ type LocalEvaluation struct {
 // "questions: accuracy alone .871, with the others .904 (release 2)".
 func (e LocalEvaluation) String() string {
 	return compare.Result{Model: e.Model, Metric: e.Figure, Release: e.Release, Federated: e.Others,
-		Alone: e.Alone}.String()
+		Alone: e.Alone, Personal: e.Personal}.String()
 }
 
 // Worth is the former name of LocalEvaluation.
@@ -35,7 +37,8 @@ type RefusedRelease = compare.RefusedRelease
 func localEvaluations(results []compare.Result) (all []LocalEvaluation) {
 	for _, r := range results {
 		all = append(all, LocalEvaluation{Model: r.Model, Figure: r.Metric, Release: r.Release,
-			Others: r.Federated, Alone: r.Alone, Refused: r.Refused, Unjudged: r.Unjudged})
+			Others: r.Federated, Alone: r.Alone, Personal: r.Personal, Refused: r.Refused,
+			Unjudged: r.Unjudged})
 	}
 	return all
 }

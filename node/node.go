@@ -20,6 +20,7 @@ import (
 
 	"choir.example/internal/metrics/scrape"
 	"choir.example/node/inference"
+	"choir.example/node/internal/adapt"
 	"choir.example/node/internal/blobs"
 	"choir.example/node/internal/compare"
 	"choir.example/node/internal/erasure"
@@ -71,6 +72,7 @@ type Node struct {
 	server    *inference.Server // nil without HTTP and InProcess
 	evaluator *compare.Evaluator
 	releases  *releases.Follower
+	adapter   *adapt.Adapter
 
 	metrics *metrics
 	health  *health        // nil without Health

@@ -6,6 +6,7 @@ import (
 
 	"choir.example/internal/metrics/scrape"
 	"choir.example/node/inference"
+	"choir.example/node/internal/adapt"
 	"choir.example/node/internal/blobs"
 	"choir.example/node/internal/budget"
 	"choir.example/node/internal/columns"
@@ -59,6 +60,7 @@ func (n *Node) open(dataKey *seal.Box) (err error) {
 	}
 	n.openReleases()
 	n.connectWorker()
+	n.connectAdapter()
 	if err := n.openErasure(machine); err != nil {
 		return err
 	}
@@ -162,7 +164,7 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 		Rand: n.deps.Rand, Tables: n.tables, Metrics: n.metrics.predictions,
 		Replies: n.deps.Replies, Listener: n.deps.Listener, NeedKeys: n.cfg.rules().NeedsKeys(),
 		HistoryRows: limits.HistoryRows(), RememberedBytes: limits.RememberedBytes(),
-		RequestBytes: limits.RequestBytes()})
+		RequestBytes: limits.RequestBytes(), Personal: n.adjustment})
 	if err != nil {
 		return err
 	}
@@ -213,12 +215,22 @@ func (n *Node) connectWorker() {
 	n.worker.Sessions, n.trainer.Sessions, n.trainer.Fetch = n.sessions, n.sessions, fetcher.Fetch
 }
 
+// connectAdapter prepares the personal models, and tells them of releases.
+func (n *Node) connectAdapter() {
+	n.adapter = adapt.New(
+		adapt.Config{Dir: n.cfg.Dir, Personalise: n.cfg.Personalise, Protects: n.cfg.rules().Protects()},
+		adapt.Deps{Server: n.server, Tables: n.tables, Evaluator: n.evaluator, Schedule: n.schedule,
+			Now: n.deps.Now, Log: n.deps.Log})
+	n.evaluator.Personal, n.releases.Changed = n.adapter.Of, n.adapter.Tidy
+}
+
 // openErasure sets the tables' clocks, and joins the parts of the node that hold something of the
 // rows. machine is the machine's own clock.
 func (n *Node) openErasure(machine func() time.Time) error {
 	n.eraser = &erasure.Eraser{Tables: n.tables, Server: n.server, Log: n.deps.Log, Now: n.deps.Now,
 		Busy:      func() bool { return n.trainer.IsBusy() || n.sessions.Held("") > 0 },
-		DropState: n.trainer.StrategyState.DropAll, TrainerData: n.trainer.Programs.MayReadOwnData()}
+		DropState: n.trainer.StrategyState.DropAll, DropPersonal: n.adapter.Suspend,
+		TrainerData: n.trainer.Programs.MayReadOwnData()}
 	n.erasures = &erasure.Queue{Config: n.cfg.Erasures, Rows: n.eraser, Log: n.deps.Log,
 		Confirm: n.orders.Confirm}
 	n.orders.Obey[audit.OrderErase] = n.erasures.Take

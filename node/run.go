@@ -34,6 +34,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if !n.orders.LacksRecalls() { // otherwise it takes the releases anew once it has them
 		n.releases.LoadSaved()
 	}
+	n.adapter.Load()
 	n.logDamage()
 	stop, err := n.serveAll()
 	if err != nil {
@@ -151,13 +152,16 @@ func (n *Node) followOrders(ctx context.Context) (stop func()) {
 	}
 }
 
-// startBackground scrubs the store, compares its columns with the jobs', and compares releases with
-// a model trained alone, until ctx ends or the returned function is called.
+// startBackground scrubs the store, compares its columns with the jobs', adapts releases and
+// compares them with a model trained alone, until ctx ends or the returned function is called.
 func (n *Node) startBackground(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { n.scrub(ctx) })
 	wg.Go(func() { n.trainer.Columns.Run(ctx, func() bool { return n.schedule.Rests() != "" }) })
+	if n.server != nil {
+		wg.Go(func() { n.adapter.Run(ctx) })
+	}
 	if n.evaluator.TrainAlone {
 		wg.Go(func() { n.evaluator.Run(ctx, n.schedule) })
 	}

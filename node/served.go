@@ -1,6 +1,7 @@
 package node
 
 import (
+	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/releases"
 )
@@ -22,4 +23,12 @@ func (n *Node) servedSchemas() (all []*data.Schema) {
 		}
 	}
 	return all
+}
+
+// adjustment returns what makes the outputs of a release in use personal, or nil.
+func (n *Node) adjustment(release *model.Model) func([]data.Row, []float32) {
+	if own := n.adapter.Of(release); own != nil {
+		return own.Adjust
+	}
+	return nil
 }

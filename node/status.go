@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/mend"
 	"choir.example/node/inference"
+	"choir.example/node/internal/adapt"
 	"choir.example/node/internal/columns"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/witness"
@@ -67,6 +68,8 @@ type Status struct {
 	Masking []MaskedRound `json:"masking,omitempty"`
 	// how the federation's models do on this node's rows; stays on this machine
 	Worth []LocalEvaluation `json:"worth,omitempty"`
+	// whether personal models answer for the releases that are to be adapted
+	Personal []PersonalModel `json:"personal,omitempty"`
 	// what the node tells coordinators about its predictions, while they try out a release on some
 	// nodes
 	Serving []inference.Serving `json:"serving,omitempty"`
@@ -81,6 +84,9 @@ type Status struct {
 
 // JobFit says how the node's rows do not fit a job. Its method Lines words that, with the cures.
 type JobFit = columns.Findings
+
+// PersonalModel says whether a personal model answers for a release. Its method String words that.
+type PersonalModel = adapt.Status
 
 // JobPart is what a node contributed to a job.
 type JobPart struct {
@@ -103,7 +109,7 @@ func (n *Node) Status() (*Status, error) {
 		Damaged:            n.damage(), Trainer: n.trainer.Programs.Describe(),
 		Spent:   n.budget.spent(),
 		Resting: n.schedule.Rests(), Sent: n.outbox.Journal.All(),
-		Worth: localEvaluations(n.evaluator.Results()),
+		Worth: localEvaluations(n.evaluator.Results()), Personal: n.adapter.Statuses(),
 	}
 	if only, err := n.tables.Find(""); err == nil {
 		s.Schema = only.Schema().Name

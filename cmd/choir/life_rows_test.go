@@ -171,6 +171,7 @@ type servedReply struct {
 	Version    uint64 `json:"model_version,string"`
 	Parameters struct {
 		Digest     string
+		Answer     string
 		Prediction string `json:"prediction_id"`
 	}
 	Outputs []struct {
@@ -179,8 +180,16 @@ type servedReply struct {
 	}
 }
 
-// ask sends raw rows to a shop. With byCustomer the node looks up the history of a purchase.
+// ask sends raw rows to a shop's shared model. With byCustomer the node looks up the history of a
+// purchase.
 func (l *life) ask(s *lifeShop, rows []*rawRow, byCustomer bool) (servedReply, []servedAnswer) {
+	return l.askFor("shared", s, rows, byCustomer)
+}
+
+// askFor is ask for the shared or the personal answer.
+func (l *life) askFor(
+	answer string, s *lifeShop, rows []*rawRow, byCustomer bool,
+) (servedReply, []servedAnswer) {
 	var inputs []any
 	input := func(name, datatype string, of func(*rawRow) any) {
 		var data []any
@@ -201,7 +210,7 @@ func (l *life) ask(s *lifeShop, rows []*rawRow, byCustomer bool) (servedReply, [
 		input("history", "BYTES", func(r *rawRow) any { return strings.Join(r.history, " ") })
 	}
 	var reply servedReply
-	body := map[string]any{"inputs": inputs, "parameters": map[string]int{"k": 11}}
+	body := map[string]any{"inputs": inputs, "parameters": map[string]any{"k": 11, "answer": answer}}
 	if refusal := l.post(s, "infer", body, &reply); refusal != "" {
 		l.failf(ruleServes, "%s answers %s", s.name, refusal)
 	}

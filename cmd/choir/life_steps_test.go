@@ -25,6 +25,7 @@ var lifeOperations = []lifeOperation{
 	{"train a canary", 2, func(l *life) bool { return l.submit("canary: 50%") }},
 	{"train on", 1, func(l *life) bool { return l.submit("start: m") }},
 	{"recur", 3, func(l *life) bool { return l.submit("every: 3m" + pick(l, "", "", "\ncanary: 50%")) }},
+	{"train for personal models", 2, func(l *life) bool { return l.submit("personalise: true") }},
 	{"train with masks", 4, (*life).submitMasked},
 	{"train with the codec", 4, (*life).submitCoded},
 	{"train with few bits", 1, func(l *life) bool {

@@ -68,6 +68,8 @@ type Question struct {
 	// items that a recommender must not offer, and the only ones that it may, as JSON values; nil
 	// for no such list
 	Exclude, Candidates any
+	// changes the model's outputs before they become the answer, but not the reasons; may be nil
+	Adjust func(outputs []float32)
 }
 
 // ErrQuestion is wrapped by errors about a question that asks for too much. All other errors of
@@ -90,6 +92,9 @@ func (r *Release) Answer(q Question, w *Warnings, logits *[]float32) ([]task.Ten
 	*logits = slices.Grow((*logits)[:0], rows*width)[:rows*width]
 	p, failure := r.runner.begin(r)
 	p.Predict(q.Features, *logits)
+	if q.Adjust != nil {
+		q.Adjust(*logits)
+	}
 	task.LeaveOut(*logits, task.RuledOut(r.task, q.Owned))
 	filter.Apply(*logits, width)
 	answer := asked.Answer(m.Thresholds, *logits)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/setting"
+	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -45,6 +46,9 @@ type Deps struct {
 	// memory for the requests under way. They wait for each other, and one that needs more than three
 	// times as much is refused. 0: no limit
 	RequestBytes int64
+	// returns what turns the outputs of a release in use for some rows into those of its personal
+	// model, or nil if it has none; may be nil
+	Personal func(release *model.Model) func(rows []data.Row, outputs []float32)
 }
 
 // table returns the store for the rows of a schema. It is nil, without an error, if there is none.

@@ -24,7 +24,7 @@ type inferRequest struct {
 	Inputs       []Tensor       `json:"inputs"`
 	Outputs      []wantedOutput `json:"outputs,omitempty"` // none: all
 	// binary_data_output: send outputs as binary data; k, exclude and candidates: how many items a
-	// recommender offers, and which
+	// recommender offers, and which; answer: shared passes over a personal model
 	Parameters any `json:"parameters,omitempty"`
 
 	packed []data.Values // binary data of the inputs; nil if there is none
@@ -42,6 +42,7 @@ type inferReply struct {
 	id         string // from the request, may be empty
 	prediction [16]byte
 	warnings   string // may be empty
+	personal   bool   // whether a personal model has answered
 	rows       int
 	outputs    []output
 	done       func() // gives its memory to the next request, once it is encoded
@@ -49,9 +50,13 @@ type inferReply struct {
 
 // parameters calls each for every parameter of the reply.
 func (a *inferReply) parameters(each func(name, value string)) {
+	each(answerParameter, a.source())
 	each("digest", a.release.digest)
 	each("prediction_id", hex.EncodeToString(a.prediction[:]))
 	each("variant", a.release.model.Variant)
+	if a.hasOtherReasons() {
+		each("reasons", sharedAnswer)
+	}
 	if a.warnings != "" {
 		each("warnings", a.warnings)
 	}
@@ -76,6 +81,11 @@ func (a *inferReply) append(b []byte) (body []byte, text int) {
 	b = hex.AppendEncode(b, a.prediction[:])
 	b = append(b, `","variant":`...)
 	b = appendText(b, m.model.Variant)
+	b = append(b, `,"answer":`...)
+	b = appendText(b, a.source())
+	if a.hasOtherReasons() {
+		b = append(b, `,"reasons":"shared"`...)
+	}
 	if a.warnings != "" {
 		b = append(b, `,"warnings":`...)
 		b = appendText(b, a.warnings)
@@ -185,6 +195,10 @@ func (s *Server) answer(m *release, req *inferRequest) (_ *inferReply, err error
 	answer.prediction, answer.rows = p.id, n
 	q := req.question()
 	q.Features, q.Owned = x, space.has
+	if q.Adjust, err = s.adjustment(m, req, rows); err != nil {
+		return nil, failed(failedOutputs, err)
+	}
+	answer.personal = q.Adjust != nil
 	if answer.outputs, err = m.outputs(q, chosen, &odd, space); err != nil {
 		return nil, err
 	}

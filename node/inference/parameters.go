@@ -10,8 +10,8 @@ import (
 
 // knownParameters are the parameters of a request that get no warning. Clients of MLServer send the
 // last two with every request; they have no effect.
-var knownParameters = []string{"k", predictor.Exclude, predictor.Candidates, "binary_data_output",
-	"content_type", "headers"}
+var knownParameters = []string{"k", predictor.Exclude, predictor.Candidates, answerParameter,
+	"binary_data_output", "content_type", "headers"}
 
 // question returns what a request's parameters ask of a model.
 func (r *inferRequest) question() predictor.Question {

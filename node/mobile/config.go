@@ -32,6 +32,8 @@ type settings struct {
 	KeepDays   uint16      `json:"keep_days"` // 0: for ever
 	Policy     node.Policy `json:"policy"`
 	Level      slog.Level  `json:"level"` // of the log on standard error
+
+	Personalise *bool `json:"personalise"`
 }
 
 func parseSettings(text string) (s settings, err error) {
@@ -52,6 +54,7 @@ func (s settings) config() node.Config {
 	c.Name, c.Dir, c.Hours, c.Policy = s.Name, s.Dir, s.Hours, s.Policy
 	c.Variant, c.Models, c.ServeWorse = s.Variant, strings.Join(s.Models, ","), s.ServeWorse
 	c.Memory, c.RoundRows, c.Bandwidth = s.Memory, s.RoundRows, s.Bandwidth
+	c.Personalise = s.Personalise
 	c.Keep = time.Duration(s.KeepDays) * 24 * time.Hour
 	return c
 }

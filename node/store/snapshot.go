@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,6 +75,19 @@ func (sn *Snapshot) Err() error { return context.Cause(sn.era.over) }
 // keeps copies of rows drops them then. stop is that of context.AfterFunc.
 func (sn *Snapshot) AfterErase(f func()) (stop func() bool) {
 	return context.AfterFunc(sn.era.over, f)
+}
+
+// Box returns a key for what is derived from the snapshot's rows and kept outside the store. The
+// key goes with the first row that is destroyed, and with the table. purpose tells such keys apart.
+func (sn *Snapshot) Box(purpose string) (box *seal.Box, err error) {
+	err = sn.s.exclusively(func() (err error) {
+		box, err = sn.s.keys.open(sn.state.key.String())
+		return err
+	})
+	if box == nil {
+		return nil, cmp.Or(err, ErrErased)
+	}
+	return box.Sub("derived " + purpose), err
 }
 
 // Now returns the time that a row gets as Meta.Arrived if it arrives now.

@@ -8,6 +8,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/baseline"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/personal"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -19,9 +20,9 @@ import (
 // is enough for a small network to stop improving, and short beside a job's rounds.
 const aloneWork = 30 * time.Second
 
-// Alone trains a job's baseline on the rows of one node. It returns the figure of the best pass on
-// the validation rows, which flatters this model a little; nil if the rows do not tell. It calls
-// pause before each step.
+// Alone trains a job's baseline on the rows of one node. It returns its figure on the validation
+// rows; nil if they do not tell. Each half of them is answered by the pass that is best on the
+// other half. It calls pause before each step.
 func Alone(
 	ctx context.Context, job *jobspec.Job, spec *choirv1.JobSpec, rows *examples.Reader, pause func(),
 ) (*float64, error) {
@@ -49,13 +50,62 @@ func Alone(
 		pause()
 		paused += time.Since(begin)
 	}
-	done, err := baseline.Train(ctx, cfg, job.Initial(own, spec.Seed), baseline.Examples{
+	best := crossed{judge: judge}
+	_, err = baseline.Train(ctx, cfg, job.Initial(own, spec.Seed), baseline.Examples{
 		X: work.X, Y: work.Y, Source: work.Source, Task: judge,
 		Validate: func(p *model.Predictor) (model.Evaluation, error) {
-			return rows.Evaluate(own, judge, p, job.Network.Outputs())
+			halves, err := byHalf(rows, func(rows []data.Row, has [][]int32) model.Evaluation {
+				return task.EvaluateByBatch(judge, p, job.Network.Outputs(), own, rows, has...)
+			})
+			best.see(halves)
+			return both(halves), err
 		}})
-	if done.Best.Examples == 0 {
-		return nil, err
+	sum := both(best.others)
+	if values := task.Values(judge, &sum); values != nil {
+		return value(values[0]), err
 	}
-	return value(done.Best.Values[0]), err
+	return nil, err
+}
+
+// byHalf evaluates each half of the validation rows.
+func byHalf(
+	from *examples.Reader, evaluate func([]data.Row, [][]int32) model.Evaluation,
+) (sums [2]model.Evaluation, err error) {
+	err = from.Validation(func(all []data.Row, allHas [][]int32) {
+		var rows [2][]data.Row
+		var has [2][][]int32
+		for i, row := range all {
+			half := personal.Half(row)
+			rows[half] = append(rows[half], row)
+			if allHas != nil {
+				has[half] = append(has[half], allHas[i])
+			}
+		}
+		for half := range sums {
+			sums[half].Add(evaluate(rows[half], has[half]))
+		}
+	})
+	return sums, err
+}
+
+func both(halves [2]model.Evaluation) (sum model.Evaluation) {
+	sum.Add(halves[0])
+	sum.Add(halves[1])
+	return sum
+}
+
+// crossed follows the best pass on each half of the rows.
+type crossed struct {
+	judge  task.Task
+	best   [2][]int64
+	others [2]model.Evaluation // of that pass on the other half
+}
+
+// see takes a pass. Of equal ones the later counts.
+func (c *crossed) see(halves [2]model.Evaluation) {
+	for half := range halves {
+		if values := task.Values(c.judge, &halves[half]); !task.Better(c.judge, c.best[half], values) {
+			c.best[half], c.others[half] = values, halves[1-half]
+		}
+	}
 }

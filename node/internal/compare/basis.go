@@ -1,11 +1,13 @@
 package compare
 
 import (
+	"cmp"
 	"time"
 
 	"choir.example/internal/job/review"
 	"choir.example/node/internal/examples"
 	"choir.example/node/store"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // Basis says on which of a node's rows a release is judged.
@@ -14,6 +16,30 @@ type Basis struct {
 	Judge review.Window `json:"judge,omitzero"`
 	// whether a private job made it from this node's rows, which include some validation rows
 	Private bool `json:"private,omitempty"`
+	Days    int  `json:"days,omitempty"` // that job read the rows of so many days; 0: no such limit
+
+	Personalise bool `json:"personalise,omitempty"` // whether its job wants it adapted to these rows
+	// the release's version; 0 if an earlier program has fetched it, and knew no basis
+	Release uint64 `json:"release,omitempty"`
+
+	since review.Window // replaces both windows; see Learnt
+}
+
+// BasisOf returns the basis that a coordinator names for a release.
+func BasisOf(r *choirv1.Release) (Basis, error) {
+	b := Basis{Train: review.WindowOf(r.TrainWindow), Judge: review.WindowOf(r.JudgeWindow),
+		Days: int(min(r.WindowDays, 1<<16)), Personalise: r.Personalise}
+	return b, cmp.Or(b.Train.Check(), b.Judge.Check())
+}
+
+// Learnt returns the basis of a personal model that is trained now. It may use the validation rows
+// that a private job has read, because noise has kept the release from learning them by heart.
+func (b Basis) Learnt(now time.Time) Basis {
+	b.Private = false
+	if b.Days > 0 {
+		b.since = review.Window{At: max(now.AddDate(0, 0, -b.Days).UnixMilli(), 0), Newest: 1}
+	}
+	return b
 }
 
 // fresh is how long a row counts after its arrival, whatever a coordinator says of a change. It
@@ -27,7 +53,7 @@ func (b Basis) FollowsChange() bool { return !b.Train.All() }
 // that change. A node that gets no others would refuse every right release for ever, so they count
 // only while they are fresh.
 func (b Basis) apply(rows *examples.Reader) {
-	rows.Within(b.Train, b.Judge)
+	rows.Within(cmp.Or(b.since, b.Train), cmp.Or(b.since, b.Judge))
 	rows.AtLeast(store.Validation, leastRows)
 	if b.Private {
 		rows.Unread()

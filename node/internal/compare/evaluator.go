@@ -17,6 +17,7 @@ import (
 	"choir.example/internal/job/footprint"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/pause"
+	"choir.example/internal/personal"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/inference"
@@ -42,6 +43,8 @@ type Evaluator struct {
 	Examples *examples.Pool
 	IsBusy   func() bool // reports whether a round needs the processor
 	Log      *slog.Logger
+	// returns the personal model of a release in use, or nil; may be nil
+	Personal func(release *model.Model) *personal.Model
 
 	results *results
 }
@@ -82,7 +85,7 @@ func (e *Evaluator) SetLargest(model string, size Size) {
 // Serving notes the basis of the release that is about to be served, and whether any rows judge it.
 func (e *Evaluator) Serving(m *model.Model, b Basis) {
 	var why string
-	if rows, err := e.rowsFor(m.Schema, b); err == nil {
+	if rows, err := e.RowsFor(m.Schema, b); err == nil {
 		lowpriority.Run(func() { why = b.whyUnjudged(rows) })
 		rows.Close()
 	}
@@ -93,6 +96,9 @@ func (e *Evaluator) Serving(m *model.Model, b Basis) {
 		})
 	}
 }
+
+// Basis returns that of the release in use of a model.
+func (e *Evaluator) Basis(model string) Basis { return e.results.of(model).Basis }
 
 // RefusedBasis returns the basis of the release that Refused names.
 func (e *Evaluator) RefusedBasis(model string) Basis { return e.results.of(model).RefusedBasis }
@@ -144,7 +150,7 @@ func (e *Evaluator) whyWorse(m *model.Model, b Basis, margin float64) (why strin
 		which = "newest validation"
 	}
 	for range examples.ErasureTries {
-		rows, err := e.rowsFor(m.Schema, b)
+		rows, err := e.RowsFor(m.Schema, b)
 		if err != nil { // it has no table for the model
 			return "", false
 		}
@@ -165,8 +171,8 @@ func (e *Evaluator) whyWorse(m *model.Model, b Basis, margin float64) (why strin
 	return "", false
 }
 
-// rowsFor returns the rows that a model of a schema takes, as many as a round uses.
-func (e *Evaluator) rowsFor(schema *data.Schema, b Basis) (*examples.Reader, error) {
+// RowsFor returns the rows that a model of a schema takes, as many as a round uses.
+func (e *Evaluator) RowsFor(schema *data.Schema, b Basis) (*examples.Reader, error) {
 	table, err := e.Tables.For(schema)
 	if err != nil {
 		return nil, err
@@ -223,7 +229,7 @@ func (e *Evaluator) trainAlone(ctx context.Context, name string) error {
 		return err
 	}
 	defer done()
-	rows, err := e.rowsFor(job.Schema, known.Basis)
+	rows, err := e.RowsFor(job.Schema, known.Basis)
 	if err != nil {
 		return err
 	}
@@ -236,7 +242,7 @@ func (e *Evaluator) trainAlone(ctx context.Context, name string) error {
 	}
 	var alone *float64
 	if err = short; err == nil {
-		alone, err = Alone(ctx, &job, spec, rows, e.aside(ctx))
+		alone, err = Alone(ctx, &job, spec, rows, e.Aside(ctx))
 	}
 	if stopped := cmp.Or(rows.Err(), context.Cause(ctx)); stopped != nil {
 		return stopped
@@ -249,9 +255,9 @@ func (e *Evaluator) trainAlone(ctx context.Context, name string) error {
 // roundLook is how often training alone looks whether a round still needs the processor.
 const roundLook = 20 * time.Millisecond
 
-// aside returns a function that training alone calls before each step. It lets rounds and
+// Aside returns a function that work beside rounds calls before each step. It lets rounds and
 // predictions go first.
-func (e *Evaluator) aside(ctx context.Context) func() {
+func (e *Evaluator) Aside(ctx context.Context) func() {
 	predictions := e.Server.Pauser()
 	return func() {
 		for e.IsBusy() && pause.For(ctx, roundLook) == nil {

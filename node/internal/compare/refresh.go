@@ -7,6 +7,11 @@ import (
 
 	"choir.example/internal/job/review"
 	"choir.example/internal/pause"
+	"choir.example/internal/personal"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/model/task"
+	"choir.example/node/internal/examples"
 	"choir.example/node/internal/lowpriority"
 	"choir.example/node/internal/schedule"
 	"choir.example/node/store"
@@ -23,6 +28,7 @@ const (
 type look struct {
 	version uint64
 	rows    Rows
+	own     *personal.Model
 	rest    time.Time // until when new rows alone are no reason to measure again
 }
 
@@ -53,6 +59,9 @@ func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
 		wait := compareLook
 		for _, used := range e.Server.InUse() {
 			now := look{version: used.Version, rows: e.RowsOf(used.Name)}
+			if m, _ := e.Server.Model(used.Name); m != nil {
+				now.own = e.personalOf(m)
+			}
 			err := when.UntilPause(ctx, func(ctx context.Context) (err error) {
 				if e.isDue(used.Name, looks[used.Name], now) && when.Rests() == "" {
 					lowpriority.Run(func() { now.rest, err = e.refresh(ctx, used.Name) })
@@ -79,7 +88,8 @@ func (e *Evaluator) isDue(name string, last, now look) bool {
 	switch known := e.results.of(name); {
 	case now.rows == Rows{}:
 		return false
-	case last.version != now.version || known.Judged > 0 && !known.isDone(now.version):
+	case last.version != now.version || last.own != now.own ||
+		known.Judged > 0 && !known.isDone(now.version):
 		return true
 	}
 	return last.rows != now.rows && !time.Now().Before(last.rest)
@@ -112,7 +122,7 @@ func (e *Evaluator) measureServed(name string) (version uint64, judged int, _ er
 		return 0, 0, store.ErrErased
 	}
 	known := e.results.of(name)
-	rows, err := e.rowsFor(m.Schema, known.Basis)
+	rows, err := e.RowsFor(m.Schema, known.Basis)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -125,9 +135,13 @@ func (e *Evaluator) measureServed(name string) (version uint64, judged int, _ er
 	if err != nil {
 		return 0, 0, err
 	}
+	own, err := e.measurePersonal(m, rows)
+	if err != nil {
+		return 0, 0, err
+	}
 	why := known.Basis.whyUnjudged(rows)
 	note := func(w *savedResult) {
-		w.Metric, w.Release, w.Federated = served.figure.Title, version, served.value
+		w.Metric, w.Release, w.Federated, w.Personal = served.figure.Title, version, served.value, own
 		w.setUnjudged(why)
 	}
 	was := known.String() + known.Unjudged
@@ -139,4 +153,32 @@ func (e *Evaluator) measureServed(name string) (version uint64, judged int, _ er
 		judged, err = rows.Count(store.Validation)
 	}
 	return version, judged, err
+}
+
+func (e *Evaluator) personalOf(m *model.Model) *personal.Model {
+	if e.Personal == nil {
+		return nil
+	}
+	return e.Personal(m)
+}
+
+// measurePersonal returns the figure of a release's personal model; nil without one, or if the rows
+// do not tell.
+func (e *Evaluator) measurePersonal(m *model.Model, from *examples.Reader) (*float64, error) {
+	own := e.personalOf(m)
+	if own == nil {
+		return nil, nil
+	}
+	judge, err := task.OfModel(m)
+	if err != nil {
+		return nil, err
+	}
+	var sum model.Evaluation
+	err = from.Validation(func(rows []data.Row, _ [][]int32) {
+		sum.Add(personal.Evaluate(m, judge, e.Server.Predictor(m), rows, own.AdjustUnchosen))
+	})
+	if values := task.Values(judge, &sum); values != nil {
+		return value(values[0]), err
+	}
+	return nil, err
 }

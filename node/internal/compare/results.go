@@ -19,10 +19,11 @@ import (
 // Result is how good the models of one name are on the node's own validation rows.
 type Result struct {
 	Model     string   `json:"model"`
-	Metric    string   `json:"figure"`           // what was measured, such as accuracy
-	Release   uint64   `json:"release"`          // version of the measured release
-	Federated *float64 `json:"others,omitempty"` // metric of that release
-	Alone     *float64 `json:"alone,omitempty"`  // metric of a model trained on this node's rows alone
+	Metric    string   `json:"figure"`             // what was measured, such as accuracy
+	Release   uint64   `json:"release"`            // version of the measured release
+	Federated *float64 `json:"others,omitempty"`   // metric of that release
+	Alone     *float64 `json:"alone,omitempty"`    // metric of a model trained on this node's rows alone
+	Personal  *float64 `json:"personal,omitempty"` // metric of the release as adapted to those rows
 	// newest release that does worse here and is therefore not served
 	Refused *RefusedRelease `json:"refused,omitempty"`
 	// why the node's validation rows do not judge the model's releases, with the cure
@@ -54,7 +55,7 @@ type savedResult struct {
 func (w *savedResult) setUnjudged(why string) {
 	w.Unjudged = why
 	if why != "" {
-		w.Federated, w.Alone, w.Trained = nil, nil, ""
+		w.Federated, w.Alone, w.Personal, w.Trained = nil, nil, nil, ""
 	}
 }
 
@@ -140,7 +141,10 @@ func (w Result) String() string {
 	if w.Alone != nil {
 		parts = append(parts, "alone "+FormatMetric(*w.Alone))
 	}
-	if w.Federated != nil {
+	if w.Federated != nil && w.Personal != nil {
+		parts = append(parts, fmt.Sprintf("shared %s, personal %s (release %d)",
+			FormatMetric(*w.Federated), FormatMetric(*w.Personal), w.Release))
+	} else if w.Federated != nil {
 		parts = append(parts, fmt.Sprintf("with the others %s (release %d)",
 			FormatMetric(*w.Federated), w.Release))
 	}

@@ -26,6 +26,8 @@ type Eraser struct {
 	// DropState destroys what the node has computed from its rows and keeps on the disk. It keeps
 	// no more of that until resume is called.
 	DropState func() (resume func(), err error)
+	// DropPersonal is DropState for the personal models. It may be nil.
+	DropPersonal func() (resume func(), err error)
 	// TrainerData says that the node's trainer may read data of its own, which no erasure reaches.
 	TrainerData bool
 
@@ -82,6 +84,11 @@ func (r *Eraser) erase(
 	ctx context.Context, found *store.Owned, message string,
 ) (*store.Owned, error) {
 	found.TrainerData = r.TrainerData
+	resume, err := r.dropPersonal() // also without rows, or the answers would tell
+	defer resume()
+	if err != nil {
+		return nil, fmt.Errorf("no row was erased: %w", err)
+	}
 	if found.Count() > 0 || found.Err() != nil { // first, because a restart finishes only the tables
 		resume, err := r.DropState()
 		defer resume()
@@ -89,7 +96,7 @@ func (r *Eraser) erase(
 			return nil, fmt.Errorf("no row was erased: %w", err)
 		}
 	}
-	err := r.change(found, func() error { return r.Tables.Erase(context.WithoutCancel(ctx), found) })
+	err = r.change(found, func() error { return r.Tables.Erase(context.WithoutCancel(ctx), found) })
 	if err != nil {
 		r.Log.Error("an erasure failed", "error", err)
 		if found.Err() == nil || found.Tombstone == nil || !found.Tombstone.Unfinished {
@@ -114,7 +121,13 @@ func (r *Eraser) Suspend(ctx context.Context, ids, fresh []string, keep bool) er
 	if keep {
 		suspend = r.Tables.SuspendAlso
 	}
-	failed := r.change(nil, func() error { return suspend(ctx, ids) })
+	var failed error
+	if len(ids)+len(fresh) > 0 { // not only for fresh ones: a crash may have come after their order
+		var resume func()
+		resume, failed = r.dropPersonal()
+		defer resume()
+	}
+	failed = cmp.Or(r.change(nil, func() error { return suspend(ctx, ids) }), failed)
 	if r.Server == nil {
 		return failed
 	}
@@ -126,6 +139,13 @@ func (r *Eraser) Suspend(ctx context.Context, ids, fresh []string, keep bool) er
 		failed = cmp.Or(failed, err)
 	}
 	return failed
+}
+
+func (r *Eraser) dropPersonal() (resume func(), err error) {
+	if r.DropPersonal == nil {
+		return func() {}, nil
+	}
+	return r.DropPersonal()
 }
 
 // change runs a change of the tables, during which predictions go on. erased may be nil.

@@ -78,6 +78,9 @@ func (b Budget) SoftLimit() int64 { return b.Memory - outsideGo }
 // quarters. The node's comparisons, which may run beside a round, get the rest.
 func (b Budget) forRows() int64 { return (b.Memory - program) / 8 * 5 }
 
+// ForAdapting is the most memory that the training of a personal model claims.
+func (b Budget) ForAdapting() int64 { return b.forModels() / 4 }
+
 // ShortError says that something cannot stream, and does not fit into the budget.
 type ShortError struct {
 	text string

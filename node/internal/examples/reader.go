@@ -291,6 +291,15 @@ func (r *Reader) Validation(do func(rows []data.Row, has [][]int32)) error {
 	})
 }
 
+// Each calls do with the rows of a part that a round uses, a window at a time.
+func (r *Reader) Each(part store.Part, do func(rows []data.Row) error) error {
+	s, err := r.used(part)
+	if err != nil {
+		return err
+	}
+	return s.each(false, func(rows []data.Row, _ [][]int32) error { return do(rows) })
+}
+
 // Digest writes the training and validation rows to a hash.
 func (r *Reader) Digest(h hash.Hash) error {
 	for _, part := range []store.Part{store.Train, store.Validation} {

@@ -45,6 +45,8 @@ type Deps struct {
 	Log      *slog.Logger
 	Refusals interface{ Inc() }                                 // counts refused releases
 	Released func(model string, version uint64, variant string) // a release is in use; may be nil
+	// the server has taken up a release, or given one up; may be nil
+	Changed func()
 }
 
 // Follower takes the releases that coordinators offer. It is safe for concurrent use, except that
@@ -62,13 +64,14 @@ type Follower struct {
 
 	compared map[string]comparison // by model: the last one of its refused release
 	retried  time.Time             // when retryRefused last looked for new rows
+	asked    map[string]time.Time  // by model: when learnBases last failed
 }
 
 // New returns a follower that does not run yet.
 func New(cfg Config, deps Deps) *Follower {
 	f := &Follower{Config: cfg, Deps: deps, fetched: map[string][]byte{},
 		sizes: map[[32]byte]size{}, loading: map[string]int64{},
-		compared: map[string]comparison{}}
+		compared: map[string]comparison{}, asked: map[string]time.Time{}}
 	f.offers = newOffers(f.serves)
 	return f
 }
@@ -145,7 +148,7 @@ func (f *Follower) followNext(ctx context.Context) {
 		f.Take(ctx, ref)
 		return
 	}
-	wait = min(wait, f.retryRefused(ctx))
+	wait = min(wait, f.retryRefused(ctx), f.learnBases(ctx))
 	select {
 	case <-ctx.Done():
 	case <-f.offers.added:

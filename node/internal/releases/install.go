@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"choir.example/internal/canon/blob"
-	"choir.example/internal/job/review"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/platform/shred"
@@ -39,9 +38,7 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	c, head := candidate{ReleaseRef: ref}, f.Witness.Request()
 	take := func(answer *choirv1.Release, address string) (err error) {
 		c.rollback = answer.From > 0 || again
-		c.basis = compare.Basis{Train: review.WindowOf(answer.TrainWindow),
-			Judge: review.WindowOf(answer.JudgeWindow)}
-		if err := cmp.Or(c.basis.Train.Check(), c.basis.Judge.Check()); err != nil {
+		if c.basis, err = compare.BasisOf(answer); err != nil {
 			f.complain(ref, "a coordinator names wrong rows for the release", "address", address,
 				"error", err)
 			return err
@@ -59,7 +56,7 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	if err := f.checkNotRecalled(rel.Model, rel.Version, rel.Blobs()...); err != nil {
 		return err
 	}
-	c.basis.Private = f.Trainer.Ledger.HasEntered(rel.Job)
+	c.basis.Private, c.basis.Release = f.Trainer.Ledger.HasEntered(rel.Job), rel.Version
 	v, err := f.variantOf(rel)
 	if err != nil {
 		return refusal.Because(err, "the release has no variant for it")
@@ -302,7 +299,14 @@ func (f *Follower) swap(m *model.Model, ref *choirv1.ReleaseRef, id [32]byte) {
 	f.Server.Swap(m, ref.Version, id)
 	f.Evaluator.ForgetRefused(m.Name)
 	f.keepVersion(f.savedPath(m.Name, m.Variant))
+	f.changed()
 	if f.Released != nil {
 		f.Released(m.Name, ref.Version, m.Variant)
+	}
+}
+
+func (f *Follower) changed() {
+	if f.Changed != nil {
+		f.Changed()
 	}
 }

@@ -62,6 +62,7 @@ func (f *Follower) stopServing(o *audit.Order) {
 	if f.Server == nil || !f.Server.Recall(o) {
 		return
 	}
+	f.changed()
 	if f.Evaluator.Refused(o.Model) != nil {
 		if f.Trainer.HidesRows() {
 			return

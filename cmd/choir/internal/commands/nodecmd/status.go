@@ -117,6 +117,9 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 		fmt.Fprintf(t.Out, "answers with model %s, release %d, %s, digest %s\n", m.Name, m.Version,
 			m.Variant, m.Digest)
 	}
+	for _, p := range s.Personal {
+		fmt.Fprintln(t.Out, p)
+	}
 	for _, why := range s.TooLarge {
 		fmt.Fprintln(t.Out, why)
 	}

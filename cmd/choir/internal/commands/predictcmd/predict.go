@@ -24,6 +24,7 @@ type Command struct {
 	cli.OutputFlag
 	Name       string   `arg:"" help:"The model's name, or a model file." placeholder:"NAME|FILE"`
 	Reasons    bool     `help:"Also name the inputs that spoke most for the answer."`
+	Shared     bool     `help:"Ask the shared model, even if the node has a personal one."`
 	Items      int      `short:"k" default:"10" help:"Number of items that a recommender offers."`
 	Exclude    []string `help:"Items that a recommender must not offer, such as those sold out." placeholder:"ITEM"`
 	Candidates []string `help:"The only items that a recommender may offer." placeholder:"ITEM"`
@@ -71,8 +72,11 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	request := map[string]any{"inputs": inputs.columns, "parameters": map[string]any{
-		"k": c.Items, "exclude": c.Exclude, "candidates": c.Candidates}}
+	parameters := map[string]any{"k": c.Items, "exclude": c.Exclude, "candidates": c.Candidates}
+	if c.Shared {
+		parameters["answer"] = "shared"
+	}
+	request := map[string]any{"inputs": inputs.columns, "parameters": parameters}
 	if c.Reasons {
 		request["outputs"] = append(inputs.outputs, tensorName{"reasons"})
 	}
@@ -89,6 +93,13 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		}
 	}
 	answer.print(t.Out, inputs.labels)
+	if answer.Parameters["answer"] == "personal" {
+		note := "the answer is personal: the node has adapted the release to its own rows"
+		if c.Reasons {
+			note += "; the reasons are the shared model's"
+		}
+		fmt.Fprintln(t.Err, "choir:", note)
+	}
 	_, err = fmt.Fprintf(t.Out, "model %s, release %s, %s; prediction %s\n", answer.ModelName,
 		answer.ModelVersion, answer.Parameters["variant"], answer.Parameters["prediction_id"])
 	return err

@@ -1,0 +1,53 @@
+package inference
+
+import (
+	"fmt"
+	"slices"
+
+	"choir.example/internal/predictor"
+	"choir.example/model/data"
+)
+
+// The parameter answer of a reply says which model has answered. That of a request can ask for the
+// shared one. It is a text, because clients read a reply's parameters as texts.
+const (
+	answerParameter = "answer"
+	sharedAnswer    = "shared"
+	personalAnswer  = "personal"
+)
+
+// adjustment returns what makes the answer to a request personal, or nil. rows is nil if the
+// request has features, which a personal model cannot read.
+func (s *Server) adjustment(
+	m *release, req *inferRequest, rows []data.Row,
+) (func(outputs []float32), error) {
+	switch asked := parameter(req.Parameters, answerParameter); asked {
+	case nil, personalAnswer:
+	case sharedAnswer:
+		return nil, nil
+	default:
+		return nil, fmt.Errorf("parameter answer is %.40q, want shared or personal", fmt.Sprint(asked))
+	}
+	if s.deps.Personal == nil || rows == nil {
+		return nil, nil
+	}
+	adjust := s.deps.Personal(m.model)
+	if adjust == nil {
+		return nil, nil
+	}
+	return func(outputs []float32) { adjust(rows, outputs) }, nil
+}
+
+func (a *inferReply) source() string {
+	if a.personal {
+		return personalAnswer
+	}
+	return sharedAnswer
+}
+
+// hasOtherReasons reports whether the reply has the shared model's reasons beside a personal
+// answer.
+func (a *inferReply) hasOtherReasons() bool {
+	return a.personal &&
+		slices.ContainsFunc(a.outputs, func(o output) bool { return o.Name == predictor.Reasons })
+}
