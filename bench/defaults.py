@@ -1,10 +1,10 @@
 """Measures jobs without settings on public data, for docs/reference/defaults.md and docs/reference/trees.md.
 
     CHOIR_DATA=DIR python3 bench/defaults.py [--choir ./choir] [--trees] [--masked] [--xgboost]
-                                             [TABLE ...]
+                                             [--epsilon E] [TABLE ...]
 
 For each table it drafts a schema, simulates the default job with three seeds, and prints the mean
-figure on the test rows. It exits with 1 if one misses its bound. DIR has online-shoppers, sba-loans,
+figure on the test rows, of the shared model and of the nodes' personal models. It exits with 1 if one misses its bound. DIR has online-shoppers, sba-loans,
 green-taxi and banking77. It needs numpy and pandas, and for --xgboost also xgboost.
 """
 
@@ -49,6 +49,12 @@ def loans(data: Path) -> Table:
     return Table(rows, s.index % 5 == 4, "default", "auc", 0.790)
 
 
+def lenders(data: Path) -> Table:
+    t = loans(data)
+    t.rows["node"] = "n" + pd.read_csv(data / "sba-loans/loans.csv.gz").lender.astype(str)
+    return t
+
+
 def taxi(data: Path) -> Table:
     s = pd.read_csv(data / "green-taxi/trips.csv.gz")
     rows = s[["zone", "dropoff", "miles"]].assign(
@@ -76,9 +82,9 @@ def banking77(data: Path) -> Table:
 
 
 TABLES: dict[str, Callable[[Path], Table]] = {
-    f.__name__: f for f in (shoppers, loans, taxi, rare, banking77)
+    f.__name__: f for f in (shoppers, loans, lenders, taxi, rare, banking77)
 }
-TREES_BOUNDS = {"shoppers": 0.930, "loans": 0.803, "taxi": 3.90, "rare": 0.78}
+TREES_BOUNDS = {"shoppers": 0.930, "loans": 0.803, "lenders": 0.803, "taxi": 3.90, "rare": 0.78}
 
 
 def simulate(choir: str, t: Table, home: Path, keys: str) -> list[dict]:
@@ -137,8 +143,13 @@ def main() -> int:
     parser.add_argument("--xgboost", action="store_true", help="also measure XGBoost")
     parser.add_argument("--trees", action="store_true", help="default trees, not the network")
     parser.add_argument("--masked", action="store_true", help="with secure aggregation")
+    parser.add_argument("--epsilon", type=float, help="a private job, whose nodes' owners personalise")
     args = parser.parse_args()
     keys = "architecture: {name: trees}\n" * args.trees + "privacy: {updates: masked}\n" * args.masked
+    if args.epsilon:
+        if args.trees or args.masked:
+            parser.error("--epsilon goes with neither --trees nor --masked")
+        keys = f"privacy: {{protect: example, epsilon: {args.epsilon}}}\npersonalise: true\n"
     known = list(TREES_BOUNDS) if args.trees else list(TABLES)
     if unknown := set(args.tables) - set(known):
         parser.error(f"no table {unknown.pop()}, want one of {', '.join(known)}")
@@ -155,11 +166,15 @@ def main() -> int:
         values = [r["figures"][t.figure] for r in results]
         mean = float(np.mean(values))
         kept = mean <= t.bound if t.figure == "rmse" else mean >= t.bound
-        missed |= not kept
-        line = f"{name:10} {t.figure} {mean:.4f} ({'keeps' if kept else 'MISSES'} {t.bound}); seeds "
-        line += ", ".join(
-            f"{v:.4f} in round {r['released_round']} of {r['rounds']}" for v, r in zip(values, results)
-        )
+        line = f"{name:10} {t.figure} {mean:.4f}"
+        if not args.epsilon:  # the bounds are for jobs without noise
+            missed |= not kept
+            line += f" ({'keeps' if kept else 'MISSES'} {t.bound}); seeds "
+            line += ", ".join(
+                f"{v:.4f} in round {r['released_round']} of {r['rounds']}"
+                for v, r in zip(values, results)
+            )
+        line += f"; served {np.mean([r['figures']['served_' + t.figure] for r in results]):.4f}"
         if "calibration_error" in results[0]["figures"]:
             errors = [r["figures"]["calibration_error"] for r in results]
             line += f"; calibration error {np.mean(errors):.4f}"

@@ -43,6 +43,9 @@ type Experiment struct {
 	Target     Target             `json:"target" yaml:"target"`
 	Evaluation EvaluationSettings `json:"evaluation" yaml:"evaluation"`
 	Seeds      []uint64           `json:"seeds,omitempty" yaml:"seeds"` // usually only 0
+	// whether nodes adapt the last model to their rows, which adds the figures served_…; usually as
+	// in a job. In a private experiment, true stands for the nodes' owners
+	Personalise *bool `json:"personalise,omitempty" yaml:"personalise"`
 
 	// Own holds parts that replace those named in the settings. Programs can set it, files cannot.
 	Own Own `json:"-" yaml:"-"`

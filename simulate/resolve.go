@@ -15,7 +15,7 @@ import (
 func Resolve(x Experiment, cfg RunConfig) (Experiment, error) {
 	t := blankTrial(x, cfg)
 	err := t.x.check()
-	if err == nil && x.followsSchema() {
+	if err == nil && (x.followsSchema() || x.Architecture.Name == model.TreesName) {
 		err = t.load()
 	}
 	if err == nil {
@@ -40,6 +40,15 @@ func (t *trial) resolve() (err error) {
 	var schema *data.Schema
 	if x.followsSchema() {
 		schema = t.data.Schema
+	}
+	if t.data != nil {
+		with := job.FromExperiment(x).Complete(job.Basis{Schema: t.data.Schema})
+		if x.Personalise = with.Personalise; x.Personalise != nil {
+			err = with.CheckAdaptable(t.data.Schema)
+		}
+	}
+	if err != nil {
+		return err
 	}
 	d := job.FromExperiment(x).Complete(job.Basis{Schema: schema})
 	if t.stop, err = d.StopEarly.Rule(); err != nil {

@@ -126,6 +126,7 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	}
 	if r.Figures != nil {
 		r.Decides = t.task().Figures()[0].Key
+		err = t.addServed(ctx, r)
 	} else if x.ownData() && countsNoAnswers(r.Series) {
 		r.Figures, r.Decides = map[string]float64{"loss": r.Final.Loss}, "loss"
 	}

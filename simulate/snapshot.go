@@ -177,10 +177,12 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 
 // identity identifies the run by its experiment and seed.
 func (t *trial) identity() (string, error) {
+	x := *t.x
+	x.Personalise = nil // it changes no round
 	b, err := json.Marshal(struct {
 		Experiment *Experiment
 		Seed       uint64
-	}{t.x, t.cfg.Seed})
+	}{&x, t.cfg.Seed})
 	if err != nil {
 		return "", err
 	}

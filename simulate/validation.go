@@ -26,7 +26,7 @@ func (t *trial) dealValidation() ([]validationSet, error) {
 	}
 	y := make([]float32, len(d.ValidationRows))
 	d.Statistics.RowLabels(d.ValidationRows, y)
-	for i, node := range t.validationNodes(y) {
+	for i, node := range t.nodesOf(y, d.ValidationOwners) {
 		s := &sets[node]
 		s.rows = append(s.rows, d.ValidationRows[i])
 		if d.ValidationHas != nil {
@@ -44,21 +44,31 @@ func (t *trial) dealValidation() ([]validationSet, error) {
 	return sets, nil
 }
 
-// validationNodes returns the node of each validation row. It is the node of a random training
-// example with the same owner, or the same label if the partition is not by owners. So a node's
-// validation rows resemble its training rows.
-func (t *trial) validationNodes(labels []float32) []int {
+// byOwners reports whether the partition follows the data set's natural column.
+func (t *trial) byOwners() bool {
+	by, ok := t.partitioner.(partition.Column)
+	return ok && cmp.Or(by.Name, t.data.Natural) == t.data.Natural
+}
+
+// nodesOf returns the node of each validation or test row. It is the node of a random training
+// example with the same owner, or the same label if the partition is not by owners. So these rows
+// resemble the node's training rows.
+func (t *trial) nodesOf(labels []float32, owners []int32) []int {
 	d := t.data
 	examples := d.Examples()
 	train, groups := examples.Labels, make([]int32, len(labels))
-	if by, ok := t.partitioner.(partition.Column); ok && cmp.Or(by.Name, d.Natural) == d.Natural &&
-		d.ValidationOwners != nil {
-		train, groups = d.Columns[d.Natural], d.ValidationOwners
+	if t.byOwners() && owners != nil {
+		train, groups = d.Columns[d.Natural], owners
 	} else if examples.Classes > 1 {
 		for i, y := range labels {
 			groups[i] = int32(y)
 		}
 	}
+	return t.nodesLike(train, groups)
+}
+
+// nodesLike returns for each of some groups the node of a random training example in that group.
+func (t *trial) nodesLike(train, groups []int32) []int {
 	holders, all := map[int32][]int{}, []int(nil)
 	for node, part := range t.parts {
 		for _, e := range part {

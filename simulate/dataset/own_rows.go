@@ -27,14 +27,20 @@ func rows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	if found.all, lines, err = own.read(l, "path", s.Path); err != nil {
 		return nil, err
 	}
+	var testLines []int
 	if s.Test != "" {
-		if found.test, _, err = own.read(l, "test", s.Test); err != nil {
+		if found.test, testLines, err = own.read(l, "test", s.Test); err != nil {
 			return nil, err
 		}
 	}
 	if s.By != "" {
-		if found.owners, found.names, err = own.owners(s.Path, s.By, lines); err != nil {
+		if found.owners, found.names, err = own.owners(s.Path, s.By, lines, nil); err != nil {
 			return nil, err
+		}
+	}
+	if s.By != "" && s.Test != "" { // a file of test rows need not name their owners
+		if more, names, err := own.owners(s.Test, s.By, testLines, found.names); err == nil {
+			found.owners, found.names = append(found.owners, more...), names
 		}
 	}
 	return found.divide(seed)
@@ -76,9 +82,9 @@ func (o *rowReader) read(l *Loader, key, path string) (all []data.Row, lines []i
 }
 
 // owners reads the column that names the owners of the rows on these lines. It returns groups in
-// order of first appearance, and their names.
+// order of first appearance, after those of the earlier names, and the names of all.
 func (o *rowReader) owners(
-	path, by string, lines []int,
+	path, by string, lines []int, earlier []string,
 ) (owners []int32, names []string, err error) {
 	byLine := map[int]string{}
 	err = o.opened("path", path, func(f io.Reader, how data.CSV) error {
@@ -90,7 +96,10 @@ func (o *rowReader) owners(
 	if err != nil {
 		return nil, nil, err
 	}
-	numbers := map[string]int32{}
+	numbers, names := map[string]int32{}, slices.Clone(earlier)
+	for i, name := range names {
+		numbers[name] = int32(i)
+	}
 	for _, line := range slices.Sorted(slices.Values(lines)) {
 		// rows may be in a different order than in the file
 		text := byLine[line]

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/pause"
 	"choir.example/internal/platform/diskspace"
 	"choir.example/node"
 	choirv1 "choir.example/proto/choir/v1"
@@ -152,6 +154,9 @@ func (f *fleet) follow(ctx context.Context) (Night, error) {
 		}
 		n.Refused, err = f.awaitNodes(ctx)
 	}
+	if err == nil {
+		err = f.awaitPersonal(ctx)
+	}
 	if ctx.Err() != nil {
 		return n, context.Cause(ctx)
 	}
@@ -254,4 +259,22 @@ func (f *fleet) hasRefused(name string) bool {
 		}
 	}
 	return false
+}
+
+// awaitPersonal waits until each node that is on has adapted its release to its rows, if it does
+// so.
+func (f *fleet) awaitPersonal(ctx context.Context) error {
+	isDue := func(p node.PersonalModel) bool { return p.Due }
+	for _, m := range f.nodes {
+		for f.job.Spec.Personalise && !m.off {
+			s, _ := f.Node(m.name).Status() // its error is about the spool
+			if !slices.ContainsFunc(s.Personal, isDue) {
+				break
+			}
+			if err := pause.For(ctx, 10*time.Millisecond); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }

@@ -31,8 +31,9 @@ var (
 	yearSeed = flag.Uint64("year.seed", 1, "seed of the year's trips")
 	yearDays = flag.Int("year.days", daysInYear, "end the year after so many days")
 	yearLogs = flag.Bool("year.logs", false, "print the logs of nodes and coordinator")
-	// Each run lasts at least its patience, so the default one would double the test's time.
-	yearKeys = flag.String("year.job", "stop_early: {patience: 2}",
+	// Each run lasts at least its patience, so the default one would double the test's time. The
+	// year's promises are about the shared model.
+	yearKeys = flag.String("year.job", "stop_early: {patience: 2}; personalise: false",
 		"keys of the year's job, with ; between them")
 )
 

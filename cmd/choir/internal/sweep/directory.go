@@ -44,6 +44,7 @@ func openDirectory(
 	if err != nil {
 		return nil, nil, nil, err
 	}
+	earlier, _ := experimentText(withoutPersonal(*x), fidelity) // it has fewer keys
 	d = &directory{path: path, system: fidelity == simulate.System, saved: time.Now(),
 		unlock: func() {}}
 	have, err := os.ReadFile(d.file(experimentName))
@@ -54,7 +55,7 @@ func openDirectory(
 		return nil, nil, nil, err
 	case !resume:
 		return nil, nil, nil, d.errHasRun()
-	case !bytes.Equal(have, want):
+	case !bytes.Equal(have, want) && !bytes.Equal(have, earlier):
 		return nil, nil, nil, cli.WithHint(fmt.Errorf("%s contains another run", path),
 			fmt.Sprintf("compare %s with your experiment, or choose another directory",
 				d.file(experimentName)))
@@ -119,6 +120,15 @@ func hasRun(path string) bool {
 func experimentText(x *simulate.Experiment, fidelity simulate.Fidelity) ([]byte, error) {
 	text, err := yamlfile.Encode(*x)
 	return append([]byte(fmt.Sprintf("# run with --fidelity %s\n", fidelity)), text...), err
+}
+
+// withoutPersonal leaves out personalise: true, which changes no round. So the directories of
+// programs without that default stay those of their runs.
+func withoutPersonal(x simulate.Experiment) *simulate.Experiment {
+	if x.Personalise != nil && *x.Personalise {
+		x.Personalise = nil
+	}
+	return &x
 }
 
 func (d *directory) file(name string) string { return filepath.Join(d.path, name) }

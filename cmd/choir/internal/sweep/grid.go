@@ -94,7 +94,7 @@ func newCell(
 	x simulate.Experiment, seed uint64, fidelity simulate.Fidelity, values string,
 ) (Cell, error) {
 	x.Seeds = []uint64{seed}
-	text, err := experimentText(&x, fidelity)
+	text, err := experimentText(withoutPersonal(x), fidelity)
 	if err != nil {
 		return Cell{}, err
 	}

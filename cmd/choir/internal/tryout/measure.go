@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"choir.example/internal/personal"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -63,13 +64,22 @@ func (t *trial) measure(r *Result) *Model {
 	if m.Released == 0 {
 		m.Released = m.Rounds
 	}
-	var federated, alone model.Evaluation
+	var federated, plain, alone, validation model.Evaluation
 	for i, n := range t.nodes {
 		own := &dataset.Dataset{Statistics: d.Statistics, Test: pickExamples(d.Test, n.test),
 			TestRows: pick(d.TestRows, n.test), TestHas: pick(d.TestHas, n.test)}
 		with, without := onTest(asked, p, outputs, own), t.alone[i]
 		if without.Examples == 0 {
 			without = onTest(asked, trivial, outputs, own)
+		}
+		plain.Add(with)
+		held, has := pick(d.ValidationRows, n.validation), pick(d.ValidationHas, n.validation)
+		if mine := t.own[i]; mine != nil {
+			m.adapted = true
+			with = personal.Evaluate(shared, asked, p, own.TestRows, mine.Adjust)
+			validation.Add(personal.Evaluate(shared, asked, p, held, mine.AdjustUnchosen))
+		} else {
+			validation.Add(task.EvaluateByBatch(asked, p, outputs, d.Statistics, held, has...))
 		}
 		federated.Add(with)
 		alone.Add(without)
@@ -80,8 +90,7 @@ func (t *trial) measure(r *Result) *Model {
 	}
 	m.Federated, m.Alone = figuresOf(asked, federated), figuresOf(asked, alone)
 	m.Pooled = figuresOf(asked, onTest(asked, t.pooled.Predictor(), outputs, d))
-	m.Validation = figuresOf(asked,
-		task.EvaluateByBatch(asked, p, outputs, d.Statistics, d.ValidationRows, d.ValidationHas...))
+	m.Shared, m.Validation = figuresOf(asked, plain), figuresOf(asked, validation)
 	r.Metric, r.Trivial = asked.Figures()[0].Key, figuresOf(asked, onTest(asked, trivial, outputs, d))
 	return m
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/format"
@@ -77,12 +78,31 @@ func (r *Result) Print(w io.Writer) error {
 	if err := table.Print(w, ""); err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "trivial answer (%s): %v\n\n", r.TrivialWords(), r.Trivial)
+	fmt.Fprintf(w, "trivial answer (%s): %v\n", r.TrivialWords(), r.Trivial)
+	if note := r.SharedNote(); note != "" {
+		fmt.Fprintln(w, note)
+	}
+	fmt.Fprintln(w)
 	for _, note := range r.Remarks() {
 		fmt.Fprintln(w, note)
 	}
 	_, err := fmt.Fprintln(w, r.Verdict())
 	return err
+}
+
+// SharedNote gives the figures of the shared models, if nodes would serve personal ones.
+func (r *Result) SharedNote() string {
+	var each []string
+	for _, m := range r.Models {
+		if m.adapted {
+			each = append(each, fmt.Sprintf("%s %v", m.Name, m.Shared))
+		}
+	}
+	if each == nil {
+		return ""
+	}
+	return "federated, each node answers with its personal model; the shared models: " +
+		strings.Join(each, ", ")
 }
 
 // Remarks returns what went wrong or ended too soon.

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/personal"
 	"choir.example/model"
 	"choir.example/model/task"
 	"choir.example/simulate"
@@ -27,6 +28,7 @@ type trial struct {
 	nodes []node           // those that have test rows
 
 	federated trained
+	own       []*personal.Model // by node; nil if it would serve the shared model
 	pooled    baselineModel
 	alone     []model.Evaluation // by node; empty if the node learnt nothing
 
@@ -41,12 +43,12 @@ type trained struct {
 }
 
 // try trains a candidate and measures its models.
-func (r *Result) try(ctx context.Context, c Config, f *fleet, one candidate) (*Model, error) {
+func (r *Result) try(outer context.Context, c Config, f *fleet, one candidate) (*Model, error) {
 	t, err := newTrial(c, f, one)
 	if err != nil {
 		return nil, err
 	}
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := errgroup.WithContext(outer)
 	g.SetLimit(runtime.GOMAXPROCS(0))
 	g.Go(func() error { return t.runFederation(ctx, together(t.data, f.nodes)) })
 	g.Go(func() (err error) {
@@ -60,6 +62,9 @@ func (r *Result) try(ctx context.Context, c Config, f *fleet, one candidate) (*M
 		return nil, err
 	}
 	if r.task, err = task.OfModel(t.federated.model); err != nil {
+		return nil, err
+	}
+	if err := t.adapt(outer); err != nil {
 		return nil, err
 	}
 	m := t.measure(r)
@@ -91,7 +96,7 @@ func (t *trial) runFederation(ctx context.Context, d *dataset.Dataset) (err erro
 	x := simulate.Experiment{Name: "try", Partition: partition.Settings{Kind: "natural"},
 		Evaluation: simulate.EvaluationSettings{Every: int(t.job.Rounds)}}
 	t.job.ToExperiment(&x)
-	x.Own.Data = d
+	x.Own.Data, x.Personalise = d, new(false) // adapt knows whose the test rows are
 	t.federated.Result, err = simulate.Run(ctx, x, simulate.RunConfig{Seed: t.Seed,
 		Progress: func(p simulate.Point) { t.report(func() { t.round = p.Round }) },
 		Model: func(file []byte) (err error) {
@@ -99,6 +104,28 @@ func (t *trial) runFederation(ctx context.Context, d *dataset.Dataset) (err erro
 			return err
 		}})
 	return cmp.Or(errors.Unwrap(err), err) // without the experiment's name
+}
+
+// adapt makes the personal models, if the job has any.
+func (t *trial) adapt(ctx context.Context) error {
+	shared := t.federated.model
+	t.own = make([]*personal.Model, len(t.nodes))
+	if !t.job.Personalises() || !personal.Covers(shared) {
+		return nil
+	}
+	var g errgroup.Group
+	g.SetLimit(runtime.GOMAXPROCS(0))
+	p := shared.Predictor()
+	for i, n := range t.nodes {
+		g.Go(func() (err error) {
+			if len(n.train) > 0 {
+				t.own[i], err = personal.Adapt(ctx, shared, p, pick(t.data.TrainRows, n.train),
+					pick(t.data.ValidationRows, n.validation))
+			}
+			return err
+		})
+	}
+	return g.Wait()
 }
 
 // report changes the progress and passes it on.

@@ -53,18 +53,22 @@ type Result struct {
 
 // Model is the outcome for one model. Its figures are those on the test rows.
 type Model struct {
-	Name      string  `json:"name"`
+	Name string `json:"name"`
+	// what nodes would serve: each test row is answered by the personal model of its node, if the job
+	// has any
 	Federated Figures `json:"federated"`
+	Shared    Figures `json:"shared"` // of the released model as it is
 	// each test row is answered by the model of its own node
 	Alone      Figures  `json:"alone"`
 	Pooled     Figures  `json:"pooled"`
-	Validation Figures  `json:"validation"` // of the federated model, on the validation rows
+	Validation Figures  `json:"validation"` // as Federated, on the validation rows
 	Rounds     int      `json:"rounds"`     // that the federation trained
 	Released   int      `json:"released_round"`
 	Nodes      []Node   `json:"nodes"`
 	Notes      []string `json:"notes,omitempty"`
 
 	candidate candidate
+	adapted   bool // whether some node has a personal model
 	// the metric on the validation rows, by round
 	federatedCurve, pooledCurve []simulate.Validation
 }
@@ -75,7 +79,7 @@ type Node struct {
 	Rows      int     `json:"rows"` // for training
 	Federated Figures `json:"federated"`
 	Alone     Figures `json:"alone"`
-	Gains     bool    `json:"gains"` // whether the federated model is better
+	Gains     bool    `json:"gains"` // whether what it would serve is better
 }
 
 // Run tries all models that suit the rows. It fails if none of them can be trained.

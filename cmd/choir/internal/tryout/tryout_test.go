@@ -58,7 +58,7 @@ func run(t *testing.T, c Config) *Result {
 
 // The shops' tariffs are 5 apart, and no column tells them apart. So a shared model is off by
 // √(50/3) = 4.1, and a shop alone by nearly nothing. The mean misses the weight, too: √(150/6) = 5.
-func TestShopsThatDifferDoBetterAlone(t *testing.T) {
+func TestShopsThatDifferAreJudgedByTheirPersonalModels(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	r := run(t, parcels(t, 1200, func(kg float64, shop int) float64 { return kg + 5*float64(shop) }))
@@ -67,14 +67,17 @@ func TestShopsThatDifferDoBetterAlone(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	for _, m := range r.Models {
-		if !near(m.Federated, 4.1) || !near(m.Pooled, 4.1) || !near(m.Alone, .2) ||
-			m.Gainers() != "0 of 3" {
-			t.Errorf("%s: federated %v, pooled %v, alone %v, %s gain", m.Name, m.Federated, m.Pooled,
-				m.Alone, m.Gainers())
+		if !near(m.Shared, 4.1) || !near(m.Pooled, 4.1) || !near(m.Alone, .2) ||
+			m.Federated.first() > .3 {
+			t.Errorf("%s: federated %v, shared %v, pooled %v, alone %v", m.Name, m.Federated, m.Shared,
+				m.Pooled, m.Alone)
 		}
 		if m.Validation.first() < r.best.Validation.first() {
 			t.Errorf("%s is chosen, but %s is better on the validation rows", r.Best, m.Name)
 		}
+	}
+	if note := r.SharedNote(); !strings.Contains(note, "the shared models: network 4.") {
+		t.Error(note)
 	}
 	if v := r.Verdict(); !strings.HasPrefix(v, "Joining does not pay") {
 		t.Error(v)

@@ -59,7 +59,7 @@ func nodeOf(v reflect.Value) *yaml.Node {
 		return n
 	case v.Kind() == reflect.Map:
 		return nodeOfMap(v)
-	case v.Kind() == reflect.Interface:
+	case v.Kind() == reflect.Interface, v.Kind() == reflect.Pointer:
 		return itemNode(v.Elem())
 	case v.Type() == DurationType:
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: time.Duration(v.Int()).String()}

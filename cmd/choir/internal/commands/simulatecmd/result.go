@@ -108,6 +108,10 @@ func printNotes(w io.Writer, r *simulate.Result) {
 			format.Count(p.Nodes, "node"), p.Global.Mean, p.Global.Deviation, p.Global.Worst, p.Own.Mean,
 			p.Own.Deviation, p.Own.Worst)
 	}
+	if served, ok := r.Figures["served_"+r.Decides]; ok {
+		fmt.Fprintf(w, "\nnodes serve personal models: %s %.4f, where the shared model has %.4f\n",
+			r.Decides, served, r.Figures[r.Decides])
+	}
 	if sure, ok := r.Figures["surest_80"]; ok {
 		fmt.Fprintf(w, "\naccuracy of the surest 80 %%: %.4f\n", sure)
 	}
