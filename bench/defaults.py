@@ -4,8 +4,9 @@
                                              [--epsilon E] [TABLE ...]
 
 For each table it drafts a schema, simulates the default job with three seeds, and prints the mean
-figure on the test rows, of the shared model and of the nodes' personal models. It exits with 1 if one misses its bound. DIR has online-shoppers, sba-loans,
-green-taxi and banking77. It needs numpy and pandas, and for --xgboost also xgboost.
+figure on the test rows, of the shared model and of the nodes' personal models. It exits with 1 if
+one misses its bound. DIR has online-shoppers, sba-loans, green-taxi and banking77. It needs numpy and
+pandas, and for --xgboost also xgboost.
 """
 
 import argparse

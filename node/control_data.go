@@ -147,7 +147,6 @@ func (n *Node) deleteImport(r *http.Request) (any, error) {
 	if n.server == nil {
 		return table.Delete(id)
 	}
-	defer n.adapter.Forget(table)
 	return n.server.DeleteImportOf(table, id)
 }
 
@@ -158,7 +157,6 @@ func (n *Node) dropTable(r *http.Request) (any, error) {
 	if n.server == nil {
 		return n.tables.Drop(tableOf(r))
 	}
-	defer n.adapter.Tidy()
 	return n.server.DropTable(tableOf(r))
 }
 

@@ -192,6 +192,20 @@ func TestAPersonalModelGoesWithItsTableOrRelease(t *testing.T) {
 	})
 }
 
+func TestAnUpdateSwitchesPersonalModelsForLaterReleases(t *testing.T) {
+	personalStory(t, "every: 1h\npersonalise: false", func(l *life, _ *lifeShop) {
+		shop := l.shops[1]
+		text, err := os.ReadFile(l.path("job.yaml"))
+		l.must(err)
+		l.write("job.yaml", "%s", bytes.Replace(text, []byte("false"), []byte("true"), 1))
+		l.expect(l.choir("job update j ./job.yaml"), "personalise")
+		l.wantAnswer(shop, "shared")
+		l.importRows(shop, store.Train, 400, false)
+		time.Sleep(time.Hour + 5*time.Minute)
+		l.wantAnswer(shop, "personal")
+	})
+}
+
 // An earlier program kept nothing about a release but its file.
 func TestAReleaseThatCameBeforeAnUpgradeIsAdapted(t *testing.T) {
 	personalStory(t, "", func(l *life, odd *lifeShop) {

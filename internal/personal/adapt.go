@@ -33,7 +33,7 @@ func Adapt(
 	ctx context.Context, release *model.Model, p task.Predictor, training, validation []data.Row,
 ) (*Model, error) {
 	e := NewExamples(release, p)
-	most, mostHeld, _ := e.Room(mostBytes)
+	most, mostHeld := e.Room(mostBytes)
 	e.AddTraining(training[max(len(training)-most, 0):])
 	e.AddValidation(validation[max(len(validation)-mostHeld, 0):])
 	return e.Adapt(ctx, func() {})

@@ -2,6 +2,7 @@ package personal
 
 import (
 	"cmp"
+	"math"
 	"math/rand/v2"
 	"slices"
 )
@@ -22,10 +23,31 @@ const (
 	leastWeight = 1
 	// mostLeafValues bounds a tree's size, so labels with many classes get shallower trees.
 	mostLeafValues = 2048
-	mostColumns    = 64 // of a tree
+	// A tree splits by at most so many columns, and so many columns × margins.
+	mostColumns, mostHistograms = 64, 256
 	// treeWork bounds rows × columns × margins for a tree. With more, it learns from a sample.
 	treeWork = 1 << 20
 )
+
+func (g growth) depthFor(l label) int {
+	for g.depth > 0 && l.Margins<<g.depth > mostLeafValues {
+		g.depth--
+	}
+	return g.depth
+}
+
+// columnsFor returns the number of a table's columns that a tree may split by.
+func (g growth) columnsFor(l label, columns int) int {
+	return min(int(math.Ceil(g.columns*float64(columns))), mostColumns,
+		max(mostHistograms/l.Margins, 1))
+}
+
+// bytes returns the memory of so many trees at their largest, and of a booster's histograms.
+func (g growth) bytes(l label, columns, trees int) int64 {
+	depth := g.depthFor(l)
+	return int64(trees*(32+4*l.Margins)<<depth +
+		max(depth, 1)*g.columnsFor(l, columns)*binCount*l.Margins*8)
+}
 
 // booster grows trees by Newton steps on histograms, like XGBoost (Chen and Guestrin, 2016), but
 // with a vector in each leaf. The federation's trees cannot serve here: they grow by rounds of
@@ -48,9 +70,7 @@ type booster struct {
 
 // newBooster takes over the margins.
 func newBooster(g growth, l label, columns []column, rows *binned, margins []float32) *booster {
-	for g.depth > 0 && l.Margins<<g.depth > mostLeafValues {
-		g.depth--
-	}
+	g.depth = g.depthFor(l)
 	return &booster{growth: g, label: l, columns: columns, rows: rows, margins: margins,
 		rng: rand.New(rand.NewPCG(1, 2)), slopes: make([]slope, len(margins)),
 		order: make([]int32, 0, len(rows.y))}
@@ -59,7 +79,7 @@ func newBooster(g growth, l label, columns []column, rows *binned, margins []flo
 // next grows a tree, and adds it to the margins.
 func (b *booster) next() tree {
 	k, n := b.label.Margins, len(b.rows.y)
-	most := min(int(b.growth.columns*float64(len(b.columns))+.999), mostColumns)
+	most := b.columnsFor(b.label, len(b.columns))
 	b.used = b.rng.Perm(len(b.columns))[:most]
 	slices.Sort(b.used)
 	share := treeWork / float64(n*k*max(most, 1))

@@ -39,13 +39,22 @@ const (
 	mostBytes      = 96 << 20
 )
 
+// Bytes returns about the most memory that adapting to so many rows takes.
+func (e *Examples) Bytes(rows int) int64 {
+	const scratch = 1 << 19
+	l, columns := e.label, len(e.columns)
+	return scratch + int64(columns)*4*binCount + topGrowth().bytes(l, columns, topTrees) +
+		ownGrowth().bytes(l, columns, slices.Max(ownTrees())) +
+		int64(rows)*int64(5*columns+20*l.Margins+40)
+}
+
 // Room returns how many of the newest training and validation rows to add, so that adapting takes
-// at most so many bytes, and how many it takes for each row.
-func (e *Examples) Room(bytes int64) (training, validation int, each int64) {
-	each = int64(5*len(e.columns) + 20*e.label.Margins + 40)
-	rows := int(min(bytes, mostBytes) / each)
+// at most so many bytes.
+func (e *Examples) Room(bytes int64) (training, validation int) {
+	fixed := e.Bytes(0)
+	rows := int(max(min(bytes, mostBytes)-fixed, 0) / (e.Bytes(1) - fixed))
 	validation = min(rows/5, mostValidation)
-	return min(rows-validation, mostTraining), validation, each
+	return min(rows-validation, mostTraining), validation
 }
 
 // Reserve makes room for so many rows.

@@ -8,6 +8,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -248,6 +249,45 @@ func TestAdaptEndsWithItsContext(t *testing.T) {
 	}
 }
 
+func manyClasses(n int) string {
+	names := make([]string, n)
+	for i := range names {
+		names[i] = fmt.Sprintf(`"c%d"`, i)
+	}
+	return `"kind": "category", "categories": [` + strings.Join(names, ",") + "]"
+}
+
+func TestAdaptingStaysWithinItsRoom(t *testing.T) {
+	const room = 2800 << 10 // of a node with the least memory
+	live := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	for kind, outputs := range map[string]int{yesOrNo: 1, manyClasses(77): 77} {
+		w := newWorld(t, 1, 70, outputs, kind)
+		e := NewExamples(w.release, w)
+		training, validation := e.Room(room)
+		rows := w.rows(training+validation, opposite)
+		before, most, trees := live(), int64(0), 0
+		e.Reserve(training, validation)
+		e.AddTraining(rows[:training])
+		e.AddValidation(rows[training:])
+		_, err := e.Adapt(t.Context(), func() {
+			trees++
+			if trees%30 == 0 {
+				most = max(most, live()-before)
+			}
+		})
+		must(t, err)
+		if most > room || most < room/8 || len(rows) < 200 {
+			t.Errorf("%d outputs: %d bytes for %d rows", outputs, most, len(rows))
+		}
+		runtime.KeepAlive(rows)
+	}
+}
+
 func TestBins(t *testing.T) {
 	values := make([]float32, 2000) // half are 0
 	for i := range 1000 {
@@ -276,7 +316,7 @@ func eachBenchmark(b *testing.B, run func(b *testing.B, w *world)) {
 		name, kind       string
 		numbers, outputs int
 	}{{"boolean-20", yesOrNo, 19, 1}, {"boolean-100", yesOrNo, 99, 1}, {"number-20", number, 19, 1},
-		{"classes-20", classes, 19, 3}} {
+		{"classes-20", classes, 19, 3}, {"77-classes-20", manyClasses(77), 19, 77}} {
 		b.Run(c.name, func(b *testing.B) { run(b, newWorld(b, 1, c.numbers, c.outputs, c.kind)) })
 	}
 }

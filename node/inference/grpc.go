@@ -191,7 +191,7 @@ func (g *grpcServer) ModelInfer(
 	}
 	defer answer.done()
 	took := time.Since(start)
-	g.servings.answered(answer.release, took)
+	g.servings.answered(answer.release, took-answer.adjusting)
 	g.deps.Metrics.predicted(answer.release.model.Name, answer.rows, took)
 	return answer.message(len(r.RawInputContents) > 0), nil
 }

@@ -41,8 +41,9 @@ type inferReply struct {
 	release    *release
 	id         string // from the request, may be empty
 	prediction [16]byte
-	warnings   string // may be empty
-	personal   bool   // whether a personal model has answered
+	warnings   string        // may be empty
+	personal   bool          // whether a personal model has answered
+	adjusting  time.Duration // how long that took; no figure that leaves the node has it
 	rows       int
 	outputs    []output
 	done       func() // gives its memory to the next request, once it is encoded
@@ -148,7 +149,7 @@ func (s *Server) infer(w http.ResponseWriter, r *http.Request, m *release) {
 		respond(w, http.StatusOK, body)
 	}
 	took := time.Since(start)
-	s.servings.answered(m, took)
+	s.servings.answered(m, took-answer.adjusting)
 	s.deps.Metrics.predicted(m.model.Name, answer.rows, took)
 }
 
@@ -195,10 +196,9 @@ func (s *Server) answer(m *release, req *inferRequest) (_ *inferReply, err error
 	answer.prediction, answer.rows = p.id, n
 	q := req.question()
 	q.Features, q.Owned = x, space.has
-	if q.Adjust, err = s.adjustment(m, req, rows); err != nil {
+	if q.Adjust, err = s.adjustment(answer, req, rows); err != nil {
 		return nil, failed(failedOutputs, err)
 	}
-	answer.personal = q.Adjust != nil
 	if answer.outputs, err = m.outputs(q, chosen, &odd, space); err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package inference
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"choir.example/internal/predictor"
 	"choir.example/model/data"
@@ -19,7 +20,7 @@ const (
 // adjustment returns what makes the answer to a request personal, or nil. rows is nil if the
 // request has features, which a personal model cannot read.
 func (s *Server) adjustment(
-	m *release, req *inferRequest, rows []data.Row,
+	reply *inferReply, req *inferRequest, rows []data.Row,
 ) (func(outputs []float32), error) {
 	switch asked := parameter(req.Parameters, answerParameter); asked {
 	case nil, personalAnswer:
@@ -31,11 +32,16 @@ func (s *Server) adjustment(
 	if s.deps.Personal == nil || rows == nil {
 		return nil, nil
 	}
-	adjust := s.deps.Personal(m.model)
+	adjust := s.deps.Personal(reply.release.model)
 	if adjust == nil {
 		return nil, nil
 	}
-	return func(outputs []float32) { adjust(rows, outputs) }, nil
+	reply.personal = true
+	return func(outputs []float32) {
+		start := time.Now()
+		adjust(rows, outputs)
+		reply.adjusting = time.Since(start)
+	}, nil
 }
 
 func (a *inferReply) source() string {

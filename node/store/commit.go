@@ -304,6 +304,9 @@ func (c *change) publish(next *state, added, removed []entry) {
 	if c.destroys || c.hides || c.repairs {
 		s.endEra(ErrErased)
 		s.era = newEra()
+		if c.erases {
+			s.erasures.Add(1)
+		}
 	}
 	s.pins.Unlock()
 	if next.revision != c.base.state.revision {

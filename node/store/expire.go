@@ -205,14 +205,17 @@ func (e *expiring) run(ctx context.Context, last []Expiry) error {
 	unread := e.store.sift(ctx, e.count)
 	if upTo := e.release(destroy); upTo != forget.Never && ctx.Err() == nil {
 		unread = e.store.sift(ctx, func(v *sieve) (err error) {
+			v.erases = false
 			e.Destroyed, err = v.destroyAll(e.older(v, upTo))
 			return err
 		})
 		e.Hidden -= e.Destroyed
 	}
 	if e.wrong {
-		unread = cmp.Or(unread, e.store.sift(ctx,
-			func(v *sieve) error { return v.hideOnly(hiddenExpired, e.older(v, hide)) }))
+		unread = cmp.Or(unread, e.store.sift(ctx, func(v *sieve) error {
+			v.erases = false
+			return v.hideOnly(hiddenExpired, e.older(v, hide))
+		}))
 	}
 	if e.Hidden > 0 {
 		e.Why = e.why()

@@ -124,6 +124,7 @@ func (s *Store) Delete(id string) (Import, error) {
 		return Import{}, fmt.Errorf("delete import %q of %s: %w", id, s.path, ErrNoImport)
 	}
 	c.destroy()
+	c.erases = true
 	c.dropImport(r.ID)
 	if err = c.forgetWordsIfRoom(context.Background()); err == nil {
 		err = c.commit()

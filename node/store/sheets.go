@@ -176,8 +176,9 @@ func (f *importWriter) repeatsCommand(s *sharedRows, done *Imported) bool {
 		return false
 	}
 	old := s.holders[0]
-	if done.Added > 0 && !f.misses(old, s.count) || // it has all rows of that import, and more
-		done.Added == 0 && f.src.CSV.Sheet != "" { // it may be a part of them
+	asLong := f.file.rows == old.Rows || f.file.rows == old.Rows+old.Skipped
+	if !asLong || done.Added > 0 && !f.misses(old, s.count) ||
+		done.Added == 0 && f.src.CSV.Sheet != "" { // it may be another with the same values
 		return false
 	}
 	if done.Added > 0 {

@@ -336,6 +336,9 @@ func TestASheetThatMatchesInPartDoesNotCountTwice(t *testing.T) {
 	s.src.CSV.AsIs = true
 	s.want("", 43, "has 3 rows that import")
 	s.want("a", 43, "has 3 rows that import")
+	if _, err := s.try("all"); !errors.Is(err, ErrOverlap) {
+		t.Errorf("a longer sheet: %v", err)
+	}
 }
 
 func TestASheetWarnsIfTheTableReadsInAnotherWayNow(t *testing.T) {

@@ -41,6 +41,7 @@ func (s *Store) sift(ctx context.Context, f func(*sieve) error) error {
 	if c.schema == nil {
 		return nil
 	}
+	c.erases = true
 	v := &sieve{change: c, ctx: ctx}
 	return cmp.Or(f(v), v.unread)
 }

@@ -23,11 +23,12 @@ var ErrErased = errors.New("rows were deleted in the meantime")
 //
 // Its rows are in terms of Schema, and their histories are not gathered.
 type Snapshot struct {
-	s       *Store
-	state   *state
-	era     era
-	lasting bool // it can be read after its era
-	closed  atomic.Bool
+	s        *Store
+	state    *state
+	era      era
+	lasting  bool // it can be read after its era
+	closed   atomic.Bool
+	erasures uint64 // the store's at that moment
 }
 
 // era is the time from one erasure to the next, or until the store is closed.
@@ -54,7 +55,8 @@ func (s *Store) Snapshot() *Snapshot { return s.snapshot(false) }
 func (s *Store) snapshot(lasting bool) *Snapshot {
 	s.pins.Lock()
 	defer s.pins.Unlock()
-	sn := &Snapshot{s: s, state: s.state.Load(), era: s.era, lasting: lasting}
+	sn := &Snapshot{s: s, state: s.state.Load(), era: s.era, lasting: lasting,
+		erasures: s.erasures.Load()}
 	s.snapshots[sn] = struct{}{}
 	return sn
 }
@@ -70,6 +72,10 @@ func (sn *Snapshot) Close() {
 // Err returns ErrErased once rows were destroyed or hidden after the snapshot was taken, and
 // another error once the store is closed. Close does not affect it.
 func (sn *Snapshot) Err() error { return context.Cause(sn.era.over) }
+
+// Erased is like Err, but expiry does not count: it reports whether rows were erased or deleted
+// after the snapshot was taken, or the store was closed or dropped.
+func (sn *Snapshot) Erased() bool { return sn.s.erasures.Load() != sn.erasures }
 
 // AfterErase calls f in a goroutine of its own as soon as Err is not nil, also after Close. Whoever
 // keeps copies of rows drops them then. stop is that of context.AfterFunc.

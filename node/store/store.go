@@ -51,15 +51,16 @@ func Parts() []Part { return []Part{Train, Validation, Held} }
 //	         blobs      number → rows of a block, or a large value, sealed under a key of its own
 //	         answered   digest of a prediction's id, row and item → place of its block
 type Store struct {
-	path    string
-	largest int64                    // size in bytes up to which it takes rows
-	db      atomic.Pointer[bbolt.DB] // shrink replaces it
-	writes  sync.Mutex               // held while writing to db or the keys, and while replacing db
-	closed  bool                     // guarded by writes
-	box     *seal.Box
-	now     func() time.Time
-	log     *slog.Logger
-	changed chan struct{} // holds a value after rows or schema changed
+	path     string
+	largest  int64                    // size in bytes up to which it takes rows
+	db       atomic.Pointer[bbolt.DB] // shrink replaces it
+	writes   sync.Mutex               // held while writing to db or the keys, and while replacing db
+	closed   bool                     // guarded by writes
+	box      *seal.Box
+	now      func() time.Time
+	erasures atomic.Uint64 // see Snapshot.Erased
+	log      *slog.Logger
+	changed  chan struct{} // holds a value after rows or schema changed
 	// tombstones and keep, which all tables of a node share
 	forgetting *forgetting
 	tables     *Tables // that it belongs to; nil if it was opened alone
@@ -211,6 +212,7 @@ func (s *Store) Close() error {
 	}
 	s.pins.Lock()
 	s.endEra(berrors.ErrDatabaseNotOpen)
+	s.erasures.Add(1)
 	s.pins.Unlock()
 	if s.broken.Load() {
 		return nil

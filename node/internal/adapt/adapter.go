@@ -7,7 +7,7 @@
 //	go a.Run(ctx)
 //	own := a.Of(release) // nil: answer with the shared model
 //
-// Nothing of a personal model leaves the node, nor whether there is one.
+// Nothing of a personal model leaves the node.
 package adapt
 
 import (
@@ -85,15 +85,16 @@ func (a *Adapter) Of(release *model.Model) *personal.Model {
 }
 
 func (a *Adapter) entryOf(release *model.Model) *entry {
-	if e := (*a.entries.Load())[release.Name]; e != nil && e.release == release {
-		return e
+	e := (*a.entries.Load())[release.Name]
+	if e == nil || e.release != release || e.isErased() {
+		return nil
 	}
-	return nil
+	return e
 }
 
 // wants reports whether a release in use is to be adapted. A coordinator's word does not suffice
 // where the node knows that its rows are protected.
-func (a *Adapter) wants(release *model.Model) bool {
+func (a *Adapter) wants(release *model.Model, version uint64) bool {
 	if !personal.Covers(release) {
 		return false
 	}
@@ -101,7 +102,7 @@ func (a *Adapter) wants(release *model.Model) bool {
 		return *a.Personalise
 	}
 	b := a.Evaluator.Basis(release.Name)
-	return b.Personalise && !b.Private && !a.Protects
+	return b.Release == version && b.Personalise && !b.Private && !a.Protects
 }
 
 // Suspend destroys all personal models, and trains none until resume is called. An erasure calls it
@@ -119,28 +120,26 @@ func (a *Adapter) Suspend() (resume func(), err error) {
 	}, a.keepOnly(func(*entry) bool { return false })
 }
 
-// Forget destroys the personal models that have learnt from a table, after rows of it were deleted.
-func (a *Adapter) Forget(table *store.Store) {
-	a.tidy(func(e *entry) bool { return e.table != table || e.source.Err() == nil })
-}
-
-// Tidy destroys the personal models whose release is no longer in use, or whose table is gone, and
-// has new releases adapted.
-func (a *Adapter) Tidy() { a.tidy(func(*entry) bool { return true }) }
-
-func (a *Adapter) tidy(keeps func(*entry) bool) {
+// Tidy destroys the personal models whose release is no longer in use, or whose rows were erased,
+// and has new releases adapted.
+func (a *Adapter) Tidy() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if err := a.keepOnly(func(e *entry) bool { return a.isCurrent(e) && keeps(e) }); err != nil {
+	defer a.wakeUp()
+	err := a.keepOnly(a.isCurrent)
+	if err != nil {
 		a.Log.Error("a personal model is not destroyed", "error", err)
 	}
-	a.wakeUp()
+	return err
 }
 
 func (a *Adapter) isCurrent(e *entry) bool {
 	used, _ := a.Server.Model(e.release.Name)
-	return used == e.release && (e.table == nil || e.table == a.tableOf(used))
+	return used == e.release && !e.isErased()
 }
+
+// isErased reports whether rows of the entry's table were erased or deleted since it was made.
+func (e *entry) isErased() bool { return e.source != nil && e.source.Erased() }
 
 // tableOf returns the table whose rows a release takes, or nil.
 func (a *Adapter) tableOf(release *model.Model) *store.Store {

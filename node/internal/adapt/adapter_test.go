@@ -79,12 +79,14 @@ func (s *shop) add(rows int) {
 
 func (s *shop) serve(b compare.Basis) {
 	next := *s.release
-	s.release, b.Personalise = &next, true
+	version, _ := s.Server.Version("toy")
+	s.release, b.Personalise, b.Release = &next, true, version+1
 	s.Evaluator.Serving(s.release, b)
 	_, id := nodetest.Encode(s.t, s.release)
-	version, _ := s.Server.Version("toy")
 	s.Server.Swap(s.release, version+1, id)
-	s.Tidy()
+	if err := s.Tidy(); err != nil {
+		s.t.Fatal(err)
+	}
 }
 
 // want waits, and checks the status.
@@ -175,8 +177,24 @@ func TestNothingIsTrainedDuringAnErasure(t *testing.T) {
 
 		s.busy.Store(true)
 		fedtest.Must(s.table.Delete(s.table.List()[0].ID))
-		s.Forget(s.table)
 		s.want(0, "the shared model answers")
+		s.busy.Store(false)
+		s.want(2*look, "adapted to 100 rows")
+		fedtest.Must(s.Tables.Drop(s.release.Schema.Name))
+		s.want(0, "the shared model answers")
+	})
+}
+
+// Both give way to rounds. If they gave way to each other, neither would ever finish.
+func TestTrainingAloneAndAdaptingTakeTurns(t *testing.T) {
+	withShop(t, Config{}, func(s *shop) {
+		done := fedtest.Must(s.Evaluator.Claim(t.Context(), 11<<20,
+			func() { t.Error("training alone is to give way") }))
+		s.add(100)
+		s.serve(compare.Basis{})
+		s.want(time.Minute, "being adapted")
+		done()
+		s.want(time.Second, "adapted to 100 rows")
 	})
 }
 

@@ -33,11 +33,11 @@ func (a *Adapter) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		for _, used := range a.Server.InUse() {
 			release, version := a.Server.Model(used.Name)
-			if release == nil || version != used.Version || !a.wants(release) {
+			if release == nil || version != used.Version || !a.wants(release, version) {
 				continue
 			}
-			if e := a.entryOf(release); e != nil && !a.isCurrent(e) {
-				a.Tidy()
+			if e := (*a.entries.Load())[used.Name]; e != nil && !a.isCurrent(e) {
+				_ = a.Tidy() // it logs, and the file's key is gone
 			}
 			if a.isDue(release) && a.Schedule.Rests() == "" && !a.Evaluator.IsBusy() {
 				lowpriority.Run(func() { a.renew(ctx, used, release) })
@@ -133,7 +133,11 @@ func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 	ctx, stop := rows.Watch(ctx)
 	defer stop()
 	own := personal.NewExamples(release, a.Server.Predictor(release))
-	training, validation, each := own.Room(a.Evaluator.Examples.Budget().ForAdapting())
+	training, validation := own.Room(a.Evaluator.Examples.Budget().ForAdapting())
+	if validation == 0 {
+		e.why = "adapting it needs more memory; raise memory in the node's configuration"
+		return nil
+	}
 	if training, validation, err = limit(rows, training, validation); err != nil {
 		return err
 	}
@@ -145,7 +149,7 @@ func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 		e.why = "the job has found a change, and the node's rows are older"
 		return nil
 	}
-	done, err := a.Evaluator.Examples.Claim(ctx, int64(training+validation)*each, yield)
+	done, err := a.Evaluator.Claim(ctx, own.Bytes(training+validation), yield)
 	if err != nil {
 		return err
 	}
@@ -181,8 +185,8 @@ func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 func limit(rows *examples.Reader, mostTraining, mostValidation int) (
 	training, validation int, err error,
 ) {
-	rows.Limit(store.Train, max(mostTraining, 1))
-	rows.Limit(store.Validation, max(mostValidation, 1))
+	rows.Limit(store.Train, mostTraining)
+	rows.Limit(store.Validation, mostValidation)
 	if training, err = rows.Count(store.Train); err == nil {
 		validation, err = rows.Count(store.Validation)
 	}

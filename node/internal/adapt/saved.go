@@ -48,7 +48,7 @@ func (a *Adapter) Load() {
 			a.load(used)
 		}
 	}
-	a.Tidy()
+	_ = a.Tidy() // it logs
 }
 
 // load passes over a file that is damaged, or whose key is gone. The node trains again then.
@@ -56,7 +56,7 @@ func (a *Adapter) load(used inference.ModelInUse) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	release, _ := a.Server.Model(used.Name)
-	if release == nil || !a.wants(release) || a.suspended > 0 {
+	if release == nil || !a.wants(release, used.Version) || a.suspended > 0 {
 		return
 	}
 	e := &entry{release: release, table: a.tableOf(release), loaded: true}

@@ -40,7 +40,7 @@ func (a *Adapter) Statuses() (all []Status) {
 	}
 	for _, used := range a.Server.InUse() {
 		release, version := a.Server.Model(used.Name)
-		if release == nil || !a.wants(release) {
+		if release == nil || !a.wants(release, version) {
 			continue
 		}
 		s := Status{Model: used.Name, Release: version, Due: a.isDue(release)}

@@ -47,13 +47,24 @@ type Evaluator struct {
 	Personal func(release *model.Model) *personal.Model
 
 	results *results
+	beside  chan struct{} // holds one element during work beside rounds
 }
 
 // Open reads what was measured before.
-func (e *Evaluator) Open(dir string, box *seal.Box) { e.results = openResults(dir, box, e.Log) }
+func (e *Evaluator) Open(dir string, box *seal.Box) {
+	e.results, e.beside = openResults(dir, box, e.Log), make(chan struct{}, 1)
+}
 
 // Results returns what is known about models that were measured or refused, sorted by name.
-func (e *Evaluator) Results() []Result { return e.results.all() }
+func (e *Evaluator) Results() []Result {
+	all := e.results.all()
+	for i := 0; i < len(all) && e.Server != nil; i++ {
+		if m, _ := e.Server.Model(all[i].Model); m != nil && e.personalOf(m) == nil {
+			all[i].Personal = nil // that model is gone
+		}
+	}
+	return all
+}
 
 // Refused returns the newest release of a model that did worse here, nil if there is none.
 func (e *Evaluator) Refused(model string) *RefusedRelease { return e.results.of(model).Refused }
@@ -224,7 +235,7 @@ func (e *Evaluator) trainAlone(ctx context.Context, name string) error {
 	}
 	ctx, yield := context.WithCancelCause(ctx)
 	defer yield(nil)
-	done, err := e.Examples.Claim(ctx, need, func() { yield(errYielded) })
+	done, err := e.Claim(ctx, need, func() { yield(errYielded) })
 	if err != nil {
 		return err
 	}
@@ -250,6 +261,25 @@ func (e *Evaluator) trainAlone(ctx context.Context, name string) error {
 	e.change(name, func(w *savedResult) { w.Trained, w.Alone = from, alone })
 	e.Log.Info("trained a model alone", "model", name)
 	return err
+}
+
+// Claim is that of the pool for work beside rounds. Such work takes turns, because two claims that
+// give way to each other might never end.
+func (e *Evaluator) Claim(ctx context.Context, bytes int64, yield func()) (done func(), _ error) {
+	select {
+	case e.beside <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	end, err := e.Examples.Claim(ctx, bytes, yield)
+	if err != nil {
+		<-e.beside
+		return nil, err
+	}
+	return func() {
+		end()
+		<-e.beside
+	}, nil
 }
 
 // roundLook is how often training alone looks whether a round still needs the processor.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"time"
+	"weak"
 
 	"choir.example/internal/job/review"
 	"choir.example/internal/pause"
@@ -28,8 +29,8 @@ const (
 type look struct {
 	version uint64
 	rows    Rows
-	own     *personal.Model
-	rest    time.Time // until when new rows alone are no reason to measure again
+	own     weak.Pointer[personal.Model] // it must not outlast an erasure here
+	rest    time.Time                    // until when new rows alone are no reason to measure again
 }
 
 // Rows stands for the contents of a table. It changes with them, and is zero without a table.
@@ -60,7 +61,7 @@ func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
 		for _, used := range e.Server.InUse() {
 			now := look{version: used.Version, rows: e.RowsOf(used.Name)}
 			if m, _ := e.Server.Model(used.Name); m != nil {
-				now.own = e.personalOf(m)
+				now.own = weak.Make(e.personalOf(m))
 			}
 			err := when.UntilPause(ctx, func(ctx context.Context) (err error) {
 				if e.isDue(used.Name, looks[used.Name], now) && when.Rests() == "" {

@@ -45,8 +45,8 @@ type Deps struct {
 	Log      *slog.Logger
 	Refusals interface{ Inc() }                                 // counts refused releases
 	Released func(model string, version uint64, variant string) // a release is in use; may be nil
-	// the server has taken up a release, or given one up; may be nil
-	Changed func()
+	// destroys what derives from releases that are no longer in use, and logs its error; may be nil
+	Changed func() error
 }
 
 // Follower takes the releases that coordinators offer. It is safe for concurrent use, except that

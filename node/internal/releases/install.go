@@ -299,14 +299,15 @@ func (f *Follower) swap(m *model.Model, ref *choirv1.ReleaseRef, id [32]byte) {
 	f.Server.Swap(m, ref.Version, id)
 	f.Evaluator.ForgetRefused(m.Name)
 	f.keepVersion(f.savedPath(m.Name, m.Variant))
-	f.changed()
+	_ = f.changed()
 	if f.Released != nil {
 		f.Released(m.Name, ref.Version, m.Variant)
 	}
 }
 
-func (f *Follower) changed() {
-	if f.Changed != nil {
-		f.Changed()
+func (f *Follower) changed() error {
+	if f.Changed == nil {
+		return nil
 	}
+	return f.Changed()
 }

@@ -45,7 +45,7 @@ func (f *Follower) ObeyRecall(ctx context.Context, o *audit.Order, _ []byte) (st
 		f.stopServing(o)
 		f.countRecalled()
 		delete(f.fetched, o.Model)
-		return errors.Join(f.destroyCopies(o), f.destroyOfJob(o.Job))
+		return errors.Join(f.destroyCopies(o), f.destroyOfJob(o.Job), f.changed())
 	})
 	if err != nil {
 		return "", fmt.Errorf("recall release %d of %s: %w", o.Version, o.Model, err)
@@ -62,7 +62,6 @@ func (f *Follower) stopServing(o *audit.Order) {
 	if f.Server == nil || !f.Server.Recall(o) {
 		return
 	}
-	f.changed()
 	if f.Evaluator.Refused(o.Model) != nil {
 		if f.Trainer.HidesRows() {
 			return

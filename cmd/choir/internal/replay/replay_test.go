@@ -125,3 +125,26 @@ func TestAJobThatLacksNodesSaysSo(t *testing.T) {
 		}
 	})
 }
+
+// Two shops follow opposite rules, so only their personal models can be right.
+func TestPersonalAnswersAreScored(t *testing.T) {
+	rng, text := rand.New(rand.NewPCG(1, 1)), "day,shop,x,y\n"
+	for i := range 1200 {
+		x := rng.Float64()
+		text += fmt.Sprintf("%d,s%d,%.3f,%v\n", i/300, i%2, x, x > .5 == (i%2 == 0))
+	}
+	synctest.Test(t, func(t *testing.T) {
+		schema, job := readJob(t, strings.Replace(visitsSchema("kind: boolean"), "day", "day, shop", 1),
+			"rounds: 2")
+		f, err := Read(Source{File: strings.NewReader(text), Schema: schema, Time: "day", From: "2",
+			NodesBy: "shop"})
+		must(t, err)
+		r, err := Run(t.Context(), f, Config{Job: job})
+		must(t, err)
+		for _, p := range r.Periods {
+			if p.Served["auc"] < .95 || p.First["auc"] > .65 {
+				t.Errorf("day %s has %v, and %v with the first model", p.Name, p.Served, p.First)
+			}
+		}
+	})
+}
