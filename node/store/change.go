@@ -47,7 +47,7 @@ type change struct {
 	restore         bool
 	repairs         bool
 	destroys, hides bool
-	erases          bool                     // rows that it destroys or hides go by somebody's wish, not by expiry
+	erases          bool                     // it destroys or hides rows, and not for expiry
 	urgent          bool                     // it may use the disk's reserve
 	also            func(tx *bbolt.Tx) error // a conversion's work in the last transaction
 	done            bool
