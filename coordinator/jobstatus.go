@@ -10,6 +10,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/meanratio"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -218,6 +219,10 @@ func evaluationStatus(judge task.Task, e state.Evaluation) *choirv1.EvaluationSu
 			out.Figures = append(out.Figures,
 				&choirv1.Figure{Key: f.Key, Title: f.Title, Millionths: value, Lower: f.Lower})
 		}
+	}
+	if e.MeanRatio > 0 {
+		out.Figures = append(out.Figures,
+			&choirv1.Figure{Key: meanratio.Key, Title: meanratio.Title, Millionths: int64(e.MeanRatio)})
 	}
 	return out
 }

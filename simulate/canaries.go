@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/mechanism"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/privacy/dp"
@@ -41,7 +42,9 @@ func AuditCanaries(
 		Architecture: model.Architecture{Name: "logistic"},
 		Local:        fedavg.LocalSettings{LearningRate: .01}}
 	if epsilon != 0 {
-		x.Privacy = fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: epsilon, Delta: delta}
+		// Plain clipping gives every canary the whole norm, which is the worst case.
+		x.Privacy = fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: epsilon, Delta: delta,
+			Clipping: mechanism.PlainClipping}
 	}
 	t, err := newTrial(x, RunConfig{Seed: seed, Fidelity: System})
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/family"
+	"choir.example/internal/meanratio"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -108,6 +109,9 @@ func (t *trial) figures(ctx context.Context) (map[string]float64, error) {
 	all := map[string]float64{}
 	for _, v := range values {
 		all[v.Key] = v.Value
+	}
+	if ratio, ok := meanratio.Of(t.data.Statistics, out, set.Y); ok && t.x.Privacy.Protects() {
+		all[meanratio.Key] = ratio
 	}
 	if mean, ok := meanOverOwners(asked, out, set.Y, t.data.TestOwners); ok {
 		all[asked.Figures()[0].Key+"_mean_over_owners"] = mean

@@ -113,7 +113,7 @@ func (t *private) enter() error {
 			return err
 		}
 	}
-	stats, err := data.NoisedStatistics(schema, sum.Scalars, sum.Weight)
+	stats, err := protect.Of(p).Statistics(schema, sum)
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/meanratio"
 	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -64,6 +65,9 @@ func TestDailyPrivateJob(t *testing.T) {
 	if want := *dailyDays - 4*private.restores - 1; private.runs < want {
 		t.Errorf("%d runs, want at least %d", private.runs, want)
 	}
+	if private.privacy.Clipping != "" && math.Abs(private.ratio-1) > .15 {
+		t.Errorf("the mean answer is %.2f times the mean label, want .85 to 1.15", private.ratio)
+	}
 	if plain != nil && private.auc < plain.auc-.03 {
 		t.Errorf("the private model is %.4f worse, want at most .03", plain.auc-private.auc)
 	}
@@ -81,6 +85,8 @@ type daily struct {
 	last [dailyShops]time.Time // when each shop last sent an update
 	runs int
 	auc  float64
+	// mean answer over mean label, of the newest release on the test rows
+	ratio float64
 }
 
 // dailyRow is a row of a shop, on whichever machine and under whichever name the shop runs.
@@ -100,7 +106,7 @@ func runDaily(t *testing.T, private bool) (d *daily) {
 		if fault := faultOf(d.run); fault != nil {
 			t.Fatalf("%s\n%s", fault.text, strings.Join(d.story[max(len(d.story)-20, 0):], "\n"))
 		}
-		t.Logf("%d runs, AUC %.4f", d.runs, d.auc)
+		t.Logf("%d runs, AUC %.4f, mean answer over mean label %.2f", d.runs, d.auc, d.ratio)
 	})
 	return d
 }
@@ -329,6 +335,7 @@ func (d *daily) measure() {
 	e, err := task.EvaluateRows(m, rows, nil)
 	d.must(err)
 	d.auc = float64(task.Values(task.ByKind(data.Boolean), &e)[0]) / 1e6
+	d.ratio, _ = meanratio.OfRows(m, rows)
 }
 
 // mostEpsilon returns the most that any row has spent, by an accountant of its own.

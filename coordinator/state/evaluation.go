@@ -25,6 +25,8 @@ type Evaluation struct {
 	Values []int64 `json:",omitempty"`
 	// means of the trainers' own metrics in millionths, by name. They decide nothing.
 	Reported map[string]int64 `json:",omitempty"`
+	// mean answer over mean label in millionths, or 0. It decides nothing.
+	MeanRatio uint32 `json:",omitempty"`
 }
 
 // counts returns the sums as a task reads them.
@@ -88,7 +90,7 @@ func (t *transition) readEvaluation(
 	}
 	e = Evaluation{
 		Nodes: int64(s.Nodes), Examples: s.Examples, Correct: s.Correct, Loss: s.Loss,
-		Positives: s.Positives, Negatives: s.Negatives, Sums: s.Sums,
+		Positives: s.Positives, Negatives: s.Negatives, Sums: s.Sums, MeanRatio: s.MeanRatioPpm,
 	}
 	m := e.counts()
 	switch err := judge.Check(&m, most); {

@@ -99,7 +99,8 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 
 	"choir.v1.JobSpec.longest_ms": protocol.V3,
 
-	"choir.v1.EvaluationSum.reported": protocol.V3,
+	"choir.v1.EvaluationSum.reported":       protocol.V3,
+	"choir.v1.EvaluationSum.mean_ratio_ppm": protocol.V4,
 
 	"choir.v1.Command.withdraw_node": protocol.V3,
 	"choir.v1.WithdrawNode.record":   protocol.V3,
@@ -255,7 +256,7 @@ func Needs(c *choirv1.Command) uint32 {
 // boolean labels only, and no pruned ones.
 func SpecNeeds(s *choirv1.JobSpec) uint32 {
 	if s.GetMinGainPpm() > 0 || s.GetImported() || len(s.GetAlgorithm()) > maxAlgorithm {
-		return max(SchemaNeeds(s.GetSchema()), protocol.V3)
+		return max(SchemaNeeds(s.GetSchema()), algorithmNeeds(s.GetAlgorithm()), protocol.V3)
 	}
 	label := task.LabelKind(s.GetSchema())
 	least := max(SchemaNeeds(s.GetSchema()), algorithmNeeds(s.GetAlgorithm()),

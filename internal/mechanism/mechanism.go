@@ -33,6 +33,9 @@ type Privacy struct {
 	Steps           int     `json:"steps,omitempty" yaml:"steps" usual:"20; with shared noise 1"`
 	NoiseMultiplier float64 `json:"noise_multiplier,omitempty" yaml:"noise_multiplier" usual:"what epsilon needs"` // standard deviation of the noise on gradients, as a multiple of their sensitivity
 	StatisticsNoise float64 `json:"statistics_noise,omitempty" yaml:"statistics_noise" usual:"what epsilon needs"` // standard deviation of the noise on statistics, as a multiple of their sensitivity
+	// calibrated: clipping does not bias probabilities and means; plain: each gradient is just cut to
+	// the clip, which underrates rare classes and large numbers
+	Clipping string `json:"clipping,omitempty" yaml:"clipping" usual:"calibrated; with clip plain"`
 	// own: each node adds all the noise; shared: the nodes of a sum add it together; usually own
 	Noise string `json:"noise,omitempty" yaml:"noise"`
 	// Window is a job's key window, in days; 0 if the job reads all rows. CountNoise is then the
@@ -60,9 +63,29 @@ const (
 // Protects reports whether nodes train with differential privacy.
 func (p Privacy) Protects() bool { return p.Protect == Example }
 
+// Values of Privacy.Clipping. Planned settings leave out PlainClipping, and always have a clip.
+const (
+	CalibratedClipping = "calibrated"
+	PlainClipping      = "plain"
+)
+
+// Calibrates reports whether a job has calibrated clipping. Its settings need not be planned.
+func Calibrates(p Privacy) bool {
+	return p.Protects() && (p.Clipping == CalibratedClipping || p.Clipping == "" && p.Clip == 0)
+}
+
+func checkClipping(p Privacy) error {
+	if p.Clipping != "" && p.Clipping != CalibratedClipping {
+		return setting.Errorf("privacy.clipping", " is %.40q, want calibrated or plain", p.Clipping)
+	}
+	return nil
+}
+
 const (
 	// CountNoise is the deviation of the noise on a node's number of units, whose sensitivity is 1.
 	CountNoise = 20
+	// StatisticsGrid is what one unit counts in the noised statistics.
+	StatisticsGrid = 1 << 16
 	// Bounds of the noise multipliers. Less hides nothing, and with more nothing is learnt.
 	LeastNoise, MostNoise = .1, 100
 	// MaxDelta is the largest delta of a job or a cap. At a large delta any mechanism has an epsilon
@@ -79,7 +102,7 @@ func Check(p Privacy) error {
 		setting.Within("privacy.steps", float64(p.Steps), 1, 1e5),
 		setting.Within("privacy.noise_multiplier", p.NoiseMultiplier, LeastNoise, MostNoise),
 		setting.Within("privacy.statistics_noise", p.StatisticsNoise, LeastNoise, MostNoise),
-		checkShared(p), checkWindow(p))
+		checkClipping(p), checkShared(p), checkWindow(p))
 }
 
 // Kind is what a protection declares.

@@ -406,6 +406,7 @@ func TestUpdateOfAPrivateJob(t *testing.T) {
 			s.must(data.WriteCSV(&public, sales(top), rows))
 			spec := s.recurring(sales(top), func(d *job.Description) {
 				d.Privacy.Protect, d.Privacy.Epsilon, d.Window, d.Rounds = "example", epsilon, "1d", 1
+				d.Protocol = 4
 			})
 			return &choirv1.SubmitJobRequest{Update: spec, Validation: public.Bytes()}
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 
 	"choir.example/coordinator/state"
@@ -13,7 +14,9 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/review"
 	"choir.example/internal/job/stopping"
+	"choir.example/internal/meanratio"
 	"choir.example/internal/metrics/reported"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -74,6 +77,9 @@ func (rs *Rounds) evaluatePublic(
 			return &abandonError{err.Error()}
 		}
 		v.Evaluation = evaluationSum(0, encoding.EvaluationIn(rs.Replica.State().Speaks(), p.Task, e))
+		if v.Evaluation.MeanRatioPpm, err = rs.meanRatio(ctx, p, m); err != nil {
+			return err
+		}
 	}
 	if i := slices.IndexFunc(vs,
 		func(v *choirv1.Variant) bool { return bytes.Equal(v.Blob, j.Served[:]) }); i >= 0 {
@@ -86,6 +92,28 @@ func (rs *Rounds) evaluatePublic(
 		cmd.Round, cmd.Variants = j.Best.Round, best
 	}
 	return nil
+}
+
+// meanRatio returns a private model's mean answer over the mean label of the job's public rows, in
+// millionths; 0 if there is no such figure.
+func (rs *Rounds) meanRatio(ctx context.Context, p *ParsedJob, m *model.Model) (uint32, error) {
+	if !p.Declared.Privacy.Protects() || p.Declared.Synthetic ||
+		rs.Replica.State().Speaks() < protocol.V4 || m.Schema.Digest() != p.Schema.Digest() {
+		return 0, nil
+	}
+	schema, err := data.ParseSchema(p.spec.Schema)
+	if err != nil {
+		return 0, err
+	}
+	rows, err := rs.publicRows(ctx, "validation", schema, p.spec, p.spec.Validation)
+	if err != nil {
+		return 0, err
+	}
+	ratio, ok := meanratio.OfRows(m, rows)
+	if !ok {
+		return 0, nil
+	}
+	return uint32(min(max(math.Round(ratio*1e6), 1), math.MaxUint32)), nil
 }
 
 // measurer returns the function that evaluates a job's candidates: on its public validation set, or

@@ -36,6 +36,9 @@ func Encode(s *fedavg.Settings) ([]byte, error) {
 // Needs returns the oldest protocol version that has all keys of an algorithm's settings.
 func Needs(s *fedavg.Settings) uint32 {
 	least := max(s.Architecture.Protocol(), family.Part(s.Family(s.Architecture)).Protocol)
+	if s.Privacy.Clipping != "" {
+		return protocol.V4
+	}
 	layers := s.Architecture.Layers
 	if s.Repeats || len(layers) > 0 && layers[len(layers)-1].Repeats {
 		return protocol.V3

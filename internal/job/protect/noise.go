@@ -172,12 +172,33 @@ func (e Entry) Train(w *fedavg.Work, a *fedavg.Algorithm, users [][]int32, rando
 	w.Examples = int(min(e.Units, math.MaxInt32))
 	w.Private = &model.Private{
 		Steps: p.Steps, Clip: p.Clip * (1 - rounding - floatMargin), Units: users,
-		Divisor: p.SampleRate * float64(e.Units), Noise: noise,
+		Calibrated: mechanism.Calibrates(p), Divisor: e.divisor(p, a.Local.Rate), Noise: noise,
 		Sample: func(units int) []int32 {
 			drawn = batches.Poisson(units, p.SampleRate, drawn[:0])
 			return drawn
 		},
 	}
+}
+
+const (
+	// mostWalk is how far noise should move a parameter in a node's round, as a deviation.
+	mostWalk = .05
+	// mostDamping bounds how much shorter a node's steps get for that, so that it keeps its say.
+	mostDamping = 2
+)
+
+// divisor returns the number of units that a step samples on average, by the noised count.
+//
+// With calibrated clipping a small node divides by more. Noise spreads the logits of its own model,
+// which raises the mean probability of a rare class, so it lowers them all. The average of the
+// nodes' models keeps that drop and loses the spread, so its answers would be too low.
+func (e Entry) divisor(p fedavg.Privacy, rate float64) float64 {
+	sampled := p.SampleRate * float64(e.Units)
+	if !mechanism.Calibrates(p) {
+		return sampled
+	}
+	walk := rate * p.Clip * p.NoiseMultiplier * math.Sqrt(float64(p.Steps))
+	return min(max(sampled, walk/mostWalk), mostDamping*sampled)
 }
 
 // wholeNoise returns the noise of a node that relies on nobody, and the clip norm in steps of its

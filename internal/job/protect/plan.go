@@ -36,6 +36,11 @@ func Plan(p fedavg.Privacy, rounds int) (fedavg.Privacy, error) {
 
 func (s private) plan(rounds int) (fedavg.Privacy, error) {
 	p := s.Privacy
+	if mechanism.Calibrates(p) {
+		p.Clipping = mechanism.CalibratedClipping
+	} else if p.Clipping == mechanism.PlainClipping {
+		p.Clipping = "" // older programs do not know the key
+	}
 	p.Delta, p.Clip = cmp.Or(p.Delta, 1e-5), cmp.Or(p.Clip, 1)
 	rate, steps := .05, 20
 	if mechanism.SharesNoise(p) {

@@ -3,6 +3,8 @@ package protect
 import (
 	"cmp"
 	"fmt"
+	"math"
+	"slices"
 	"strings"
 
 	"choir.example/fedavg"
@@ -68,8 +70,24 @@ func (p private) Prices() (entry, round, budget []int64) {
 	return once[:], each[:], most[:]
 }
 
-func (private) Statistics(schema *data.Schema, sum *fedavg.Sum) (*data.Statistics, error) {
-	return data.NoisedStatistics(schema, sum.Scalars, sum.Weight)
+func (p private) Statistics(schema *data.Schema, sum *fedavg.Sum) (*data.Statistics, error) {
+	sums := sum.Scalars
+	if mechanism.Calibrates(p.Privacy) && schema.LabelColumn().Kind == data.Boolean &&
+		len(sums) == schema.StatLen() {
+		sums = slices.Clone(sums)
+		sums[len(sums)-1] = p.plausibleYes(schema, sum)
+	}
+	return data.NoisedStatistics(schema, sums, sum.Weight)
+}
+
+// plausibleYes returns the noised count of a boolean label's yes, which is the last sum, with at
+// least one deviation of the noise for each answer. Noise can make a rare answer vanish. The first
+// model would then rule it out, and its few rows are too weak to undo that.
+func (p private) plausibleYes(schema *data.Schema, sum *fedavg.Sum) int64 {
+	norm, all := data.CollectBounded(schema, nil, nil).Shares.Norm, sum.Weight*mechanism.StatisticsGrid
+	deviation := norm * p.StatisticsNoise * math.Sqrt(float64(sum.Count)/(1-momentShare))
+	least := min(int64(deviation), all/2)
+	return min(max(sum.Scalars[len(sum.Scalars)-1], least), all-least)
 }
 
 func (p private) Caveat(job string) string {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"choir.example/internal/mechanism"
 	"choir.example/model/codec"
 )
 
@@ -22,7 +23,7 @@ type BoundedPart struct {
 }
 
 const (
-	boundedGrid = 1 << 16
+	boundedGrid = mechanism.StatisticsGrid
 	// leastDeviation of a column, as a share of its range. Noise can make a variance vanish, and
 	// features would then be huge.
 	leastDeviation = .03

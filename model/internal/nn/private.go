@@ -22,6 +22,9 @@ import (
 type Private struct {
 	Steps int
 	Clip  float64 // largest L2 norm of a unit's gradient, which is the sum over its examples
+	// Calibrated keeps clipping from biasing the probability of a class, or the mean of a number.
+	// The bound of a unit's gradient is the same. Other losses ignore it.
+	Calibrated bool
 	// Units lists the examples of each user; no example may occur twice. If it is nil, each example
 	// is a unit.
 	Units [][]int32
@@ -123,6 +126,7 @@ func (t *Trainer) privateSteps(
 			return done, err
 		}
 		p.Noise(t.grad)
+		t.clipper.offset.hasten(t.grad)
 		kernel.Scale(t.grad, float32(1/p.Divisor))
 		t.update(params, cfg.Rate*cfg.Schedule.at(done.Steps, p.Steps, 1), done.Steps+1, cfg)
 	}

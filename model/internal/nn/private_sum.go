@@ -28,6 +28,13 @@ type clipper struct {
 	unit   []float32 // gradient of one unit; zero outside of formed
 	formed []flat.Range
 	total  []float64 // sum over the units that have left the float32 sum
+
+	// For Private.Calibrated:
+	tried     int        // labels for each example, see probes
+	label     [1]float32 // the one that is being tried
+	longest   []float64  // for each example of the chunk: the largest squared norm that they give
+	residuals []float64  // for each example of the chunk: output minus target, if there is an offset
+	offset    offset
 }
 
 // carryEvery is the number of units after which their sum moves to float64. Rounding errors would
@@ -40,7 +47,8 @@ func newClipper(n *Network) *clipper {
 		rows = 1
 	}
 	c := &clipper{chunk: allocateTrainer(n, rows), failed: make([]bool, rows),
-		unit: make([]float32, n.size), total: make([]float64, n.size)}
+		unit: make([]float32, n.size), total: make([]float64, n.size),
+		longest: make([]float64, rows), residuals: make([]float64, rows)}
 	for i := range n.nodes {
 		if n.nodes[i].root == i {
 			c.layers = append(c.layers, newClippedLayer(&n.nodes[i], &c.chunk.passes[i]))
@@ -56,7 +64,8 @@ func newClipper(n *Network) *clipper {
 
 // begin prepares a training.
 func (c *clipper) begin(params []float32, examples int, p *Private) error {
-	c.clip, c.units = p.Clip, examples
+	c.units, c.tried = examples, c.probes(p)
+	c.offset, c.clip = newOffset(c.chunk.network, params, p)
 	if p.Units != nil {
 		c.units = len(p.Units)
 	}
@@ -87,6 +96,7 @@ func (c *clipper) distinct(n int, lists ...[]int32) bool {
 
 // step samples units, and writes the sum of their clipped gradients.
 func (c *clipper) step(sum, x, y []float32, p *Private) error {
+	defer c.offset.write(sum)
 	if p.Draw != nil {
 		return c.sumDrawn(sum, p)
 	}
@@ -206,6 +216,7 @@ func (c *clipper) addWaiting(sum, x, y []float32) {
 	from := 0
 	for _, to := range c.ends {
 		if !slices.Contains(c.failed[from:to], true) {
+			c.weigh(from, to, to-from)
 			c.addUnit(sum, from, to)
 		}
 		from = to
@@ -218,7 +229,20 @@ func (c *clipper) addWaiting(sum, x, y []float32) {
 
 // addUnit adds the unit that has the given examples of the chunk.
 func (c *clipper) addUnit(sum []float32, from, to int) {
-	squares := 0.0
+	factor := c.addFormed(sum, c.measure(from, to), true)
+	for _, l := range c.trained {
+		if l.ghost && factor > 0 {
+			l.scale(sum, from, to, factor)
+		}
+	}
+	if factor > 0 {
+		c.offset.add(c.residual(from, to), to-from)
+	}
+}
+
+// measure returns the squared norm of some examples' gradient in the ghost layers, and forms the
+// rest of it in c.unit.
+func (c *clipper) measure(from, to int) (squares float64) {
 	for _, l := range c.trained {
 		var ghost float64
 		if ghost, l.ghost = l.ghostNorm(from, to); !l.ghost {
@@ -226,31 +250,41 @@ func (c *clipper) addUnit(sum []float32, from, to int) {
 		}
 		squares += ghost
 	}
-	factor := c.addFormed(sum, squares, true)
-	for _, l := range c.trained {
-		if l.ghost && factor > 0 {
-			l.scale(sum, from, to, factor)
-		}
-	}
+	return squares
 }
 
 // addLarge adds a unit that needs several chunks.
 func (c *clipper) addLarge(sum, x, y []float32, rows []int32) {
-	ok := true
+	ok, residual := true, 0.0
 	for part := range slices.Chunk(rows, c.chunk.batch) {
 		c.propagate(c.chunk.load(x, y, part))
 		ok = ok && !slices.Contains(c.failed[:len(part)], true)
+		residual += c.residual(0, len(part))
+		c.weigh(0, len(part), len(rows))
 		for _, l := range c.trained {
 			l.ghost = false
 			l.addGradient(c.unit, 0, len(part))
 		}
 	}
-	c.addFormed(sum, 0, ok)
+	if factor := c.addFormed(sum, 0, ok); ok && factor > 0 {
+		c.offset.add(residual, len(rows))
+	}
 }
 
 // addFormed clips the gradient in c.unit, adds it if ok, and clears it. squares is the squared norm
 // of the unit's gradient in the ghost layers, which must be scaled by the same factor.
 func (c *clipper) addFormed(sum []float32, squares float64, ok bool) (factor float32) {
+	if factor = clipFactor(c.formedSquares(squares), c.clip); ok && factor > 0 {
+		for _, r := range c.formed {
+			kernel.Axpy(sum[r.From:r.To], factor, c.unit[r.From:r.To])
+		}
+	}
+	zero(c.unit, c.formed)
+	return factor
+}
+
+// formedSquares adds the squared norm of c.unit to squares, and notes its ranges in c.formed.
+func (c *clipper) formedSquares(squares float64) float64 {
 	c.formed = c.formed[:0]
 	for _, l := range c.trained {
 		c.formed = l.takeFormed(c.formed)
@@ -258,13 +292,7 @@ func (c *clipper) addFormed(sum []float32, squares float64, ok bool) (factor flo
 	for _, r := range c.formed {
 		squares += squaredNorm(c.unit[r.From:r.To])
 	}
-	if factor = clipFactor(squares, c.clip); ok && factor > 0 {
-		for _, r := range c.formed {
-			kernel.Axpy(sum[r.From:r.To], factor, c.unit[r.From:r.To])
-		}
-	}
-	zero(c.unit, c.formed)
-	return factor
+	return squares
 }
 
 // propagate leaves in every layer the deltas of n loaded examples, each for its own loss.
@@ -274,11 +302,18 @@ func (c *clipper) propagate(n int) {
 	for i := range c.layers {
 		c.layers[i].outputs(n, padded)
 	}
+	c.probe(n, padded)
+	c.takeOffset(n)
 	top, w, k := &t.passes[len(t.passes)-1], t.network.Outputs(), t.network.Targets()
 	for i := range n {
 		loss := t.loss.Gradient(1, top.out[i*w:][:w], t.y[i*k:][:k], top.dout[i*w:][:w])
 		c.failed[i] = loss-loss != 0
 	}
+	c.backward(n, padded)
+}
+
+// backward passes the last layer's deltas down.
+func (c *clipper) backward(n, padded int) {
 	for i := len(c.layers) - 1; i >= 0; i-- {
 		if c.layers[i].learns {
 			c.layers[i].deltas(n, padded)

@@ -5134,7 +5134,9 @@ type EvaluationSum struct {
 	Figures []*Figure `protobuf:"bytes,10,rep,name=figures,proto3" json:"figures,omitempty"`  // in answers to people: what follows from the sums
 	// means of the trainers' own metrics that at least the minimum cohort reported, by key alone. They
 	// may be there without examples, and decide nothing.
-	Reported      []*Figure `protobuf:"bytes,11,rep,name=reported,proto3" json:"reported,omitempty"`
+	Reported []*Figure `protobuf:"bytes,11,rep,name=reported,proto3" json:"reported,omitempty"`
+	// of a private job on its public set: mean answer over mean label; 0 if unknown. It decides nothing.
+	MeanRatioPpm  uint32 `protobuf:"varint,110,opt,name=mean_ratio_ppm,json=meanRatioPpm,proto3" json:"mean_ratio_ppm,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5244,6 +5246,13 @@ func (x *EvaluationSum) GetReported() []*Figure {
 		return x.Reported
 	}
 	return nil
+}
+
+func (x *EvaluationSum) GetMeanRatioPpm() uint32 {
+	if x != nil {
+		return x.MeanRatioPpm
+	}
+	return 0
 }
 
 // Figure says how good a model is in one respect. The first figure of several decides.
@@ -16731,7 +16740,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"evaluation\x18\x06 \x01(\v2\x17.choir.v1.EvaluationSumR\n" +
 	"evaluation\x12\x17\n" +
-	"\amade_up\x18\a \x01(\bR\x06madeUp\"\xda\x02\n" +
+	"\amade_up\x18\a \x01(\bR\x06madeUp\"\x80\x03\n" +
 	"\rEvaluationSum\x12\x14\n" +
 	"\x05nodes\x18\x01 \x01(\x04R\x05nodes\x12\x1a\n" +
 	"\bexamples\x18\x02 \x01(\x03R\bexamples\x12\x18\n" +
@@ -16744,7 +16753,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04sums\x18\t \x03(\x03R\x04sums\x12*\n" +
 	"\afigures\x18\n" +
 	" \x03(\v2\x10.choir.v1.FigureR\afigures\x12,\n" +
-	"\breported\x18\v \x03(\v2\x10.choir.v1.FigureR\breported\"f\n" +
+	"\breported\x18\v \x03(\v2\x10.choir.v1.FigureR\breported\x12$\n" +
+	"\x0emean_ratio_ppm\x18n \x01(\rR\fmeanRatioPpm\"f\n" +
 	"\x06Figure\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x1e\n" +

@@ -59,6 +59,9 @@ func (s *Submission) Fit(ctx context.Context, to Federation, talk io.Writer) err
 	if err := s.fitZone(ctx, to, talk); err != nil {
 		return err
 	}
+	if err := s.fitClipping(ctx, to, talk); err != nil {
+		return err
+	}
 	version, err := s.inherit(ctx, to)
 	if err != nil {
 		return err

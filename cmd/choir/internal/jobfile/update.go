@@ -28,6 +28,9 @@ func (s *Submission) FitUpdate(
 			return err
 		}
 	}
+	if err := s.keepClipping(present); err != nil {
+		return err
+	}
 	s.imported = s.imported && present.Imported || s.Spec.Start != nil && present.Imported
 	fewest := -1
 	for version := uint32(protocol.Current); version >= protocol.V2; version-- {

@@ -15,12 +15,9 @@ func (s *Submission) fitZone(ctx context.Context, to Federation, talk io.Writer)
 	if s.schema == nil || s.schema.Zone() == "" {
 		return nil
 	}
-	why, err := whyNoZone(ctx, to, s.file.Protocol)
+	why, err := whyNotV4(ctx, to, s.file.Protocol, noZones)
 	if why == "" || err != nil {
 		return err
-	}
-	if why == olderNodes {
-		why += fmt.Sprintf(", or set protocol: %d to train and release without them", protocol.V4)
 	}
 	fmt.Fprintf(talk, withoutZone, "job", s.schema.Zone(), why)
 	s.schema, s.zoneLeftOut = s.schema.WithZone(""), true
@@ -33,7 +30,7 @@ func (p *Pushed) FitZone(ctx context.Context, to Federation) error {
 	if p.Model.Schema.Zone() == "" {
 		return nil
 	}
-	why, err := whyNoZone(ctx, to, 0)
+	why, err := whyOlderThanV4(ctx, to, 0, noZones)
 	if why == "" || err != nil {
 		return err
 	}
@@ -45,12 +42,22 @@ func (p *Pushed) FitZone(ctx context.Context, to Federation) error {
 const (
 	withoutZone = "choir: the %s leaves out the zone %s, and takes hours as they are written unless " +
 		"a node's table has a zone, because %s\n"
-	olderNodes = "some nodes were last seen with a program that knows no zones; upgrade or revoke them"
+	noZones    = "no zones"
+	olderNodes = "some nodes were last seen with a program that knows %s; upgrade or revoke them"
 )
 
-// whyNoZone says what keeps a job from having a zone, with the cure, or returns "". named is the
-// protocol that the job's file names, or 0.
-func whyNoZone(ctx context.Context, to Federation, named uint32) (string, error) {
+// whyNotV4 is whyOlderThanV4 for a job, which can also do without the older nodes.
+func whyNotV4(ctx context.Context, to Federation, named uint32, lack string) (string, error) {
+	why, err := whyOlderThanV4(ctx, to, named, lack)
+	if why == fmt.Sprintf(olderNodes, lack) {
+		why += fmt.Sprintf(", or set protocol: %d to train and release without them", protocol.V4)
+	}
+	return why, err
+}
+
+// whyOlderThanV4 says what keeps a job or release from protocol 4, with the cure, or returns "".
+// named is the protocol that the job's file names, or 0. lack is what older programs know.
+func whyOlderThanV4(ctx context.Context, to Federation, named uint32, lack string) (string, error) {
 	if named > 0 && named < protocol.V4 {
 		return fmt.Sprintf("its file says protocol: %d; remove that key", named), nil
 	}
@@ -62,7 +69,7 @@ func whyNoZone(ctx context.Context, to Federation, named uint32) (string, error)
 		return fmt.Sprintf("the coordinators have agreed on protocol %d; upgrade all of them",
 			protocol.Of(fleet.Protocol)), nil
 	case fleet.OlderCount > 0 && named == 0:
-		return olderNodes, nil
+		return fmt.Sprintf(olderNodes, lack), nil
 	}
 	return "", nil
 }

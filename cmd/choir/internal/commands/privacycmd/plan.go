@@ -17,6 +17,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/meanratio"
 	"choir.example/model"
 	"choir.example/simulate"
 )
@@ -159,5 +160,17 @@ func drawPlan(w io.Writer, runs []plannedRun) error {
 		}
 		table.Add(epsilon, fmt.Sprint(r.NoiseMultiplier), figure, bar)
 	}
-	return table.Print(w, "")
+	if err := table.Print(w, ""); err != nil {
+		return err
+	}
+	var ratios []string
+	for _, r := range runs {
+		if ratio, ok := r.Figures[meanratio.Key]; ok {
+			ratios = append(ratios, fmt.Sprintf("%.2f at epsilon %v", ratio, r.Epsilon))
+		}
+	}
+	if ratios != nil {
+		fmt.Fprintf(w, "\n%s: %s\n", meanratio.Title, strings.Join(ratios, ", "))
+	}
+	return nil
 }

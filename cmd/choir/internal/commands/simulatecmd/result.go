@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/sweep"
 	"choir.example/internal/format"
+	"choir.example/internal/meanratio"
 	"choir.example/simulate"
 	"choir.example/simulate/report"
 )
@@ -116,6 +117,7 @@ func printNotes(w io.Writer, r *simulate.Result) {
 		fmt.Fprintf(w, "\naccuracy of the surest 80 %%: %.4f\n", sure)
 	}
 	if p := r.Privacy; p != nil {
+		printCalibration(w, r.Figures)
 		fmt.Fprintf(w, "\nepsilon %.3f (Rényi), %.3f (privacy loss distribution) at delta %v; noise "+
 			"multiplier %v\n",
 			p.Epsilon, p.EpsilonPLD, p.Delta, p.NoiseMultiplier)
@@ -137,6 +139,20 @@ func printNotes(w io.Writer, r *simulate.Result) {
 		fmt.Fprintf(w, "\ncompression.range is too small: %s of the updates were cut; set a "+
 			"larger range\n",
 			format.Count(r.Saturated, "coordinate"))
+	}
+}
+
+// printCalibration says how well the answers of a private model fit the labels, if that is known.
+func printCalibration(w io.Writer, figures map[string]float64) {
+	var each []string
+	if ratio, ok := figures[meanratio.Key]; ok {
+		each = append(each, fmt.Sprintf("%s %.4f", meanratio.Title, ratio))
+	}
+	if off, ok := figures["calibration_error"]; ok {
+		each = append(each, fmt.Sprintf("calibration error %.4f", off))
+	}
+	if each != nil {
+		fmt.Fprintln(w, "\n"+strings.Join(each, ", "))
 	}
 }
 

@@ -1,0 +1,44 @@
+package jobfile
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/mechanism"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// calibratesByDefault reports whether the job has calibrated clipping without naming it.
+func (s *source) calibratesByDefault() bool {
+	return s.file.Privacy.Clipping == "" && mechanism.Calibrates(s.file.Privacy)
+}
+
+// fitClipping falls back on plain clipping if the federation needs it, and says what that costs.
+func (s *Submission) fitClipping(ctx context.Context, to Federation, talk io.Writer) error {
+	if !s.calibratesByDefault() {
+		return nil
+	}
+	why, err := whyNotV4(ctx, to, s.file.Protocol, "no calibrated clipping")
+	if why == "" || err != nil {
+		return err
+	}
+	fmt.Fprintf(talk, "choir: the job gets privacy.clipping: plain, so its model will underrate "+
+		"rare classes and large numbers, because %s\n", why)
+	s.file.Privacy.Clipping = mechanism.PlainClipping
+	s.Spec, err = s.resolve()
+	return err
+}
+
+// keepClipping leaves a job its plain clipping, because no update may change its privacy.
+func (s *Submission) keepClipping(present *choirv1.JobSpec) error {
+	if !s.calibratesByDefault() {
+		return nil
+	}
+	settings, err := jobspec.Settings(present)
+	if err == nil && !mechanism.Calibrates(settings.Privacy) {
+		s.file.Privacy.Clipping = mechanism.PlainClipping
+	}
+	return err
+}

@@ -1,0 +1,25 @@
+package losses
+
+// Classes returns the number of classes if a loss is the cross entropy of one label, or else 0.
+func Classes(l Loss) int {
+	switch l := l.(type) {
+	case logistic:
+		if l.outputs == 1 {
+			return 2
+		}
+	case Softmax:
+		if l.positions == 1 {
+			return int(l.classes)
+		}
+	}
+	return 0
+}
+
+// LearnsMean reports whether an example has one target, whose mean the first output learns.
+func LearnsMean(l Loss) bool {
+	switch l.(type) {
+	case squared, windowed:
+		return l.Targets() == 1
+	}
+	return false
+}

@@ -1,0 +1,160 @@
+package nn
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/model/internal/losses"
+	"choir.example/model/kernel"
+)
+
+// Clipping shortens the gradients of surprising labels most. So DP-SGD learns too few of a rare
+// class, and the median of a number. Private.Calibrated avoids both within the same clip norm.
+//
+// Classes. An example's gradient is scaled by the factor that the longest gradient of all labels
+// would need. That factor does not depend on the example's own label, so the expected gradient
+// vanishes where the model gives the true probabilities. The unit is then clipped as ever, so its
+// bound rests on none of this.
+//
+// Numbers. Their residual has no bound, and a factor for the far labels would drown the near ones
+// in noise. So only the last layer's bias, the offset, learns from the whole residual, in its own
+// share of the norm. All else learns from clipped gradients of the output without the offset. If it
+// saw the offset, it would pull the answers back to the median, and the two would drift apart.
+
+const (
+	// offsetShare is the offset's part of the clip norm. The rest keeps √(1 − share²), or 92 %.
+	offsetShare = .4
+	// offsetReach is the largest residual that counts in full, in deviations of the label.
+	offsetReach = 4
+	// offsetGain lengthens the offset's steps, which the two above make short. Without it the offset
+	// would lag behind the rest in the two rounds of a recurring job's first run.
+	offsetGain = 2
+)
+
+// offset sums the gradient of the bias that gives a model of a number its mean.
+type offset struct {
+	at    int // among the parameters; -1 if there is no offset
+	value *float32
+	clip  float64
+	sum   float64
+}
+
+// newOffset returns the offset of a training, and the clip norm that it leaves for the rest.
+func newOffset(n *Network, params []float32, p *Private) (o offset, rest float64) {
+	last := n.last()
+	if !p.Calibrated || !losses.LearnsMean(n.loss) || n.CheckBaseRate() != nil || !last.trains() {
+		return offset{at: -1}, p.Clip
+	}
+	at := last.at + last.size() - last.width
+	return offset{at: at, value: &params[at], clip: offsetShare * p.Clip},
+		p.Clip * math.Sqrt(1-offsetShare*offsetShare)
+}
+
+// add adds a unit of so many examples, whose residuals have the given sum.
+func (o *offset) add(residual float64, examples int) {
+	if share := residual * exampleWeight(examples) / offsetReach; !math.IsNaN(share) {
+		o.sum += o.clip * min(max(share, -1), 1)
+	}
+}
+
+// write ends a step. It replaces what the clipped gradients left at the offset's place in the sum.
+func (o *offset) write(sum []float32) {
+	if o.at >= 0 {
+		sum[o.at] = float32(o.sum)
+	}
+	o.sum = 0
+}
+
+// hasten applies offsetGain to the noised sum.
+func (o *offset) hasten(noised []float32) {
+	if o.at >= 0 {
+		noised[o.at] *= offsetGain
+	}
+}
+
+// exampleWeight is the weight of each example in a unit. Residuals mostly cancel, so their sum
+// grows with the root of their number.
+func exampleWeight(examples int) float64 { return 1 / math.Sqrt(float64(examples)) }
+
+// mostProbes is the most labels that are tried for each example. Each costs a backward pass.
+const mostProbes = 32
+
+// probes returns how many labels are tried for each example: all, only the least likely one, or
+// none. Of two classes, the less likely one has the longer gradient. Of many it has about the
+// longest, which must do where backward passes are expensive.
+func (c *clipper) probes(p *Private) int {
+	classes := losses.Classes(c.chunk.network.loss)
+	expensive := func(l clippedLayer) bool {
+		return l.learns && l.size() > 0 && l.reads == nil && (l.dense == nil || l.dense.positions > 1)
+	}
+	switch {
+	case !p.Calibrated || classes == 0:
+		return 0
+	case classes == 2 || classes > mostProbes || slices.ContainsFunc(c.layers, expensive):
+		return 1
+	}
+	return classes
+}
+
+// probe finds the longest gradient that a label gives each of n examples, after the forward pass.
+func (c *clipper) probe(n, padded int) {
+	t := c.chunk
+	top, w := &t.passes[len(t.passes)-1], t.network.Outputs()
+	clear(c.longest)
+	for class := range c.tried {
+		for i := range n {
+			out := top.out[i*w:][:w]
+			c.label[0] = float32(class)
+			if c.tried == 1 {
+				c.label[0] = leastLikely(out)
+			}
+			t.loss.Gradient(1, out, c.label[:], top.dout[i*w:][:w])
+		}
+		c.backward(n, padded)
+		for i := range c.layers {
+			if l := &c.layers[i]; l.saved != nil { // its backward pass may have overwritten that
+				l.outputs(n, padded)
+			}
+		}
+		for i := range n {
+			c.longest[i] = max(c.longest[i], c.formedSquares(c.measure(i, i+1)))
+			zero(c.unit, c.formed)
+		}
+	}
+}
+
+// leastLikely returns the class with the lowest logit. A single logit is that of class 1.
+func leastLikely(logits []float32) float32 {
+	if len(logits) == 1 && logits[0] < 0 {
+		return 1
+	}
+	return float32(max(slices.Index(logits, slices.Min(logits)), 0))
+}
+
+// weigh scales the deltas of some examples of the chunk, which belong to a unit of so many.
+func (c *clipper) weigh(from, to, examples int) {
+	for i := from; i < to && c.tried > 0; i++ {
+		factor := clipFactor(c.longest[i], c.clip*exampleWeight(examples))
+		for _, l := range c.trained {
+			kernel.Scale(l.all.dout[i*l.width:][:l.width], factor)
+		}
+	}
+}
+
+// takeOffset notes the residuals of n examples, and takes the offset out of their outputs.
+func (c *clipper) takeOffset(n int) {
+	t := c.chunk
+	out, w := t.passes[len(t.passes)-1].out, t.network.Outputs()
+	for i := 0; i < n && c.offset.at >= 0; i++ {
+		c.residuals[i] = float64(out[i*w]) - float64(t.y[i])
+		out[i*w] -= *c.offset.value
+	}
+}
+
+// residual returns the sum of the residuals of some examples of the chunk.
+func (c *clipper) residual(from, to int) (sum float64) {
+	for _, r := range c.residuals[from:to] {
+		sum += r
+	}
+	return sum
+}

@@ -1,0 +1,134 @@
+package simulate
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"choir.example/fedavg"
+	"choir.example/internal/meanratio"
+	"choir.example/internal/testutil/slow"
+	"choir.example/simulate/partition"
+)
+
+// madeUpLabel draws a label from the score of a row, which is about standard normal.
+type madeUpLabel struct {
+	name, column string
+	draw         func(rng *rand.Rand, score float64) any
+}
+
+func madeUpBoolean(name string, logit float64) madeUpLabel {
+	return madeUpLabel{name, `"kind":"boolean"`, func(rng *rand.Rand, score float64) any {
+		return rng.Float64() < 1/(1+math.Exp(-logit-score))
+	}}
+}
+
+var madeUpLabels = []madeUpLabel{madeUpBoolean("15 % yes", -2.05),
+	{"skewed number", `"kind":"numeric","max":200`, func(rng *rand.Rand, score float64) any {
+		return min(10*math.Exp(.4*score+rng.NormFloat64()), 200)
+	}},
+	madeUpBoolean("2 % yes", -4.35), madeUpBoolean("50 % yes", 0),
+	{"uneven classes", `"kind":"category","categories":["a","b","c"]`,
+		func(rng *rand.Rand, score float64) any {
+			b, c := math.Exp(score-1.5), math.Exp(-score-3)
+			switch u := rng.Float64() * (1 + b + c); {
+			case u < b:
+				return "b"
+			case u < b+c:
+				return "c"
+			}
+			return "a"
+		}},
+}
+
+// experiment returns one with the defaults, on four nodes with so many rows in all. Each customer
+// has four rows. The test set has 20,000.
+func (l madeUpLabel) experiment(t *testing.T, rows int) (x Experiment) {
+	dir, rng := t.TempDir(), rand.New(rand.NewPCG(1, 2))
+	write := func(name, text string) string {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	table := func(rows int) string {
+		var csv strings.Builder
+		csv.WriteString("shop,customer,a,b,c,d,y\n")
+		for i := range rows {
+			a, b, c, d := rng.Float64(), rng.Float64(), rng.Float64(), rng.Float64()
+			fmt.Fprintf(&csv, "s%d,%d,%.3f,%.3f,%.3f,%.3f,%v\n", i%4, i/16*4+i%4+1, a, b, c, d,
+				l.draw(rng, 2*(a+b-c-.5)))
+		}
+		return csv.String()
+	}
+	schema := `{"name":"made-up","unit":"row","label":"y","ignore":["shop"],"columns":[` +
+		`{"name":"customer","kind":"id","max":1000000,"owner":true,"required":true},`
+	for _, name := range "abcd" {
+		schema += fmt.Sprintf(`{"name":"%c","kind":"numeric","max":1},`, name)
+	}
+	x.Name, x.Partition, x.Evaluation.Every = "made-up", partition.Settings{Kind: "natural"}, maxRounds
+	x.Data.Schema = write("schema.json", schema+`{"name":"y",`+l.column+`}]}`)
+	x.Data.Path, x.Data.Test = write("train.csv", table(rows)), write("test.csv", table(20_000))
+	x.Data.By = "shop"
+	return x
+}
+
+// calibration runs an experiment. Its answers are calibrated if their mean is within 15 % of the
+// mean label; for classes, if their calibration error is below .03.
+func calibration(t *testing.T, x Experiment, seed uint64) (figures string, calibrated bool) {
+	t.Helper()
+	r, err := Run(t.Context(), x, RunConfig{Seed: seed})
+	if err != nil {
+		t.Fatal(err)
+	}
+	figures = fmt.Sprintf("%s %.3f", r.Decides, r.Figures[r.Decides])
+	if ratio, ok := r.Figures[meanratio.Key]; ok {
+		return fmt.Sprintf("%s, ratio %.2f", figures, ratio),
+			math.Abs(ratio-1) <= .15 && !r.Chance && r.Figures["r2"] >= 0
+	}
+	off := r.Figures["calibration_error"]
+	return fmt.Sprintf("%s, error %.3f", figures, off), off > 0 && off < .03
+}
+
+func TestOnlyPlainClippingBiasesAnswers(t *testing.T) {
+	t.Parallel()
+	for _, label := range madeUpLabels[:2] {
+		x := label.experiment(t, 6000)
+		for clip, want := range map[float64]bool{0: true, 1: false} {
+			x.Privacy = fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 3, Clip: clip}
+			if figures, calibrated := calibration(t, x, 1); calibrated != want {
+				t.Errorf("%s, clip %v: %s", label.name, clip, figures)
+			}
+		}
+	}
+}
+
+func TestPrivateAnswersAreCalibrated(t *testing.T) {
+	slow.Proof(t)
+	t.Parallel()
+	own := func(epsilon float64, user string) fedavg.Privacy {
+		return fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: epsilon, User: user}
+	}
+	for _, label := range madeUpLabels {
+		x := label.experiment(t, 24_000)
+		for _, c := range []struct {
+			name    string
+			privacy fedavg.Privacy
+		}{{"epsilon 1", own(1, "")}, {"epsilon 3", own(3, "")}, {"epsilon 8", own(8, "")},
+			{"customers", own(3, "customer")}, {"shared noise", sharedNoise(3, 3)}} {
+			x.Privacy = c.privacy
+			for seed := range uint64(3) {
+				figures, calibrated := calibration(t, x, seed)
+				t.Logf("%s, %s, seed %d: %s", label.name, c.name, seed, figures)
+				if !calibrated {
+					t.Errorf("%s, %s, seed %d: not calibrated", label.name, c.name, seed)
+				}
+			}
+		}
+	}
+}
