@@ -201,6 +201,7 @@ func TestAnUpdateSwitchesPersonalModelsForLaterReleases(t *testing.T) {
 		l.expect(l.choir("job update j ./job.yaml"), "personalise")
 		l.wantAnswer(shop, "shared")
 		l.importRows(shop, store.Train, 400, false)
+		l.importRows(shop, store.Validation, 800, false) // on which the next model is better
 		time.Sleep(time.Hour + 5*time.Minute)
 		l.wantAnswer(shop, "personal")
 	})

@@ -23,9 +23,9 @@ type column struct {
 // columnsOf returns the columns that trees can read, without their values. They leave out owners,
 // whom a tree would single out.
 func columnsOf(s *data.Schema) (all []column) {
-	for _, c := range s.FeatureColumns() {
+	for _, c := range s.Columns {
 		kinds := []data.Kind{data.Numeric, data.Boolean, data.Category, data.ID}
-		if slices.Contains(kinds, c.Kind) && !c.Owner {
+		if slices.Contains(kinds, c.Kind) && c.Feature() && c.Name != s.Label && !c.Owner {
 			at, _ := s.Place(c.Name)
 			all = append(all, column{At: at, Ordered: c.Kind == data.Numeric})
 		}

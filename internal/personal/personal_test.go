@@ -288,6 +288,18 @@ func TestAdaptingStaysWithinItsRoom(t *testing.T) {
 	}
 }
 
+func TestTreesReadEachColumnOnce(t *testing.T) {
+	schema := newWorld(t, 1, 2, 1, yesOrNo).release.Schema
+	for _, inputs := range []string{data.InputsStandard, data.InputsPiecewise, data.InputsBins} {
+		view, err := schema.WithInputs(inputs)
+		must(t, err)
+		want := []column{{At: 0, Ordered: true}, {At: 1, Ordered: true}, {At: 2}}
+		if got := columnsOf(view); !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: %v", inputs, got)
+		}
+	}
+}
+
 func TestBins(t *testing.T) {
 	values := make([]float32, 2000) // half are 0
 	for i := range 1000 {

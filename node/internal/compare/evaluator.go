@@ -58,9 +58,13 @@ func (e *Evaluator) Open(dir string, box *seal.Box) {
 // Results returns what is known about models that were measured or refused, sorted by name.
 func (e *Evaluator) Results() []Result {
 	all := e.results.all()
-	for i := 0; i < len(all) && e.Server != nil; i++ {
-		if m, _ := e.Server.Model(all[i].Model); m != nil && e.personalOf(m) == nil {
-			all[i].Personal = nil // that model is gone
+	for i := range all {
+		var m *model.Model
+		if e.Server != nil {
+			m, _ = e.Server.Model(all[i].Model)
+		}
+		if m == nil || e.personalOf(m) == nil {
+			all[i].Personal = nil // that model does not answer, and may be gone
 		}
 	}
 	return all

@@ -28,7 +28,8 @@ func (eraseCommand) Help() string {
 	return `Destroys what choir data show shows, with the keys to it, and keeps the customer's earlier
 rows out of later imports and restores. If the node is killed meanwhile, its next start finishes the
 erasure. It warns if rows may be out of reach, and exits 1 if a table cannot be searched. Older
-backups still hold the rows, and no trained model changes. See docs/how-to/retention.md.
+backups still hold the rows, and no shared model changes. Personal models are destroyed, and
+trained again. See docs/how-to/retention.md.
 
 Example: choir data erase --owner u247 --yes`
 }
@@ -54,7 +55,8 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return cli.WithHint(errors.Join(errors.New("nothing was erased"), o.Err()),
 			"add --yes if you are sure")
 	}
-	fmt.Fprintln(t.Err, "older backups still hold the rows, and no trained model has changed")
+	fmt.Fprintln(t.Err, "older backups still hold the rows, and no shared model has changed; "+
+		"these answer until the node has trained its personal models again")
 	var whys, cures []string
 	for _, name := range o.Gaps() {
 		gap := oversight.GapOf(name)

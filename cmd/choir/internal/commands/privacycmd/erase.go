@@ -50,7 +50,7 @@ differential privacy, and that can show which node had the customer. The command
 --again repeats an order, such as for a node that has succeeded a named one. Give the id again: the
 coordinators no longer have it, and nothing can check that it is the same.
 
-Erasure changes no trained model; choir model recall and retraining do. See docs/how-to/retention.md.
+Erasure changes no shared model; choir model recall and retraining do. See docs/how-to/retention.md.
 
 Example: choir privacy erase --owner-file id.txt --nodes n1,n2 --reason ticket-88 --context olga`
 }
@@ -93,7 +93,7 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := o.Give(ctx, order, secret); err != nil {
 		return err
 	}
-	fmt.Fprintln(t.Err, "erasure changes no trained model; choir model recall and retraining do")
+	fmt.Fprintln(t.Err, "erasure changes no shared model; choir model recall and retraining do")
 	if c.Wait > 0 {
 		return c.await(ctx, t, o.Federation, order)
 	}
