@@ -1,11 +1,13 @@
 package simulate
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -105,6 +107,29 @@ func TestOnlyPlainClippingBiasesAnswers(t *testing.T) {
 				t.Errorf("%s, clip %v: %s", label.name, clip, figures)
 			}
 		}
+	}
+}
+
+// A customer who leaves does so in all their rows.
+func TestCustomersWithOneLabelBiasNothing(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	x := madeUpLabels[0].experiment(t, 4000)
+	text, err := os.ReadFile(x.Data.Path)
+	header, rows, _ := strings.Cut(string(text), "\n")
+	csv := []string{header}
+	for i, row := range strings.Fields(rows) {
+		cells := strings.Split(row, ",")
+		cells[1] = fmt.Sprint(i + 1)
+		csv = append(csv, slices.Repeat([]string{strings.Join(cells, ",")}, 4)...)
+	}
+	err = cmp.Or(err, os.WriteFile(x.Data.Path, []byte(strings.Join(csv, "\n")), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	x.Privacy = fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 3, User: "customer"}
+	if figures, calibrated := calibration(t, x, 1); !calibrated {
+		t.Error(figures)
 	}
 }
 

@@ -118,8 +118,8 @@ type Description struct {
 	// unless this is changed
 	StudentRate float64 `yaml:"student_rate"`
 
-	// oldest protocol that a node must speak; 0 means any. 3 gives the newest defaults in spite of
-	// older nodes, and 1 or 2 the earlier ones
+	// oldest protocol that a node must speak; 0 means any. 4 gives the newest defaults in spite of
+	// older nodes, and a lower one those of that protocol
 	Protocol uint32 `yaml:"protocol"`
 	// without a goal: percentage of the active nodes that must be present for a round to open
 	PresentPercent uint32        `yaml:"present_percent"`

@@ -37,7 +37,7 @@ func TestSmallNodesTakeShorterSteps(t *testing.T) {
 	plain := fedavg.Privacy{Protect: "example", Clip: 1, SampleRate: .5, NoiseMultiplier: 2, Steps: 25}
 	calibrated := plain
 	calibrated.Clipping = mechanism.CalibratedClipping
-	for units, want := range map[int64]float64{20: 20, 150: 100, 1000: 500} {
+	for units, want := range map[int64]float64{20: 40, 150: 100, 1000: 500} {
 		e := Entry{Units: units}
 		if got := e.divisor(calibrated, .5); math.Abs(got-want) > 1e-9 ||
 			e.divisor(plain, .5) != float64(units)/2 {

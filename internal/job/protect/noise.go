@@ -184,7 +184,7 @@ const (
 	// mostWalk is how far noise should move a parameter in a node's round, as a deviation.
 	mostWalk = .05
 	// mostDamping bounds how much shorter a node's steps get for that, so that it keeps its say.
-	mostDamping = 2
+	mostDamping = 4
 )
 
 // divisor returns the number of units that a step samples on average, by the noised count.

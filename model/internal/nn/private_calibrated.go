@@ -72,9 +72,9 @@ func (o *offset) hasten(noised []float32) {
 	}
 }
 
-// exampleWeight is the weight of each example in a unit. Residuals mostly cancel, so their sum
-// grows with the root of their number.
-func exampleWeight(examples int) float64 { return 1 / math.Sqrt(float64(examples)) }
+// exampleWeight is the weight of each example in a unit. A customer's labels may all agree. With
+// more weight their sum would then be clipped, and more so for the surprising label.
+func exampleWeight(examples int) float64 { return 1 / float64(examples) }
 
 // mostProbes is the most labels that are tried for each example. Each costs a backward pass.
 const mostProbes = 32

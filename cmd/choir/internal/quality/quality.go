@@ -118,4 +118,16 @@ func Better(a, b *choirv1.Figure) bool {
 
 // WorseThanMean warns of a model of a number whose R² is negative.
 const WorseThanMean = "warning: R² is below 0, so always answering the mean would be better; " +
-	"remove longTail from the label if it has it, or train longer"
+	"remove longTail from the label if it has it, or train longer; in a private job, narrow the " +
+	"label's range"
+
+// Miscalibrated warns of a private model whose mean answer over the mean label is far from 1. It is
+// empty for others.
+func Miscalibrated(ratio float64) string {
+	if math.Abs(ratio-1) <= .15 {
+		return ""
+	}
+	return fmt.Sprintf("warning: on average the answers are %.2f times the labels; a job with its own "+
+		"clip or with clipping: plain is biased, and in others noise does that: use more rows or "+
+		"epsilon, and for a number a narrower range", ratio)
+}

@@ -14,6 +14,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/mechanism"
 	"choir.example/internal/platform/lockdir"
 	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/seal"
@@ -40,7 +41,7 @@ type directory struct {
 func openDirectory(
 	path string, x *simulate.Experiment, fidelity simulate.Fidelity, resume bool,
 ) (d *directory, start *simulate.Snapshot, done *simulate.Result, err error) {
-	want, err := experimentText(x, fidelity)
+	want, err := experimentText(withClipping(*x, mechanism.CalibratedClipping), fidelity)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -55,7 +56,10 @@ func openDirectory(
 		return nil, nil, nil, err
 	case !resume:
 		return nil, nil, nil, d.errHasRun()
-	case !bytes.Equal(have, want) && !bytes.Equal(have, earlier):
+	case bytes.Equal(have, want):
+	case bytes.Equal(have, earlier): // its program knew only plain clipping
+		*x = *withClipping(*x, mechanism.PlainClipping)
+	default:
 		return nil, nil, nil, cli.WithHint(fmt.Errorf("%s contains another run", path),
 			fmt.Sprintf("compare %s with your experiment, or choose another directory",
 				d.file(experimentName)))
@@ -127,6 +131,14 @@ func experimentText(x *simulate.Experiment, fidelity simulate.Fidelity) ([]byte,
 func withoutPersonal(x simulate.Experiment) *simulate.Experiment {
 	if x.Personalise != nil && *x.Personalise {
 		x.Personalise = nil
+	}
+	return &x
+}
+
+// withClipping names the clipping of a private experiment that leaves it to the default.
+func withClipping(x simulate.Experiment, clipping string) *simulate.Experiment {
+	if x.Privacy.Clipping == "" && mechanism.Calibrates(x.Privacy) {
+		x.Privacy.Clipping = clipping
 	}
 	return &x
 }

@@ -45,3 +45,25 @@ func TestSystemRunWithoutItsFederationBeginsAnew(t *testing.T) {
 		t.Error(said)
 	}
 }
+
+// A directory without the keys clipping and personalise is from a program that had neither.
+func TestARunKeepsTheClippingThatItBeganWith(t *testing.T) {
+	for want, isEarlier := range map[string]bool{"": false, "plain": true} {
+		dir, x := filepath.Join(t.TempDir(), "run"), simulate.Experiment{Name: "x", Seeds: []uint64{1}}
+		x.Privacy.Protect, x.Privacy.Epsilon = "example", 3
+		earlier, _ := experimentText(&x, simulate.Math)
+		x.Personalise = new(true)
+		d, _, _, err := openDirectory(dir, &x, simulate.Math, false)
+		if err == nil && isEarlier {
+			err = os.WriteFile(d.file(experimentName), earlier, 0o600)
+		}
+		if err == nil {
+			d.unlock()
+			d, _, _, err = openDirectory(dir, &x, simulate.Math, true)
+		}
+		if err != nil || x.Privacy.Clipping != want {
+			t.Fatalf("clipping %q, want %q: %v", x.Privacy.Clipping, want, err)
+		}
+		d.unlock()
+	}
+}

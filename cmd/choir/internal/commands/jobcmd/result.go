@@ -7,6 +7,7 @@ import (
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/job/stopping"
+	"choir.example/internal/meanratio"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -63,6 +64,10 @@ func (v *jobView) qualityText() (lines []string) {
 	for _, f := range v.Variants[0].Metrics.Figures {
 		if f.Key == "r2" && f.Millionths < 0 {
 			lines = append(lines, quality.WorseThanMean)
+		}
+		off := quality.Miscalibrated(float64(f.Millionths) / 1e6)
+		if f.Key == meanratio.Key && off != "" {
+			lines = append(lines, off)
 		}
 	}
 	if round, f := v.bestRound(); quality.Better(f, first) && !v.releasesBest {

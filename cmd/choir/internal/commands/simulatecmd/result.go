@@ -154,6 +154,9 @@ func printCalibration(w io.Writer, figures map[string]float64) {
 	if each != nil {
 		fmt.Fprintln(w, "\n"+strings.Join(each, ", "))
 	}
+	if ratio, ok := figures[meanratio.Key]; ok && quality.Miscalibrated(ratio) != "" {
+		fmt.Fprintln(w, quality.Miscalibrated(ratio))
+	}
 }
 
 // sampleRounds returns about ten of the measured rounds, including the last one.
