@@ -240,6 +240,7 @@ func (c *Coordinator) statuses(
 			status.Algorithm, status.LastRound = spec.Algorithm, spec.Rounds
 			status.Notes = slices.Concat(status.Notes, j.Notes(), s.SchemaNotes(j), j.DroppedNotes())
 			status.Patience, status.MinGainPpm = spec.Patience, spec.MinGainPpm
+			status.Personalise = spec.Personalise
 		}
 		if rounds.HasWork(j) || len(jobs) == 1 {
 			all := c.rounds.Survey(ctx, s, j, rounds.SeenWindow(spec))

@@ -13,6 +13,8 @@ step() {
   fi
   # What tests say may stand far above the end.
   report=$(
+    grep -aE '^(FAIL[[:space:]]+[^[:space:]]|signal: )' "$log" | head -n 5
+    grep -aE -m 1 -A 14 '^(panic|fatal error|SIG[A-Z]+): ' "$log" | cut -c1-200
     grep -aE '^ *(--- FAIL|[a-z_0-9]+_test\.go:[0-9]+: )' "$log" | cut -c1-500 | head -n 40
     grep -aE -B 8 '^ *FAIL: testdata/' "$log" | cut -c1-500 | head -n 60
     tail -n 120 "$log"

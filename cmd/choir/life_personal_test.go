@@ -9,12 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/slow"
 	"choir.example/node/store"
 )
 
 // personalStory runs a story in which the first shop follows the opposite rule of the others. A job
 // with some keys, and otherwise the defaults, has been released.
 func personalStory(t *testing.T, keys string, story func(l *life, odd *lifeShop)) {
+	slow.Test(t)
 	t.Parallel()
 	recallStory(t, func(l *life) {
 		odd := l.shops[0]
@@ -105,6 +107,7 @@ func TestAShopThatDiffersServesItsOwnRule(t *testing.T) {
 }
 
 func TestOwnersDecideOnPersonalModels(t *testing.T) {
+	slow.Proof(t)
 	personalStory(t, "personalise: false", func(l *life, odd *lifeShop) {
 		l.wantAnswer(odd, "shared")
 		l.reconfigure(odd, "personalise: true")
@@ -153,6 +156,9 @@ func TestAPersonalModelGoesWithItsRows(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "somebody absent" {
+				slow.Proof(t)
+			}
 			personalStory(t, "", func(l *life, odd *lifeShop) {
 				l.reconfigure(odd, resting())
 				l.wantAnswer(odd, "personal") // it was saved
@@ -193,6 +199,7 @@ func TestAPersonalModelGoesWithItsTableOrRelease(t *testing.T) {
 }
 
 func TestAnUpdateSwitchesPersonalModelsForLaterReleases(t *testing.T) {
+	slow.Proof(t)
 	personalStory(t, "every: 1h\npersonalise: false", func(l *life, _ *lifeShop) {
 		shop := l.shops[1]
 		text, err := os.ReadFile(l.path("job.yaml"))
@@ -209,6 +216,7 @@ func TestAnUpdateSwitchesPersonalModelsForLaterReleases(t *testing.T) {
 
 // An earlier program kept nothing about a release but its file.
 func TestAReleaseThatCameBeforeAnUpgradeIsAdapted(t *testing.T) {
+	slow.Proof(t)
 	personalStory(t, "", func(l *life, odd *lifeShop) {
 		l.switchOff(odd)
 		for _, name := range append(l.personalFiles(odd), l.path("n1/worth")) {

@@ -67,6 +67,35 @@ func TestOneUnitMovesACalibratedSumByAtMostTheClip(t *testing.T) {
 	}
 }
 
+func TestOddInputsKeepTheCalibratedBound(t *testing.T) {
+	const clip, examples = .1, 12
+	all := everyUnit(examples)
+	check := func(t *testing.T, n *Network, params []float32) {
+		if n.Unclippable() != nil || n.Targets() != 1 {
+			return
+		}
+		trainer, y := newTrainer(t, n, 1), make([]float32, examples)
+		for _, odd := range []float64{math.NaN(), 3e38, -1e19} {
+			x := n.someInputs(examples)
+			x[n.Inputs()-1] *= float32(odd)
+			without := calibratedSum(t, trainer, slices.Clone(params), x, y, clip, [][]int32{all[3:]})
+			with := calibratedSum(t, trainer, slices.Clone(params), x, y, clip,
+				[][]int32{all[:3], all[3:]})
+			kernel.Axpy(with, -1, without)
+			if moved := euclidean(with); !(moved < 1.0001*clip) {
+				t.Errorf("%s: a unit with %v moves the sum by %v", n.spec.Loss, odd, moved)
+			}
+		}
+	}
+	for _, spec := range privateSpecs() {
+		for loss, outputs := range map[string]int{"logistic": 1, "softmax": 4, "squared": 1} {
+			n := withHead(t, spec, outputs, loss)
+			check(t, n, n.Initial(1))
+		}
+	}
+	eachFrozen(t, func(t *testing.T, whole, frozen *Network) { check(t, frozen, whole.Initial(1)) })
+}
+
 // If labels follow the model's own probabilities, the model must stay where it is.
 func TestCalibratedGradientVanishesAtTheTrueProbabilities(t *testing.T) {
 	const clip = .01

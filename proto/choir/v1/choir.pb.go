@@ -8436,6 +8436,7 @@ type JobStatus struct {
 	ReleaseRecalled bool       `protobuf:"varint,86,opt,name=release_recalled,json=releaseRecalled,proto3" json:"release_recalled,omitempty"` // release has been recalled since
 	Spec            *JobSpec   `protobuf:"bytes,90,opt,name=spec,proto3" json:"spec,omitempty"`                                               // only GetJob sets it and the next, for a recurring job
 	Update          *JobUpdate `protobuf:"bytes,91,opt,name=update,proto3" json:"update,omitempty"`                                           // the pending one
+	Personalise     bool       `protobuf:"varint,100,opt,name=personalise,proto3" json:"personalise,omitempty"`                               // as in JobSpec; not set in a list of several jobs
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -8713,6 +8714,13 @@ func (x *JobStatus) GetUpdate() *JobUpdate {
 		return x.Update
 	}
 	return nil
+}
+
+func (x *JobStatus) GetPersonalise() bool {
+	if x != nil {
+		return x.Personalise
+	}
+	return false
 }
 
 type SlowNode struct {
@@ -16981,7 +16989,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
-	"\achanges\x18\x04 \x01(\bR\achanges\"\xb3\t\n" +
+	"\achanges\x18\x04 \x01(\bR\achanges\"\xd5\t\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -17025,7 +17033,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0eupdate_pending\x18U \x01(\bR\rupdatePending\x12)\n" +
 	"\x10release_recalled\x18V \x01(\bR\x0freleaseRecalled\x12%\n" +
 	"\x04spec\x18Z \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12+\n" +
-	"\x06update\x18[ \x01(\v2\x13.choir.v1.JobUpdateR\x06update\"\x81\x01\n" +
+	"\x06update\x18[ \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12 \n" +
+	"\vpersonalise\x18d \x01(\bR\vpersonalise\"\x81\x01\n" +
 	"\bSlowNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12.\n" +
 	"\bprogress\x18\x02 \x01(\v2\x12.choir.v1.ProgressR\bprogress\x12\x1d\n" +

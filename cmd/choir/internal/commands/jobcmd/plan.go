@@ -14,6 +14,8 @@ import (
 // planView is how a job trains, with its defaults, in the keys of a job's file.
 type planView struct {
 	fedavg.Settings
+	Personalise bool `json:"personalise,omitempty" yaml:"personalise"`
+
 	Rounds    uint64        `json:"rounds" yaml:"rounds"` // number of the last round
 	StopEarly job.StopEarly `json:"stop_early,omitzero" yaml:"stop_early"`
 	Release   string        `json:"release,omitempty" yaml:"release"`
@@ -21,7 +23,7 @@ type planView struct {
 
 // newPlanView returns nil if the status has no settings that this program can read.
 func newPlanView(s *choirv1.JobStatus) *planView {
-	p := &planView{Rounds: s.LastRound,
+	p := &planView{Rounds: s.LastRound, Personalise: s.Personalise,
 		StopEarly: job.StopEarlyOf(stopping.Rule{Patience: s.Patience, MinGain: s.MinGainPpm})}
 	if json.Unmarshal(s.Algorithm, &p.Settings) != nil {
 		return nil

@@ -79,7 +79,8 @@ func (c *submitCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	spec := req.Spec
 	plan := newPlanView(&choirv1.JobStatus{Algorithm: spec.Algorithm, LastRound: spec.Rounds,
-		Patience: spec.Patience, MinGainPpm: spec.MinGainPpm, ReleasesBest: jobspec.ReleasesBest(spec)})
+		Patience: spec.Patience, MinGainPpm: spec.MinGainPpm, ReleasesBest: jobspec.ReleasesBest(spec),
+		Personalise: spec.Personalise})
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"name": reply.Name, "plan": plan})
 	}
