@@ -42,6 +42,7 @@ func (s *shops) submitMasked(
 		s.must(err)
 		spec.Algorithm, err = jobspec.Encode(settings)
 		s.must(err)
+		spec.Protocol = max(spec.Protocol, jobspec.Needs(settings))
 	})
 }
 
