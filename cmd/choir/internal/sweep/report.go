@@ -12,6 +12,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/mechanism"
 	"choir.example/internal/plot"
 	"choir.example/simulate"
 	"choir.example/simulate/partition"
@@ -79,6 +80,7 @@ func (d *directory) readReportRun(r *simulate.Result) (*report.Run, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", d.file(pictureName), err)
 	}
+	x = *withClipping(x, mechanism.PlainClipping) // today's directories name theirs
 	return &report.Run{Experiment: x, Result: r, Points: points, Picture: picture}, nil
 }
 

@@ -52,11 +52,16 @@ func (o *Run) Do(ctx context.Context, talk io.Writer) (*simulate.Result, error) 
 	if o.Dir != "" {
 		var done *simulate.Result
 		var err error
+		named := o.Experiment.Privacy.Clipping
 		if d, cfg.Start, done, err = openDirectory(o.Dir, &o.Experiment, o.Fidelity,
 			o.Resume); err != nil {
 			return nil, err
 		}
 		defer d.unlock()
+		if o.Experiment.Privacy.Clipping != named {
+			fmt.Fprintf(talk, "%s: the run in %s keeps the plain clipping that it began with\n",
+				o.Experiment.Name, o.Dir)
+		}
 		if d.alone {
 			fmt.Fprintf(talk,
 				"%s: the file system of %s has no locks: make sure that no second process uses this run\n",
