@@ -5,8 +5,8 @@
 
 For each table it drafts a schema, simulates the default job with three seeds, and prints the mean
 figure on the test rows, of the shared model and of the nodes' personal models. It exits with 1 if
-one misses its bound. DIR has online-shoppers, sba-loans, green-taxi and banking77. It needs numpy and
-pandas, and for --xgboost also xgboost.
+one misses its bound. DIR has online-shoppers, sba-loans, green-taxi and banking77. It needs numpy
+and pandas, and for --xgboost also xgboost.
 """
 
 import argparse
@@ -144,7 +144,7 @@ def main() -> int:
     parser.add_argument("--xgboost", action="store_true", help="also measure XGBoost")
     parser.add_argument("--trees", action="store_true", help="default trees, not the network")
     parser.add_argument("--masked", action="store_true", help="with secure aggregation")
-    parser.add_argument("--epsilon", type=float, help="a private job, whose nodes' owners personalise")
+    parser.add_argument("--epsilon", type=float, help="a private job, with personal models")
     args = parser.parse_args()
     keys = "architecture: {name: trees}\n" * args.trees + "privacy: {updates: masked}\n" * args.masked
     if args.epsilon:

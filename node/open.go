@@ -218,8 +218,9 @@ func (n *Node) connectWorker() {
 // connectAdapter prepares the personal models, and tells them of releases.
 func (n *Node) connectAdapter() {
 	n.adapter = adapt.New(
-		adapt.Config{Dir: n.cfg.Dir, Personalise: n.cfg.Personalise, Protects: n.cfg.rules().Protects()},
-		adapt.Deps{Server: n.server, Tables: n.tables, Evaluator: n.evaluator, Schedule: n.schedule,
+		adapt.Config{Dir: n.cfg.Dir, Personalise: n.cfg.Personalise,
+			Protects: n.cfg.rules().Protects()},
+		adapt.Deps{Server: n.server, Evaluator: n.evaluator, Schedule: n.schedule,
 			Now: n.deps.Now, Log: n.deps.Log})
 	n.evaluator.Personal, n.releases.Changed = n.adapter.Of, n.adapter.Tidy
 }

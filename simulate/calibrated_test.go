@@ -73,7 +73,8 @@ func (l madeUpLabel) experiment(t *testing.T, rows int) (x Experiment) {
 	for _, name := range "abcd" {
 		schema += fmt.Sprintf(`{"name":"%c","kind":"numeric","max":1},`, name)
 	}
-	x.Name, x.Partition, x.Evaluation.Every = "made-up", partition.Settings{Kind: "natural"}, maxRounds
+	x.Name, x.Partition = "made-up", partition.Settings{Kind: "natural"}
+	x.Evaluation.Every = maxRounds
 	x.Data.Schema = write("schema.json", schema+`{"name":"y",`+l.column+`}]}`)
 	x.Data.Path, x.Data.Test = write("train.csv", table(rows)), write("test.csv", table(20_000))
 	x.Data.By = "shop"

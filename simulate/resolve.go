@@ -34,7 +34,8 @@ func (x *Experiment) followsSchema() bool {
 }
 
 // resolve writes the defaults into the trial's experiment. One that needs none stays as it is,
-// because snapshots and directories of runs identify it by its keys.
+// because snapshots and directories of runs identify it by its keys. They ignore personalise: true,
+// so that default is always written.
 func (t *trial) resolve() (err error) {
 	x := t.x
 	var schema *data.Schema

@@ -47,8 +47,8 @@ func (l *life) wantAnswer(s *lifeShop, want string) float64 {
 	rows, _ := l.drawRows(200, 0, true)
 	reply, answers := l.askFor("personal", s, rows, false)
 	if reply.Parameters.Answer != want {
-		l.failf(ruleServes, "the answer of %s is %q, want %s; %s", s.name, reply.Parameters.Answer, want,
-			l.personalStatus(s))
+		l.failf(ruleServes, "the answer of %s is %q, want %s; %s", s.name, reply.Parameters.Answer,
+			want, l.personalStatus(s))
 	}
 	return pairsInOrder(rows, answers)
 }

@@ -34,7 +34,8 @@ func TestCalibratedClippingIsTheDefaultAndCostsNothing(t *testing.T) {
 
 // At rate .5 and noise 2, 25 steps move a parameter by 5/divisor. So the divisor should be 100.
 func TestSmallNodesTakeShorterSteps(t *testing.T) {
-	plain := fedavg.Privacy{Protect: "example", Clip: 1, SampleRate: .5, NoiseMultiplier: 2, Steps: 25}
+	plain := fedavg.Privacy{Protect: "example", Clip: 1, SampleRate: .5, NoiseMultiplier: 2,
+		Steps: 25}
 	calibrated := plain
 	calibrated.Clipping = mechanism.CalibratedClipping
 	for units, want := range map[int64]float64{20: 40, 150: 100, 1000: 500} {

@@ -84,7 +84,8 @@ func (p private) Statistics(schema *data.Schema, sum *fedavg.Sum) (*data.Statist
 // least one deviation of the noise for each answer. Noise can make a rare answer vanish. The first
 // model would then rule it out, and its few rows are too weak to undo that.
 func (p private) plausibleYes(schema *data.Schema, sum *fedavg.Sum) int64 {
-	norm, all := data.CollectBounded(schema, nil, nil).Shares.Norm, sum.Weight*mechanism.StatisticsGrid
+	norm := data.CollectBounded(schema, nil, nil).Shares.Norm
+	all := sum.Weight * mechanism.StatisticsGrid
 	deviation := norm * p.StatisticsNoise * math.Sqrt(float64(sum.Count)/(1-momentShare))
 	least := min(int64(deviation), all/2)
 	return min(max(sum.Scalars[len(sum.Scalars)-1], least), all-least)

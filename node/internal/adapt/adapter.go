@@ -36,8 +36,7 @@ type Config struct {
 
 // Deps are the collaborators of an Adapter.
 type Deps struct {
-	Server    *inference.Server // nil: it only destroys saved models
-	Tables    *store.Tables
+	Server    *inference.Server  // nil: it only destroys saved models
 	Evaluator *compare.Evaluator // knows the rows of each release
 	Schedule  *schedule.Schedule
 	Now       func() time.Time
@@ -140,15 +139,6 @@ func (a *Adapter) isCurrent(e *entry) bool {
 
 // isErased reports whether rows of the entry's table were erased or deleted since it was made.
 func (e *entry) isErased() bool { return e.source != nil && e.source.Erased() }
-
-// tableOf returns the table whose rows a release takes, or nil.
-func (a *Adapter) tableOf(release *model.Model) *store.Store {
-	table, err := a.Tables.For(release.Schema)
-	if err != nil || store.Misfit(table.Schema(), release.Schema) != "" {
-		return nil
-	}
-	return table
-}
 
 // keepOnly drops the other entries, and destroys all files but those of the kept ones. The caller
 // holds mu.

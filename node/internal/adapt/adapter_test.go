@@ -50,7 +50,7 @@ func withShop(t *testing.T, cfg Config, test func(*shop)) {
 			Examples: examples.NewPool(fedtest.Must(examples.NewBudget("48MiB", 0)))}
 		e.Open(cfg.Dir, fedtest.Box(t, cfg.Dir))
 		when := &schedule.Schedule{Now: time.Now, Fork: func() string { return "" }}
-		s.Adapter = New(cfg, Deps{Server: server, Tables: tables, Evaluator: e, Schedule: when,
+		s.Adapter = New(cfg, Deps{Server: server, Evaluator: e, Schedule: when,
 			Now: time.Now, Log: log})
 		e.Personal = s.Of
 		ctx, stop := context.WithCancel(t.Context())
@@ -148,7 +148,8 @@ func TestAModelLearnsFromTheRowsOfItsRelease(t *testing.T) {
 
 func TestExpiryOnlySchedulesATraining(t *testing.T) {
 	withShop(t, Config{}, func(s *shop) {
-		if err := s.Tables.SetKeep(store.Keep{All: day, Now: time.Now, Machine: time.Now}); err != nil {
+		keep := store.Keep{All: day, Now: time.Now, Machine: time.Now}
+		if err := s.Evaluator.Tables.SetKeep(keep); err != nil {
 			t.Fatal(err)
 		}
 		s.add(20)
@@ -157,7 +158,7 @@ func TestExpiryOnlySchedulesATraining(t *testing.T) {
 		s.serve(compare.Basis{})
 		s.want(time.Hour, "adapted to 420 rows")
 		s.busy.Store(true)
-		fedtest.Must(s.Tables.Expire(t.Context(), store.Sweep{Destroy: true, Confirm: true}))
+		fedtest.Must(s.Evaluator.Tables.Expire(t.Context(), store.Sweep{Destroy: true, Confirm: true}))
 		s.want(time.Hour, "adapted to 420 rows")
 		s.busy.Store(false)
 		s.want(2*look, "adapted to 400 rows")
@@ -180,7 +181,7 @@ func TestNothingIsTrainedDuringAnErasure(t *testing.T) {
 		s.want(0, "the shared model answers")
 		s.busy.Store(false)
 		s.want(2*look, "adapted to 100 rows")
-		fedtest.Must(s.Tables.Drop(s.release.Schema.Name))
+		fedtest.Must(s.Evaluator.Tables.Drop(s.release.Schema.Name))
 		s.want(0, "the shared model answers")
 	})
 }

@@ -53,7 +53,7 @@ func (a *Adapter) Run(ctx context.Context) {
 
 // isDue reports whether a release that the node wants adapted needs a training.
 func (a *Adapter) isDue(release *model.Model) bool {
-	e, table, now := a.entryOf(release), a.tableOf(release), a.Now()
+	e, table, now := a.entryOf(release), a.Evaluator.TableOf(release), a.Now()
 	switch {
 	case e == nil || e.table != table:
 		return true
@@ -87,7 +87,7 @@ func (a *Adapter) renew(ctx context.Context, used inference.ModelInUse, release 
 		return
 	}
 	e := &entry{saved: saved{Release: used, Time: a.Now()}, release: release,
-		table: a.tableOf(release), why: "the node has no table for it"}
+		table: a.Evaluator.TableOf(release), why: "the node has no table for it"}
 	var err error
 	if e.table != nil {
 		e.source = e.table.Snapshot() // before the rows' own, so that no erasure falls in between

@@ -59,7 +59,7 @@ func (a *Adapter) load(used inference.ModelInUse) {
 	if release == nil || !a.wants(release, used.Version) || a.suspended > 0 {
 		return
 	}
-	e := &entry{release: release, table: a.tableOf(release), loaded: true}
+	e := &entry{release: release, table: a.Evaluator.TableOf(release), loaded: true}
 	if e.table == nil {
 		return
 	}

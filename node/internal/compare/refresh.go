@@ -45,11 +45,20 @@ func (e *Evaluator) RowsOf(name string) Rows {
 	if m == nil {
 		return Rows{}
 	}
-	table, err := e.Tables.For(m.Schema)
-	if err != nil || store.Misfit(table.Schema(), m.Schema) != "" {
+	table := e.TableOf(m)
+	if table == nil {
 		return Rows{}
 	}
 	return Rows{table, table.Revision()}
+}
+
+// TableOf returns the table whose rows a model takes, or nil.
+func (e *Evaluator) TableOf(m *model.Model) *store.Store {
+	table, err := e.Tables.For(m.Schema)
+	if err != nil || store.Misfit(table.Schema(), m.Schema) != "" {
+		return nil
+	}
+	return table
 }
 
 // Run keeps the figures of the releases in use up to date, and compares them with models that it

@@ -22,7 +22,7 @@ type Result struct {
 	Metric    string   `json:"figure"`             // what was measured, such as accuracy
 	Release   uint64   `json:"release"`            // version of the measured release
 	Federated *float64 `json:"others,omitempty"`   // metric of that release
-	Alone     *float64 `json:"alone,omitempty"`    // metric of a model trained on this node's rows alone
+	Alone     *float64 `json:"alone,omitempty"`    // metric of a model trained on these rows alone
 	Personal  *float64 `json:"personal,omitempty"` // metric of the release as adapted to those rows
 	// newest release that does worse here and is therefore not served
 	Refused *RefusedRelease `json:"refused,omitempty"`

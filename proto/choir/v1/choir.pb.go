@@ -5135,7 +5135,8 @@ type EvaluationSum struct {
 	// means of the trainers' own metrics that at least the minimum cohort reported, by key alone. They
 	// may be there without examples, and decide nothing.
 	Reported []*Figure `protobuf:"bytes,11,rep,name=reported,proto3" json:"reported,omitempty"`
-	// of a private job on its public set: mean answer over mean label; 0 if unknown. It decides nothing.
+	// of a private job on its public set: mean answer over mean label; 0 if unknown.
+	// It decides nothing.
 	MeanRatioPpm  uint32 `protobuf:"varint,110,opt,name=mean_ratio_ppm,json=meanRatioPpm,proto3" json:"mean_ratio_ppm,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

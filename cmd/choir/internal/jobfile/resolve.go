@@ -134,8 +134,9 @@ func (s *Submission) fitPersonal(ctx context.Context, to Federation, talk io.Wri
 	fleet, err := to.Older(ctx, protocol.V4)
 	if err == nil && fleet.Protocol < protocol.V4 {
 		s.Spec.Personalise = false
-		fmt.Fprintf(talk, "choir: nodes will serve the shared model as it is, because the coordinators "+
-			"have agreed on protocol %d; upgrade all of them\n", protocol.Of(fleet.Protocol))
+		fmt.Fprintf(talk, "choir: nodes will serve the shared model as it is, because the "+
+			"coordinators have agreed on protocol %d; upgrade all of them\n",
+			protocol.Of(fleet.Protocol))
 	}
 	return err
 }

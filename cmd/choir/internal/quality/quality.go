@@ -127,7 +127,7 @@ func Miscalibrated(ratio float64) string {
 	if math.Abs(ratio-1) <= .15 {
 		return ""
 	}
-	return fmt.Sprintf("warning: on average the answers are %.2f times the labels; a job with its own "+
-		"clip or with clipping: plain is biased, and in others noise does that: use more rows or "+
-		"epsilon, and for a number a narrower range", ratio)
+	return fmt.Sprintf("warning: on average the answers are %.2f times the labels; if the job "+
+		"names clip or clipping: plain, remove that; otherwise use more rows, a larger epsilon, or "+
+		"a narrower range for a numeric label", ratio)
 }
