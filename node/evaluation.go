@@ -1,6 +1,9 @@
 package node
 
-import "choir.example/node/internal/compare"
+import (
+	"choir.example/node/internal/compare"
+	"choir.example/node/internal/live"
+)
 
 // LocalEvaluation says how good models are on the node's own validation rows. It never leaves the
 // machine. Figure is the metric and Others the federated model's value; programs use these names.
@@ -13,6 +16,8 @@ type LocalEvaluation struct {
 	Alone *float64 `json:"alone,omitempty"`
 	// metric of the release as adapted to those rows, if the node serves that
 	Personal *float64 `json:"personal,omitempty"`
+	// the same models on rows that came after them; nil until there are enough
+	Later *LaterEvaluation `json:"later,omitempty"`
 	// newest release that does worse here and is therefore not served
 	Refused *RefusedRelease `json:"refused,omitempty"`
 	// why the node's validation rows do not judge the model's releases, with the cure
@@ -34,11 +39,14 @@ type Worth = LocalEvaluation
 // RefusedRelease is a release that a node does not serve.
 type RefusedRelease = compare.RefusedRelease
 
-func localEvaluations(results []compare.Result) (all []LocalEvaluation) {
-	for _, r := range results {
+// LaterEvaluation compares models on rows that trained and chose none of them.
+type LaterEvaluation = live.Later
+
+func (n *Node) localEvaluations() (all []LocalEvaluation) {
+	for _, r := range n.evaluator.Results() {
 		all = append(all, LocalEvaluation{Model: r.Model, Figure: r.Metric, Release: r.Release,
 			Others: r.Federated, Alone: r.Alone, Personal: r.Personal, Refused: r.Refused,
-			Unjudged: r.Unjudged})
+			Unjudged: r.Unjudged, Later: n.live.Later(r.Model)})
 	}
 	return all
 }

@@ -25,6 +25,7 @@ import (
 	"choir.example/node/internal/compare"
 	"choir.example/node/internal/erasure"
 	"choir.example/node/internal/identity"
+	"choir.example/node/internal/live"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/membership"
 	"choir.example/node/internal/orders"
@@ -73,6 +74,7 @@ type Node struct {
 	evaluator *compare.Evaluator
 	releases  *releases.Follower
 	adapter   *adapt.Adapter
+	live      *live.Watch
 
 	metrics *metrics
 	health  *health        // nil without Health

@@ -13,6 +13,7 @@ import (
 	"choir.example/node/internal/compare"
 	"choir.example/node/internal/erasure"
 	"choir.example/node/internal/examples"
+	"choir.example/node/internal/live"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/membership"
 	"choir.example/node/internal/orders"
@@ -182,6 +183,9 @@ func (n *Node) openReleases() {
 		Log: n.deps.Log,
 	}
 	n.evaluator.Open(n.cfg.Dir, n.box)
+	n.live = live.Open(n.cfg.Dir, n.box, live.Deps{Server: n.server, Evaluator: n.evaluator,
+		Now: n.deps.Now, Log: n.deps.Log})
+	n.evaluator.BeforeChange = n.live.Settle
 	n.releases = releases.New(
 		releases.Config{Dir: n.cfg.Dir, Variant: n.cfg.Variant, Models: n.cfg.models()},
 		releases.Deps{

@@ -152,8 +152,9 @@ func (n *Node) followOrders(ctx context.Context) (stop func()) {
 	}
 }
 
-// startBackground scrubs the store, compares its columns with the jobs', adapts releases and
-// compares them with a model trained alone, until ctx ends or the returned function is called.
+// startBackground scrubs the store, compares its columns with the jobs', adapts releases,
+// measures them and compares them with a model trained alone, until ctx ends or the returned
+// function is called.
 func (n *Node) startBackground(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -161,6 +162,7 @@ func (n *Node) startBackground(ctx context.Context) (stop func()) {
 	wg.Go(func() { n.trainer.Columns.Run(ctx, func() bool { return n.schedule.Rests() != "" }) })
 	if n.server != nil {
 		wg.Go(func() { n.adapter.Run(ctx) })
+		wg.Go(func() { n.live.Run(ctx) })
 	}
 	if n.evaluator.TrainAlone {
 		wg.Go(func() { n.evaluator.Run(ctx, n.schedule) })

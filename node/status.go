@@ -109,7 +109,7 @@ func (n *Node) Status() (*Status, error) {
 		Damaged:            n.damage(), Trainer: n.trainer.Programs.Describe(),
 		Spent:   n.budget.spent(),
 		Resting: n.schedule.Rests(), Sent: n.outbox.Journal.All(),
-		Worth: localEvaluations(n.evaluator.Results()), Personal: n.adapter.Statuses(),
+		Worth: n.localEvaluations(), Personal: n.adapter.Statuses(),
 	}
 	if only, err := n.tables.Find(""); err == nil {
 		s.Schema = only.Schema().Name

@@ -75,6 +75,7 @@ type lifeShop struct {
 	blocked           []*rawRow    // of erased customers
 	notes             []int64      // customers of the rows in its second table
 	pinned            time.Time    // since when its owner demands masks; zero: never
+	alone             bool         // it trains models alone
 }
 
 type lifeImport struct {
@@ -294,7 +295,7 @@ func (l *life) switchOn(s *lifeShop) {
 	file, err := localnode.ReadConfig(l.path(s.name + ".yaml"))
 	l.must(err)
 	cfg := file.Config()
-	cfg.Control, cfg.Alone, s.port = false, false, bufconn.Listen(16<<10)
+	cfg.Control, cfg.Alone, s.port = false, s.alone, bufconn.Listen(16<<10)
 	deps := node.Deps{Log: l.log(s.name), Dial: s.line.Over(l.network.Dialer(s.name)), Now: time.Now,
 		Rand: cryptorand.Reader, Listener: s.port, Trainer: file.Trainer}
 	if s.knows != l.address {

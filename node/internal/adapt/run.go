@@ -97,6 +97,9 @@ func (a *Adapter) renew(ctx context.Context, used inference.ModelInUse, release 
 			return a.train(ctx, e, func() { abort(errYielded) })
 		})
 	}
+	if e.Model != nil {
+		a.Evaluator.Changing(release)
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if ctx.Err() != nil || errors.Is(err, schedule.ErrPaused) || !a.isCurrent(e) ||

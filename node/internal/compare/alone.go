@@ -20,27 +20,29 @@ import (
 // is enough for a small network to stop improving, and short beside a job's rounds.
 const aloneWork = 30 * time.Second
 
-// Alone trains a job's baseline on the rows of one node. It returns its figure on the validation
-// rows; nil if they do not tell. Each half of them is answered by the pass that is best on the
-// other half. It calls pause before each step.
+// Alone trains a job's baseline on the rows of one node. It returns the best pass, and a figure on
+// the validation rows; nil if they do not tell. For that figure, each half of them is answered by
+// the pass that is best on the other half. It calls pause before each step.
 func Alone(
 	ctx context.Context, job *jobspec.Job, spec *choirv1.JobSpec, rows *examples.Reader, pause func(),
-) (*float64, error) {
+) (*model.Model, *float64, error) {
 	sums, _, err := rows.Statistics(math.MaxInt64)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	own, err := data.NewStatistics(job.Schema, sums)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	judge, err := task.OfModel(&model.Model{Network: job.Network, Schema: job.Schema, Statistics: own})
+	m := &model.Model{Variant: model.VariantFloat32, Network: job.Network, Schema: job.Schema,
+		Statistics: own, Params: job.Initial(own, spec.Seed)}
+	judge, err := task.OfModel(m)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var work fedavg.Work
 	if err := rows.Train(own, &work, job.Counts(1)); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	start, paused := time.Now(), time.Duration(0)
 	cfg := baseline.ForJob(job.Algorithm, spec.Rounds, jobspec.Stop(spec))
@@ -51,7 +53,7 @@ func Alone(
 		paused += time.Since(begin)
 	}
 	best := crossed{judge: judge}
-	_, err = baseline.Train(ctx, cfg, job.Initial(own, spec.Seed), baseline.Examples{
+	_, err = baseline.Train(ctx, cfg, m.Params, baseline.Examples{
 		X: work.X, Y: work.Y, Source: work.Source, Task: judge,
 		Validate: func(p *model.Predictor) (model.Evaluation, error) {
 			halves, err := byHalf(rows, func(rows []data.Row, has [][]int32) model.Evaluation {
@@ -60,11 +62,14 @@ func Alone(
 			best.see(halves)
 			return both(halves), err
 		}})
+	if err != nil {
+		return nil, nil, err
+	}
 	sum := both(best.others)
 	if values := task.Values(judge, &sum); values != nil {
-		return value(values[0]), err
+		return m, value(values[0]), nil
 	}
-	return nil, err
+	return m, nil, nil
 }
 
 // byHalf evaluates each half of the validation rows.

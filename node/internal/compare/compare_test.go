@@ -181,22 +181,22 @@ func TestAlone(t *testing.T) {
 		t.Errorf("two rules for stopping give %d digests", len(digests))
 	}
 	steps := 0
-	got, err := Alone(t.Context(), &job, spec, rows(200, 100), func() { steps++ })
+	_, got, err := Alone(t.Context(), &job, spec, rows(200, 100), func() { steps++ })
 	if err != nil || got == nil || *got < .99 {
 		t.Errorf("AUC %v, %v", got, err)
 	}
 	if passes := steps / 50; steps%50 != 0 || passes <= 10 || passes > 100 {
 		t.Errorf("%d steps", steps)
 	}
-	got, err = Alone(t.Context(), &job, spec, rows(200, 1), func() {})
+	_, got, err = Alone(t.Context(), &job, spec, rows(200, 1), func() {})
 	if got != nil || err != nil {
 		t.Errorf("one row gives AUC %v, %v", got, err)
 	}
-	if _, err = Alone(t.Context(), &job, spec, rows(0, 100), func() {}); err == nil {
+	if _, _, err = Alone(t.Context(), &job, spec, rows(0, 100), func() {}); err == nil {
 		t.Error("nothing to train on, and no error")
 	}
 	ctx, stop := context.WithCancel(t.Context())
-	_, err = Alone(ctx, &job, spec, rows(200, 100), stop)
+	_, _, err = Alone(ctx, &job, spec, rows(200, 100), stop)
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("stopped: %v", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"choir.example/internal/baseline"
@@ -45,14 +46,26 @@ type Evaluator struct {
 	Log      *slog.Logger
 	// returns the personal model of a release in use, or nil; may be nil
 	Personal func(release *model.Model) *personal.Model
+	// is called before a release is served, and before a model that belongs to it is replaced; may be
+	// nil
+	BeforeChange func(release *model.Model)
 
 	results *results
+	kept    keptModels
 	beside  chan struct{} // holds one element during work beside rounds
 }
 
 // Open reads what was measured before.
 func (e *Evaluator) Open(dir string, box *seal.Box) {
 	e.results, e.beside = openResults(dir, box, e.Log), make(chan struct{}, 1)
+	e.kept.dir, e.kept.byName = dir, map[string]keptModel{}
+}
+
+// Changing announces that the release in use, or a model that belongs to it, is about to change.
+func (e *Evaluator) Changing(release *model.Model) {
+	if e.BeforeChange != nil && release != nil {
+		e.BeforeChange(release)
+	}
 }
 
 // Results returns what is known about models that were measured or refused, sorted by name.
@@ -63,11 +76,14 @@ func (e *Evaluator) Results() []Result {
 		if e.Server != nil {
 			m, _ = e.Server.Model(all[i].Model)
 		}
-		if m == nil || e.personalOf(m) == nil {
+		if m == nil || e.PersonalOf(m) == nil {
 			all[i].Personal = nil // that model does not answer, and may be gone
 		}
+		if m != nil && e.TableOf(m) == nil { // it was dropped
+			all[i].Federated, all[i].Alone = nil, nil
+		}
 	}
-	return all
+	return slices.DeleteFunc(all, Result.isEmpty)
 }
 
 // Refused returns the newest release of a model that did worse here, nil if there is none.
@@ -99,6 +115,7 @@ func (e *Evaluator) SetLargest(model string, size Size) {
 
 // Serving notes the basis of the release that is about to be served, and whether any rows judge it.
 func (e *Evaluator) Serving(m *model.Model, b Basis) {
+	e.Changing(m)
 	var why string
 	if rows, err := e.RowsFor(m.Schema, b); err == nil {
 		lowpriority.Run(func() { why = b.whyUnjudged(rows) })
@@ -255,14 +272,18 @@ func (e *Evaluator) trainAlone(ctx context.Context, name string) error {
 	if err != nil || from == known.Trained {
 		return err
 	}
-	var alone *float64
+	var alone *model.Model
+	var figure *float64
 	if err = short; err == nil {
-		alone, err = Alone(ctx, &job, spec, rows, e.Aside(ctx))
+		alone, figure, err = Alone(ctx, &job, spec, rows, e.Aside(ctx))
 	}
 	if stopped := cmp.Or(rows.Err(), context.Cause(ctx)); stopped != nil {
 		return stopped
 	}
-	e.change(name, func(w *savedResult) { w.Trained, w.Alone = from, alone })
+	release, _ := e.Server.Model(name)
+	e.Changing(release)
+	kept := e.keepAlone(name, alone, rows.Snapshot())
+	e.change(name, func(w *savedResult) { w.Trained, w.Alone, w.Kept = from, figure, kept })
 	e.Log.Info("trained a model alone", "model", name)
 	return err
 }

@@ -70,7 +70,8 @@ func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
 		for _, used := range e.Server.InUse() {
 			now := look{version: used.Version, rows: e.RowsOf(used.Name)}
 			if m, _ := e.Server.Model(used.Name); m != nil {
-				now.own = weak.Make(e.personalOf(m))
+				now.own = weak.Make(e.PersonalOf(m))
+				e.AloneOf(m) // notices if an erasure has taken it
 			}
 			err := when.UntilPause(ctx, func(ctx context.Context) (err error) {
 				if e.isDue(used.Name, looks[used.Name], now) && when.Rests() == "" {
@@ -165,7 +166,8 @@ func (e *Evaluator) measureServed(name string) (version uint64, judged int, _ er
 	return version, judged, err
 }
 
-func (e *Evaluator) personalOf(m *model.Model) *personal.Model {
+// PersonalOf returns the personal model of a release in use, or nil.
+func (e *Evaluator) PersonalOf(m *model.Model) *personal.Model {
 	if e.Personal == nil {
 		return nil
 	}
@@ -175,7 +177,7 @@ func (e *Evaluator) personalOf(m *model.Model) *personal.Model {
 // measurePersonal returns the figure of a release's personal model; nil without one, or if the rows
 // do not tell.
 func (e *Evaluator) measurePersonal(m *model.Model, from *examples.Reader) (*float64, error) {
-	own := e.personalOf(m)
+	own := e.PersonalOf(m)
 	if own == nil {
 		return nil, nil
 	}

@@ -30,6 +30,8 @@ type Result struct {
 	Unjudged string `json:"unjudged,omitempty"`
 }
 
+func (w Result) isEmpty() bool { return w.Federated == nil && w.Refused == nil && w.Unjudged == "" }
+
 // RefusedRelease is a release that a node does not serve.
 type RefusedRelease struct {
 	Release uint64 `json:"release"` // its version
@@ -43,6 +45,7 @@ type savedResult struct {
 	Result
 	Job     []byte `json:"job,omitempty"`     // specification of the job that trains the model
 	Trained string `json:"trained,omitempty"` // digest of the rows and settings behind Alone
+	Kept    bool   `json:"kept,omitempty"`    // whether the model behind Alone is kept
 	Done    uint64 `json:"done,omitempty"`    // release that was compared with Alone
 	Judged  int    `json:"judged,omitempty"`  // number of validation rows at that comparison
 	Largest Size   `json:"largest,omitzero"`  // see Evaluator.Largest
@@ -104,14 +107,12 @@ func (w *results) change(model string, how func(*savedResult)) error {
 	return w.file.WriteJSON(w.byModel)
 }
 
-// all returns the results that say something, sorted by name.
+// all returns the results, sorted by name.
 func (w *results) all() (all []Result) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for one := range maps.Values(w.byModel) {
-		if one.Federated != nil || one.Refused != nil || one.Unjudged != "" {
-			all = append(all, one.Result)
-		}
+		all = append(all, one.Result)
 	}
 	slices.SortStableFunc(all, func(a, b Result) int { return cmp.Compare(a.Model, b.Model) })
 	return all

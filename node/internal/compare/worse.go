@@ -2,7 +2,7 @@
 // than the one in use, and how good a model is that was trained on these rows alone.
 //
 //	err := evaluator.CheckWorse(released, version, basis)
-//	figure, err := compare.Alone(ctx, job, spec, rows, pause)
+//	alone, figure, err := compare.Alone(ctx, job, spec, rows, pause)
 package compare
 
 import (

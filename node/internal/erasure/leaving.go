@@ -82,8 +82,8 @@ func AllowNewNode(dir, name string) error {
 // Keys are overwritten, and come first: without them nobody can read the rest.
 var (
 	ownKeys  = []string{"identity", "http.token"}
-	ownFiles = []string{"release-*", "personal-*.choir", "kept", "catalogues", "transfers", "spool",
-		"carry", "masks", "columns",
+	ownFiles = []string{"release-*", "personal-*.choir", "alone-*.choir", "kept", "catalogues",
+		"transfers", "spool", "carry", "masks", "columns", "live",
 		"worth", "last-token", "officers", "roster", "roots", "clock", "orders", "erasures", "heads",
 		"node.sock", ".new-*", mend.NotesDir}
 

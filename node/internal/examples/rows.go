@@ -31,6 +31,8 @@ type filter struct {
 	first int64      // the first arrival
 	until int64      // the last arrival
 	raw   bool       // also those that the job's schema leaves out, and in the table's terms
+
+	firstPlace uint64 // of the rows with the first arrival
 }
 
 const (
@@ -39,6 +41,11 @@ const (
 )
 
 func (f filter) cuts() bool { return f.from != earliest || f.first > 0 || f.until != always }
+
+// precedes reports whether a row came before the filter's first.
+func (f filter) precedes(arrived int64, place uint64) bool {
+	return arrived < f.first || arrived == f.first && place < f.firstPlace
+}
 
 // selection is a filter with the counts of its rows.
 type selection struct {
@@ -111,10 +118,12 @@ func (r *Reader) count(f filter) (*rows, error) {
 			if err != nil {
 				return nil, err
 			}
-			if span.newest.before(f.from) || span.first > f.until || span.last < f.first {
+			place := r.order.blocks[block].Place << 16
+			if span.newest.before(f.from) || span.first > f.until || f.precedes(span.last, place|0xffff) {
 				continue
 			}
-			whole = whole && !span.oldest.before(f.from) && span.first >= f.first && span.last <= f.until
+			whole = whole && !span.oldest.before(f.from) && !f.precedes(span.first, place) &&
+				span.last <= f.until
 		}
 		if n > 0 && !whole {
 			n = 0
@@ -161,7 +170,8 @@ func (s *rows) read(block int, each func(row data.Row, mine bool)) error {
 		mine := part == s.part && !barred || either && part != store.Held
 		if mine && stamped {
 			s.at = s.stampOf(block, &s.batch, i)
-			mine = !s.at.before(s.from) && s.at.arrived >= s.first && s.at.arrived <= s.until
+			mine = !s.at.before(s.from) && !s.precedes(s.at.arrived, s.at.place) &&
+				s.at.arrived <= s.until
 		}
 		if !mine && !others {
 			continue

@@ -218,6 +218,12 @@ func printLocalEvaluations(t *cli.Terminal, all []node.LocalEvaluation) {
 		if w.Others != nil {
 			fmt.Fprintln(t.Out, w)
 		}
+		if w.Later != nil {
+			fmt.Fprintf(t.Out, "%s: %s %s\n", w.Model, w.Figure, w.Later)
+		} else if w.Others != nil {
+			fmt.Fprintf(t.Out, "%s: that is provisional: validation rows help to end a training, so "+
+				"rows that arrive later will test these models\n", w.Model)
+		}
 		if w.Unjudged != "" {
 			fmt.Fprintf(t.Out, "takes releases of %s without comparing them: %s\n", w.Model, w.Unjudged)
 		}

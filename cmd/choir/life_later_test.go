@@ -1,0 +1,67 @@
+package main
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	"choir.example/node"
+	"choir.example/node/store"
+)
+
+func (l *life) later(s *lifeShop) *node.LaterEvaluation {
+	time.Sleep(2 * time.Minute)
+	status, err := s.node.Status()
+	l.must(err)
+	if len(status.Worth) != 1 || status.Worth[0].Alone == nil || status.Worth[0].Personal == nil {
+		l.failf(rulePrinted, "the status has %v", status.Worth)
+	}
+	return status.Worth[0].Later
+}
+
+// The odd shop gets rows of the others' rule. Its own models are wrong about them until they have
+// learnt from them, and the figures must be from before that.
+func TestModelsAreComparedOnRowsThatCameAfterThem(t *testing.T) {
+	personalStory(t, "", func(l *life, odd *lifeShop) {
+		odd.alone = true
+		l.reconfigure(odd, "serve_worse: true")
+		l.releaseDefault("j2", "")
+		if got := l.later(odd); got != nil {
+			l.failf(rulePrinted, "no row has come, and the status says %v", got)
+		}
+
+		rows, file := l.drawRows(600, 0, false)
+		_, shared := l.ask(odd, rows, false)
+		_, personal := l.askFor("personal", odd, rows, false)
+		want := func(when string) {
+			got := l.later(odd)
+			if got == nil || got.Rows != 600 || got.Alone == nil || got.Personal == nil ||
+				*got.Alone > .4 || math.Abs(got.Shared-pairsInOrder(rows, shared)) > .01 ||
+				math.Abs(*got.Personal-pairsInOrder(rows, personal)) > .01 {
+				l.failf(rulePrinted, "%s: %v; served were shared %.3f, personal %.3f", when, got,
+					pairsInOrder(rows, shared), pairsInOrder(rows, personal))
+			}
+		}
+		l.switchOff(odd)
+		done := l.importFile(odd, l.table(), store.Train, file)
+		odd.train = append(odd.train, rows...)
+		odd.imports = append(odd.imports, lifeImport{done.Import.ID, rows})
+		l.switchOn(odd)
+		want("after an import into the stopped node")
+		l.expect(l.personalStatus(odd), "adapted to 760 rows")
+		l.releaseDefault("j3", "")
+		want("after the next release")
+		l.owned(odd, "erase", 1<<40)
+		want("after an erasure")
+
+		l.importRows(odd, store.Validation, 20, true)
+		if got := l.later(odd); got.Rows != 620 {
+			l.failf(rulePrinted, "after 20 more rows: %v", got)
+		}
+		time.Sleep(2 * time.Hour)
+		l.reconfigure(odd, "")
+		if got := l.later(odd); got.Rows != 620 {
+			l.failf(rulePrinted, "after a restart: %v", got)
+		}
+	})
+}

@@ -1,0 +1,85 @@
+package examples
+
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"choir.example/model/data"
+	"choir.example/node/store"
+)
+
+// Mark is a point in the order in which a table first got its rows. The zero Mark precedes all.
+type Mark struct {
+	Arrived int64  `json:"arrived"` // in seconds since 1970
+	Place   uint64 `json:"place"`   // tells apart the rows of one second
+}
+
+// EndOf returns the mark after all rows that arrived before a time.
+func EndOf(t time.Time) Mark { return Mark{t.Unix() - 1, math.MaxUint64 - 1} }
+
+// Compare orders marks by time.
+func (m Mark) Compare(o Mark) int {
+	return cmp.Or(cmp.Compare(m.Arrived, o.Arrived), cmp.Compare(m.Place, o.Place))
+}
+
+// LastArrival returns the mark of the row that came last.
+func (r *Reader) LastArrival() (last Mark, _ error) {
+	for block, version := range r.order.blocks {
+		rows := r.countIn(block, both) + r.countIn(block, store.Held)
+		if rows == 0 {
+			continue
+		}
+		span, err := r.spanOf(block)
+		if err != nil {
+			return last, err
+		}
+		if end := (Mark{span.last, version.Place<<16 | uint64(rows-1)}); end.Compare(last) > 0 {
+			last = end
+		}
+	}
+	return last, nil
+}
+
+// Arrivals calls do with the training and validation rows that came after a mark and before a time:
+// all, or the newest if there are more than most. A row that replaces another is not new. has is as
+// in Validation.
+func (r *Reader) Arrivals(
+	after Mark, before time.Time, most int, do func(rows []data.Row, has [][]int32) error,
+) error {
+	f := filter{part: both, from: earliest, first: after.Arrived, firstPlace: after.Place + 1,
+		until: before.Unix() - 1}
+	s, err := r.count(f)
+	if err == nil && s.n > most {
+		if f.from, err = s.nth(most); err == nil {
+			s, err = r.count(f)
+		}
+	}
+	if err != nil || s.n == 0 {
+		return err
+	}
+	return s.each(true, do)
+}
+
+// Layout is what readers have learnt of the order of a table's blocks. It holds no values. The zero
+// value is empty.
+type Layout struct {
+	table *store.Store
+	from  *store.Snapshot // closed; its Err tells whether rows have gone since
+	order *order
+}
+
+// Follow is Aside for a caller that comes back. The reader keeps in a layout what it learns, so the
+// next one reads only the blocks that have changed.
+func (p *Pool) Follow(table *store.Store, schema *data.Schema, l *Layout) (*Reader, error) {
+	r, err := p.Aside(table, schema)
+	if err != nil {
+		return nil, err
+	}
+	if l.table == table && l.from.Err() == nil {
+		r.order = l.order
+		r.order.follow(r.snapshot)
+	}
+	*l = Layout{table, r.snapshot, r.order}
+	return r, nil
+}

@@ -1,0 +1,291 @@
+// Package live measures the models that a node serves, by day, on the rows that came after them:
+// feedback and imports. No model has learnt from such a row, or was chosen by it.
+//
+//	w := live.Open(dir, box, deps)
+//	go w.Run(ctx)
+//	w.Settle(release) // before a model replaces the one in use
+//
+// It saves sums of whole days, and no values.
+package live
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"choir.example/internal/mend"
+	"choir.example/internal/pause"
+	"choir.example/internal/sealedfile"
+	"choir.example/model"
+	"choir.example/node/inference"
+	"choir.example/node/internal/compare"
+	"choir.example/node/internal/examples"
+	"choir.example/node/internal/lowpriority"
+	"choir.example/node/store"
+	"choir.example/privacy/seal"
+)
+
+const (
+	file     = "live"
+	look     = 5 * time.Second // how often to look for new rows
+	day      = 24 * time.Hour
+	keptDays = 90
+)
+
+// Deps are the collaborators of a Watch.
+type Deps struct {
+	Server    *inference.Server // nil: it measures nothing
+	Evaluator *compare.Evaluator
+	Now       func() time.Time
+	Log       *slog.Logger
+}
+
+// Watch measures the models in use. It is safe for concurrent use.
+type Watch struct {
+	Deps
+	file sealedfile.File
+
+	measuring sync.Mutex // held while rows are read, before mu; guards the field below
+	looks     map[string]*lookAt
+
+	mu      sync.Mutex // guards the field below
+	byModel map[string]history
+}
+
+// history is what is known of a model. Its slices are never changed.
+type history struct {
+	Mark    examples.Mark `json:"mark"` // of the last row in Periods, or that a model may have learnt
+	Periods []Period      `json:"periods"`
+	Metric  string        `json:"metric"` // the key of the metric of the periods
+
+	// Today's rows after the mark. They are measured anew each time, so an erasure reaches them.
+	open *Period
+}
+
+// lookAt is what a model's rows were when they were last measured.
+type lookAt struct {
+	layout examples.Layout
+	rows   compare.Rows
+	day    time.Time
+	rest   time.Time // until when new rows are no reason to measure again
+}
+
+// Open reads what was measured before.
+func Open(dir string, box *seal.Box, deps Deps) *Watch {
+	w := &Watch{Deps: deps, file: sealedfile.In(dir, file, box), looks: map[string]*lookAt{},
+		byModel: map[string]history{}}
+	if err := w.file.ReadJSON(&w.byModel); err != nil {
+		w.Log.Warn("the live quality of earlier days is lost", "file", w.file.Path, "error", err)
+		w.byModel = map[string]history{}
+		if errors.Is(err, seal.ErrSealed) && os.Remove(w.file.Path) == nil {
+			mend.Note(dir, file, "removed; the node measures live quality from today on")
+		}
+	}
+	return w
+}
+
+// Run measures new rows until ctx ends. That costs as much as predicting them, so it does not wait
+// for the node's hours.
+func (w *Watch) Run(ctx context.Context) {
+	for ctx.Err() == nil {
+		w.Refresh(ctx)
+		_ = pause.For(ctx, look) // ctx ends the loop
+	}
+}
+
+// Refresh measures the models whose rows have changed, unless that has just taken a while.
+func (w *Watch) Refresh(ctx context.Context) {
+	if w.Server == nil || !w.measuring.TryLock() {
+		return
+	}
+	defer w.measuring.Unlock()
+	for _, used := range w.Server.InUse() {
+		l, rows, now := w.lookOf(used.Name), w.Evaluator.RowsOf(used.Name), time.Now()
+		if today := dayOf(w.Now()); (l.rows != rows || !l.day.Equal(today)) && !now.Before(l.rest) {
+			l.rows, l.day = rows, today
+			lowpriority.Run(func() { w.update(ctx, used.Name) })
+			l.rest = time.Now().Add(compare.RestFactor * max(time.Since(now)-quick, 0))
+		}
+	}
+}
+
+// quick is how long a measurement may take without a rest after it.
+const quick = 50 * time.Millisecond
+
+func dayOf(t time.Time) time.Time { return t.UTC().Truncate(day) }
+
+func (w *Watch) lookOf(name string) *lookAt {
+	if w.looks[name] == nil {
+		w.looks[name] = &lookAt{}
+	}
+	return w.looks[name]
+}
+
+// Settle measures the rows that have come so far with the models in use, and lets no later model be
+// judged on them. Call it before a release is served, or gets another personal model or model
+// trained alone.
+func (w *Watch) Settle(release *model.Model) {
+	w.measuring.Lock()
+	defer w.measuring.Unlock()
+	lowpriority.Run(func() {
+		last, measured := w.update(context.Background(), release.Name)
+		if !measured {
+			last = w.lastArrival(release)
+		}
+		w.change(release.Name, func(h *history) {
+			if h.open != nil {
+				h.add(*h.open)
+			}
+			h.Mark, h.open = last, nil
+		})
+	})
+}
+
+// lastArrival returns the mark of the last row for a model. If the table does not tell, it is the
+// present.
+func (w *Watch) lastArrival(m *model.Model) examples.Mark {
+	if rows, err := w.rowsFor(m); err == nil {
+		defer rows.Close()
+		if last, err := rows.LastArrival(); err == nil {
+			return last
+		}
+	}
+	return examples.EndOf(w.Now())
+}
+
+var errNoTable = errors.New("the node has no table for the model")
+
+func (w *Watch) rowsFor(m *model.Model) (*examples.Reader, error) {
+	table := w.Evaluator.TableOf(m)
+	if table == nil {
+		return nil, errNoTable
+	}
+	return w.Evaluator.Examples.Follow(table, m.Schema, &w.lookOf(m.Name).layout)
+}
+
+// update measures the rows after a model's mark, and returns the mark of the last one.
+func (w *Watch) update(ctx context.Context, name string) (last examples.Mark, ok bool) {
+	var err error
+	for range examples.ErasureTries {
+		if last, err = w.measureNew(ctx, name); !errors.Is(err, store.ErrErased) {
+			break
+		}
+	}
+	if err != nil {
+		w.change(name, func(h *history) { h.open = nil })
+	}
+	if err != nil && ctx.Err() == nil && !errors.Is(err, errNoTable) &&
+		!errors.Is(err, errNotServed) {
+		w.Log.Warn("live quality not measured", "model", name, "error", err)
+	}
+	return last, err == nil
+}
+
+var errNotServed = errors.New("no release is served")
+
+// measureNew measures day by day. Each past day moves the mark.
+func (w *Watch) measureNew(ctx context.Context, name string) (last examples.Mark, _ error) {
+	m, version := w.Server.Model(name)
+	if m == nil {
+		return last, errNotServed
+	}
+	rows, err := w.rowsFor(m)
+	if err != nil {
+		return last, err
+	}
+	defer rows.Close()
+	if last, err = rows.LastArrival(); err != nil {
+		return last, err
+	}
+	g, err := w.gaugeOf(m, version)
+	if err != nil {
+		return last, err
+	}
+	h, known := w.of(name)
+	mark, today := h.Mark, dayOf(rows.Snapshot().Now())
+	if !known || mark.Arrived > today.Add(2*day).Unix() { // or a wrong clock has set it
+		mark = last
+	}
+	var closed []Period
+	var open *Period
+	from := max(mark.Arrived, today.Add(-keptDays*day).Unix())
+	if from > mark.Arrived {
+		mark = examples.EndOf(time.Unix(from, 0))
+	}
+	for d := dayOf(time.Unix(from, 0)); !d.After(today) && mark.Compare(last) < 0; d = d.Add(day) {
+		p, err := g.measure(ctx, rows, mark, d)
+		switch end := examples.EndOf(d.Add(day)); {
+		case err != nil:
+			return last, err
+		case d.Equal(today):
+			open = &p
+		default: // an import that is under way has arrived after the last row, perhaps on this day
+			closed = append(closed, p)
+			mark = slices.MinFunc([]examples.Mark{last, end}, examples.Mark.Compare)
+		}
+	}
+	w.change(name, func(h *history) {
+		if key := g.judge.Figures()[0].Key; h.Metric != key {
+			h.Metric, h.Periods = key, nil
+		}
+		h.Mark, h.open = mark, open
+		h.add(closed...)
+	})
+	return last, nil
+}
+
+func (w *Watch) of(name string) (h history, known bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	h, known = w.byModel[name]
+	return h, known
+}
+
+// change changes a model's history, and saves it if its mark has moved. If that fails, the next
+// start measures from the mark before.
+func (w *Watch) change(name string, how func(*history)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	before, known := w.byModel[name]
+	h := before
+	how(&h)
+	if h.Mark == before.Mark && !known && h.Metric == "" {
+		return
+	}
+	w.byModel[name] = h
+	if known && h.Mark == before.Mark {
+		return
+	}
+	if err := w.file.WriteJSON(w.byModel); err != nil {
+		w.Log.Warn("live quality not saved", "model", name, "error", err)
+	}
+}
+
+// add adds periods, and drops those that are too old.
+func (h *history) add(periods ...Period) {
+	for _, p := range periods {
+		if p.Shared.Rows == 0 {
+			continue
+		}
+		all := slices.DeleteFunc(slices.Clone(h.Periods),
+			func(old Period) bool { return p.Day.Sub(old.Day) >= keptDays*day })
+		if i := slices.IndexFunc(all, p.isLike); i >= 0 {
+			all[i] = all[i].plus(p)
+		} else {
+			all = append(all, p)
+		}
+		h.Periods = all
+	}
+}
+
+// all returns the periods with today's.
+func (h history) all() []Period {
+	if h.open != nil {
+		h.add(*h.open)
+	}
+	return h.Periods
+}
