@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/mechanism"
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -16,13 +17,19 @@ func (s *source) calibratesByDefault() bool {
 }
 
 // fitClipping falls back on plain clipping if the federation needs it, and says what that costs.
+// A job that names calibrated clipping keeps it, with a note of who cannot take part.
 func (s *Submission) fitClipping(ctx context.Context, to Federation, talk io.Writer) error {
-	if !s.calibratesByDefault() {
+	if !mechanism.Calibrates(s.file.Privacy) {
 		return nil
 	}
 	why, err := whyNotV4(ctx, to, s.file.Protocol, "no calibrated clipping")
 	if why == "" || err != nil {
 		return err
+	}
+	if !s.calibratesByDefault() {
+		fmt.Fprintf(talk, "choir: privacy.clipping: calibrated needs protocol %d, so older programs "+
+			"cannot take part in the job: %s\n", protocol.V4, why)
+		return nil
 	}
 	fmt.Fprintf(talk, "choir: the job gets privacy.clipping: plain, so its model will underrate "+
 		"rare classes and large numbers, because %s\n", why)

@@ -12,6 +12,7 @@ import (
 
 func TestCalibratedClippingDoesNotKeepOlderMembersOut(t *testing.T) {
 	const private = "privacy: {protect: example, epsilon: 3"
+	const named = ", clipping: calibrated}"
 	for _, c := range []struct {
 		keys, clipping, note string
 		to                   federation
@@ -26,6 +27,12 @@ func TestCalibratedClippingDoesNotKeepOlderMembersOut(t *testing.T) {
 		{"}", "", "set protocol: 4", mixed, protocol.V3},
 		{"}\nprotocol: 4", "calibrated", "", mixed, protocol.V4},
 		{"}\nprotocol: 3", "", "says protocol: 3", upgraded, protocol.V3},
+		{named, "calibrated", "cannot take part in the job: some nodes", mixed, protocol.V4},
+		{", clip: 2" + named, "calibrated", "cannot take part in the job: some", mixed, protocol.V4},
+		{named, "calibrated", "cannot take part in the job: the coordinators",
+			federation{protocol: protocol.V3}, protocol.V4},
+		{named + "\nprotocol: 4", "calibrated", "", mixed, protocol.V4},
+		{", clipping: plain}", "", "", mixed, protocol.V3},
 	} {
 		var talk strings.Builder
 		s, err := readWindowed(t, "schema: keyed.yaml\n"+private+c.keys)
