@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/meanratio"
 	"choir.example/internal/plot"
 	"choir.example/model/task"
 )
@@ -31,6 +32,15 @@ func figures(judge task.Task, e state.Evaluation) (all []figure) {
 		all[len(all)-1].Title = "Loss" // of the trainer's choice
 	}
 	return all
+}
+
+// meanRatio returns the calibration of a private model.
+func meanRatio(e state.Evaluation) figure {
+	f := figure{Title: strings.ToUpper(meanratio.Title[:1]) + meanratio.Title[1:]}
+	if e.MeanRatio > 0 {
+		f.Value = fmt.Sprintf("%.4f", float64(e.MeanRatio)/1e6)
+	}
+	return f
 }
 
 // onlyLoss reports whether an evaluation has just an accuracy and a loss, and no correct answers.

@@ -30,3 +30,12 @@ func TestTrainerWithoutAccuracyShowsItsLoss(t *testing.T) {
 		}
 	}
 }
+
+func TestAPrivateReleaseShowsItsCalibration(t *testing.T) {
+	s := site(t)
+	never(t, page(t, s, "/releases/shop/1"), "Mean answer")
+	s.state.Releases["shop"][0].Variants[0].Evaluation.MeanRatio = 231_000
+	want(t, page(t, s, "/releases/shop/1"), `<th class="n">Mean answer over mean label</th>`,
+		`data-name="Mean answer over mean label"><span>0.2310</span>`,
+		`data-name="Mean answer over mean label"><span>–</span>`)
+}

@@ -87,6 +87,12 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 	for _, v := range rel.Variants {
 		body.Rows = append(body.Rows, variantRow{v, figures(rel.Task(), v.Evaluation)})
 	}
+	if rel.Variants[0].Evaluation.MeanRatio > 0 {
+		body.Columns = append(body.Columns, meanRatio(state.Evaluation{}))
+		for i, row := range body.Rows {
+			body.Rows[i].Figures = append(row.Figures, meanRatio(row.Evaluation))
+		}
+	}
 	if !rel.MadeUp {
 		e := rel.Variants[0].Evaluation
 		body.Basis = rollout.Basis(e.Nodes, e.Examples, !rel.Judge.All())

@@ -12,10 +12,17 @@ import (
 // Key and Title name the figure for programs and for people.
 const Key, Title = "mean_ratio", "mean answer over mean label"
 
-// Of returns the ratio for examples with these outputs and targets. ok is false unless the label is
-// a boolean, or a number that is never negative, and the mean label is above 0.
+// Covers reports whether a schema's label has the ratio: a boolean, or a number that is never
+// negative.
+func Covers(s *data.Schema) bool {
+	label := s.LabelColumn()
+	return label.Kind == data.Boolean || label.Kind == data.Numeric && label.Min >= 0
+}
+
+// Of returns the ratio for examples with these outputs and targets. ok is false unless the label
+// has the ratio, and the mean label is above 0.
 func Of(stats *data.Statistics, outputs, y []float32) (ratio float64, ok bool) {
-	if stats == nil || len(y) == 0 {
+	if stats == nil || len(y) == 0 || !Covers(stats.Schema()) {
 		return 0, false
 	}
 	label, width := stats.Schema().LabelColumn(), len(outputs)/len(y)
@@ -24,7 +31,7 @@ func Of(stats *data.Statistics, outputs, y []float32) (ratio float64, ok bool) {
 		switch z := outputs[i*width]; {
 		case label.Kind == data.Boolean && width == 1:
 			answers, labels = answers+model.Probability(z), labels+float64(target)
-		case label.Kind == data.Numeric && label.Min >= 0:
+		case label.Kind == data.Numeric:
 			answers, labels = answers+stats.Value(z), labels+stats.Value(target)
 		}
 	}
@@ -33,7 +40,7 @@ func Of(stats *data.Statistics, outputs, y []float32) (ratio float64, ok bool) {
 
 // OfRows is Of for a model and rows of its schema.
 func OfRows(m *model.Model, rows []data.Row) (ratio float64, ok bool) {
-	if kind := m.Schema.LabelColumn().Kind; kind != data.Boolean && kind != data.Numeric {
+	if !Covers(m.Schema) {
 		return 0, false
 	}
 	const batch = 256 // the features of all rows may be large

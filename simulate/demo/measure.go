@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/internal/meanratio"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -150,6 +151,9 @@ func (d *demo) measure(ctx context.Context) error {
 			judged.Key, judged.Name = "federated", "the federation"
 			d.result.Trained = slices.Insert(d.result.Trained, 0, judged)
 			d.point(d.cfg.Rounds, v.Evaluation)
+			if p := d.result.Privacy; p != nil {
+				p.MeanRatio, _ = meanratio.OfRows(m, all[0].Held) // the demo's rows have purchases
+			}
 			if d.result.HistogramGap, err = sumsGap(m, all[0].Validation); err != nil {
 				return err
 			}

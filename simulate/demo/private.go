@@ -10,6 +10,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/meanratio"
 	"choir.example/simulate/federation"
 )
 
@@ -18,6 +19,8 @@ type Privacy struct {
 	Epsilon     float64 `json:"epsilon"`
 	Delta       float64 `json:"delta"`
 	Unprotected float64 `json:"auc_unprotected"` // of the same federation and seed without privacy
+	// the float32 model's mean answer over the mean label, on the held-out rows
+	MeanRatio float64 `json:"mean_ratio"`
 }
 
 // protect makes the demo's job private.
@@ -66,7 +69,8 @@ func (d *demo) unprotected(ctx context.Context) (err error) {
 	return err
 }
 
-// PrivacyLine says what privacy cost and what it hides; empty if the demo was not private.
+// PrivacyLine says what privacy cost, what it hides, and how well the model is calibrated. It is
+// empty if the demo was not private.
 func (r *DemoResult) PrivacyLine() string {
 	p, auc, alone := r.Privacy, r.Metrics.Federated.AUC, r.Metrics.LocalMean.AUC
 	if p == nil {
@@ -78,5 +82,5 @@ func (r *DemoResult) PrivacyLine() string {
 	if alone >= auc {
 		line += fmt.Sprintf("; staying alone would have been as good (%.4f)", alone)
 	}
-	return line
+	return line + fmt.Sprintf("; %s %.4f", meanratio.Title, p.MeanRatio)
 }

@@ -1,7 +1,9 @@
 package demo
 
 import (
+	"encoding/json"
 	"flag"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -17,6 +19,13 @@ func TestPrivateDemo(t *testing.T) {
 		len(r.Learning) > 0 {
 		t.Errorf("AUC %v, %v without privacy; measured in rounds: %v", auc, r.Privacy.Unprotected,
 			r.Learning)
+	}
+	ratio := r.Privacy.MeanRatio
+	text, err := json.Marshal(r)
+	if err != nil || ratio < .85 || ratio > 1.15 ||
+		!strings.Contains(string(text), fmt.Sprintf(`"mean_ratio":%v`, ratio)) ||
+		!strings.Contains(r.PrivacyLine(), fmt.Sprintf("mean answer over mean label %.4f", ratio)) {
+		t.Errorf("mean ratio %v in %q and %s, %v", ratio, r.PrivacyLine(), text, err)
 	}
 	for alone, said := range map[float64]bool{.5: false, 1: true} {
 		r.Metrics.LocalMean.AUC = alone

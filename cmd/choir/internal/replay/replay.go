@@ -16,6 +16,8 @@ import (
 	"log/slog"
 	"time"
 
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/meanratio"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -81,6 +83,7 @@ func newPlayer(ctx context.Context, t *table, nodes []string, c Config) (*player
 	if err != nil {
 		return nil, err
 	}
+	s.calibration = jobspec.Declare(c.Job.Spec).Privacy.Protects() && meanratio.Covers(t.schema)
 	f, err := startFleet(ctx, t, nodes, c)
 	return &player{fleet: f, scorer: s}, err
 }

@@ -76,7 +76,7 @@ func (p *player) result(f *File, c Config) *Result {
 		Nodes: len(f.nodes), NodesBy: f.source.NodesBy, Feedback: c.Feedback, Seed: f.source.Seed,
 		Coordinators: len(p.Coordinators()), kind: p.scorer.kind,
 		FirstRun: p.opening, Periods: p.periods, Releases: int(p.release),
-		figures: figures[p.scorer.kind], axis: f.calendar.axis(f.source.Time)}
+		figures: p.scorer.shown(), axis: f.calendar.axis(f.source.Time)}
 	r.Metric = r.figures[0].key
 	r.count(p.opening)
 	for _, one := range p.periods {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/meanratio"
 	"choir.example/model/data"
 )
 
@@ -32,6 +33,7 @@ func isScored(output string) bool {
 type mark struct {
 	loss  float64 // log loss, or the squared error of a number
 	said  float64 // the probability of yes, or the number
+	label float64 // 1 for yes, 0 for no, or the number
 	right bool    // the label is yes, the likeliest class, or among the items
 	gain  float64 // 1/log2(1+rank) if the label is among the items
 }
@@ -48,6 +50,7 @@ type figure struct {
 var (
 	logLoss = figure{"log_loss", "log loss", meanLoss}
 	rmse    = figure{"rmse", "RMSE", func(m []mark) float64 { return math.Sqrt(meanLoss(m)) }}
+	ratio   = figure{meanratio.Key, meanratio.Title, meanRatio}
 
 	// figures has the figures for each kind of label. The page lists the first by period.
 	figures = map[data.Kind][]figure{
@@ -61,11 +64,12 @@ var (
 // scorer marks answers. It also gives the trivial one: the mean of the labels that have arrived,
 // the shares of their classes, or the most popular items.
 type scorer struct {
-	kind      data.Kind
-	rows, sum float64
-	counts    map[string]float64 // of classes or items
-	classes   []string           // the keys of counts, the most frequent first
-	repeats   bool               // a recommender also offers what a customer has
+	kind        data.Kind
+	rows, sum   float64
+	counts      map[string]float64 // of classes or items
+	classes     []string           // the keys of counts, the most frequent first
+	calibration bool               // the figures include the mean answer over the mean label
+	repeats     bool               // a recommender also offers what a customer has
 }
 
 func newScorer(s *data.Schema) (*scorer, error) {
@@ -75,6 +79,14 @@ func newScorer(s *data.Schema) (*scorer, error) {
 			"add a column of kind sequence, with of: "+s.Label+" and by: the column of its owner")
 	}
 	return &scorer{kind: kind, counts: map[string]float64{}}, nil
+}
+
+// shown returns the kinds of figures.
+func (s *scorer) shown() []figure {
+	if s.calibration {
+		return append(slices.Clip(figures[s.kind]), ratio)
+	}
+	return figures[s.kind]
 }
 
 // number returns the value of a boolean or numeric label.
@@ -137,14 +149,14 @@ func (s *scorer) mark(label string, a answer) mark {
 		}
 		return mark{}
 	}
-	m, p := mark{said: a.numbers[0]}, 0.
+	m, p := mark{said: a.numbers[0], label: number(label)}, 0.
 	switch s.kind {
 	case data.Numeric:
-		miss := m.said - number(label)
+		miss := m.said - m.label
 		m.loss = miss * miss
 		return m
 	case data.Boolean:
-		m.right, p = number(label) == 1, m.said
+		m.right, p = m.label == 1, m.said
 		if !m.right {
 			p = 1 - p
 		}
@@ -159,7 +171,7 @@ func (s *scorer) mark(label string, a answer) mark {
 
 func (s *scorer) figures(marks []mark) Figures {
 	all := Figures{}
-	for _, f := range figures[s.kind] {
+	for _, f := range s.shown() {
 		if x := f.of(marks); !math.IsNaN(x) && !math.IsInf(x, 0) {
 			all[f.key] = x
 		}
@@ -180,6 +192,11 @@ func meanGain(marks []mark) float64 { return mean(marks, func(m mark) float64 { 
 
 func meanError(marks []mark) float64 {
 	return mean(marks, func(m mark) float64 { return math.Sqrt(m.loss) })
+}
+
+func meanRatio(marks []mark) float64 {
+	return mean(marks, func(m mark) float64 { return m.said }) /
+		mean(marks, func(m mark) float64 { return m.label })
 }
 
 func accuracy(marks []mark) float64 { return float64(countRight(marks)) / float64(len(marks)) }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/quality"
 	"choir.example/internal/format"
 	"choir.example/internal/plot"
 	"choir.example/model/data"
@@ -64,6 +65,15 @@ func (r *Result) Failures() (lines []string) {
 	return lines
 }
 
+// Miscalibrated warns if a private job's served answers are wrong on average; otherwise it is
+// empty.
+func (r *Result) Miscalibrated() string {
+	if x, known := r.Served[ratio.key]; known {
+		return quality.Miscalibrated(x)
+	}
+	return ""
+}
+
 // Titles names the figures.
 func (r *Result) Titles() (titles []string) {
 	for _, f := range r.figures {
@@ -112,13 +122,23 @@ func (f Figures) text(key string) string {
 // Print writes the summary as a table.
 func (r *Result) Print(w io.Writer) error {
 	fmt.Fprintf(w, "%s\n\n", r.Setting())
-	titles := r.Titles()
-	table := cli.NewTable("ANSWERS", strings.ToUpper(titles[0]), strings.ToUpper(titles[1]))
+	head := []string{"ANSWERS"}
+	for _, title := range r.Titles() {
+		head = append(head, strings.ToUpper(title))
+	}
+	table := cli.NewTable(head...)
 	for _, line := range r.Summary() {
-		table.Add(line[0], line[1], line[2])
+		var cells []any
+		for _, text := range line {
+			cells = append(cells, text)
+		}
+		table.Add(cells...)
 	}
 	if err := table.Print(w, ""); err != nil {
 		return err
+	}
+	if warning := r.Miscalibrated(); warning != "" {
+		fmt.Fprintf(w, "\n%s\n", warning)
 	}
 	_, err := fmt.Fprintf(w, "\n%s\n", strings.TrimSpace(r.Unscored()+"\n"+r.Work()))
 	return err

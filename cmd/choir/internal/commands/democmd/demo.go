@@ -60,7 +60,7 @@ With -o json it prints one object with the keys
   prediction: model_version, and the answer: for purchase probability
   audit: records, verified
   report: the path of the page
-  privacy: with --epsilon, epsilon, delta and auc_unprotected
+  privacy: with --epsilon, epsilon, delta, auc_unprotected and mean_ratio
   masks: with --masked, groups, and size and threshold of the smallest
 Failed checks are printed on standard error.
 
