@@ -1,0 +1,99 @@
+// Command answers prints the shared and the personal answer for each test row of an experiment, for
+// bench/defaults.py. The label is a boolean or a number, and the column node says who holds a row.
+//
+//	go run ./simulate/internal/answers -model model.safetensors -train train.csv -test test.csv
+//
+// It prints one JSON object with the lists node, shared and served, in the order of the test rows.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+
+	"choir.example/internal/personal"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/simulate/dataset"
+)
+
+// answers has an entry for each test row. An answer is a probability or a number.
+type answers struct {
+	Node   []string  `json:"node"`
+	Shared []float64 `json:"shared"`
+	Served []float64 `json:"served"`
+}
+
+func main() {
+	log.SetFlags(0)
+	files := dataset.DataSettings{Schema: "the model's", By: "node"}
+	path := flag.String("model", "", "the model that choir simulate run wrote")
+	flag.StringVar(&files.Path, "train", "", "the experiment's data.path")
+	flag.StringVar(&files.Test, "test", "", "the experiment's data.test")
+	seed := flag.Uint64("seed", 0, "the experiment's seed")
+	flag.Parse()
+	if err := run(context.Background(), *path, files, *seed); err != nil {
+		log.Fatalf("answers: error: %v", err)
+	}
+}
+
+func run(ctx context.Context, path string, files dataset.DataSettings, seed uint64) error {
+	body, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	m, err := model.Decode(body)
+	if err != nil {
+		return fmt.Errorf("read %s: %w", path, err)
+	}
+	if !personal.Covers(m) || m.Schema.LabelColumn().Kind == data.Category {
+		return fmt.Errorf("%s is no model of a table with a boolean or numeric label", path)
+	}
+	loader := dataset.Loader{
+		Schema: func(string) (*data.Schema, error) { return m.Schema.WithInputs("") }}
+	d, err := loader.LoadRows(files, seed)
+	if err != nil {
+		return err
+	}
+	all, err := answer(ctx, m, d)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(os.Stdout).Encode(all)
+}
+
+// answer adapts the model to each node's rows, and has each test row answered by its own node.
+func answer(ctx context.Context, m *model.Model, d *dataset.Dataset) (all answers, err error) {
+	p, validation := m.Predictor(), byNode(d.ValidationRows, d.ValidationOwners)
+	adjust := map[int32]func([]data.Row, []float32){} // none for a node without training rows
+	for node, train := range byNode(d.TrainRows, d.Columns[d.Natural]) {
+		own, err := personal.Adapt(ctx, m, p, train, validation[node])
+		if err != nil {
+			return all, fmt.Errorf("adapt to node %s: %w", d.GroupName(d.Natural, node), err)
+		}
+		adjust[node] = own.Adjust
+	}
+	value := m.Statistics.Value
+	if m.Schema.LabelColumn().Kind == data.Boolean {
+		value = model.Probability
+	}
+	for i, node := range d.TestOwners {
+		shared, _ := personal.Answer(m, p, d.TestRows[i:i+1], nil)
+		served, _ := personal.Answer(m, p, d.TestRows[i:i+1], adjust[node])
+		all.Node = append(all.Node, d.GroupName(d.Natural, node))
+		all.Shared = append(all.Shared, value(shared[0]))
+		all.Served = append(all.Served, value(served[0]))
+	}
+	return all, nil
+}
+
+func byNode(rows []data.Row, owners []int32) map[int32][]data.Row {
+	dealt := map[int32][]data.Row{}
+	for i, node := range owners {
+		dealt[node] = append(dealt[node], rows[i])
+	}
+	return dealt
+}
