@@ -1,6 +1,8 @@
 package node
 
 import (
+	"slices"
+
 	"choir.example/node/internal/compare"
 	"choir.example/node/internal/live"
 )
@@ -47,6 +49,16 @@ func (n *Node) localEvaluations() (all []LocalEvaluation) {
 		all = append(all, LocalEvaluation{Model: r.Model, Figure: r.Metric, Release: r.Release,
 			Others: r.Federated, Alone: r.Alone, Personal: r.Personal, Refused: r.Refused,
 			Unjudged: r.Unjudged, Later: n.live.Later(r.Model)})
+	}
+	if n.server == nil {
+		return all
+	}
+	for _, used := range n.server.InUse() { // with alone: false these are the only figures
+		listed := slices.ContainsFunc(all, func(e LocalEvaluation) bool { return e.Model == used.Name })
+		if later := n.live.Later(used.Name); later != nil && !listed {
+			all = append(all, LocalEvaluation{Model: used.Name, Figure: later.Figure,
+				Release: used.Version, Later: later})
+		}
 	}
 	return all
 }

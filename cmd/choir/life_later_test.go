@@ -58,10 +58,17 @@ func TestModelsAreComparedOnRowsThatCameAfterThem(t *testing.T) {
 		if got := l.later(odd); got.Rows != 620 {
 			l.failf(rulePrinted, "after 20 more rows: %v", got)
 		}
+		l.owned(odd, "erase", 1<<41) // before any change of models has closed the day
 		time.Sleep(2 * time.Hour)
 		l.reconfigure(odd, "")
 		if got := l.later(odd); got.Rows != 620 {
-			l.failf(rulePrinted, "after a restart: %v", got)
+			l.failf(rulePrinted, "after an erasure and a restart: %v", got)
+		}
+		_, err := odd.node.Store().Delete(done.Import.ID)
+		l.must(err)
+		odd.train, odd.imports = odd.train[:160], odd.imports[:1]
+		if got := l.later(odd); got != nil {
+			l.failf(rulePrinted, "the import is deleted, and the status says %v", got)
 		}
 	})
 }

@@ -76,8 +76,8 @@ func storedRows(rows *store.Snapshot) int {
 	return rows.Count(store.Train) + rows.Count(store.Validation)
 }
 
-// errYielded ends a training when a round or a release needs its memory.
-var errYielded = errors.New("other work needs the memory")
+// errYielded ends a training when a round or a release needs its memory, or the node rests.
+var errYielded = errors.New("other work needs the memory, or the node rests")
 
 // renew trains the personal model of a release and serves it, unless something has come in between.
 func (a *Adapter) renew(ctx context.Context, used inference.ModelInUse, release *model.Model) {
@@ -124,7 +124,8 @@ func (a *Adapter) begin(abort context.CancelCauseFunc) bool {
 	return a.suspended == 0
 }
 
-// train fills in an entry's model, or why there is none. yield is called if others need its memory.
+// train fills in an entry's model, or why there is none. yield is called if others need its memory,
+// or if the node begins to rest.
 func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 	start, release := time.Now(), e.release
 	basis := a.Evaluator.Basis(release.Name)
@@ -163,6 +164,9 @@ func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 		begin := time.Now()
 		aside()
 		paused += time.Since(begin)
+		if a.Schedule.Rests() != "" {
+			yield()
+		}
 	}
 	read := func(add func([]data.Row)) func([]data.Row) error {
 		return func(rows []data.Row) error {

@@ -115,7 +115,6 @@ func (e *Evaluator) SetLargest(model string, size Size) {
 
 // Serving notes the basis of the release that is about to be served, and whether any rows judge it.
 func (e *Evaluator) Serving(m *model.Model, b Basis) {
-	e.Changing(m)
 	var why string
 	if rows, err := e.RowsFor(m.Schema, b); err == nil {
 		lowpriority.Run(func() { why = b.whyUnjudged(rows) })
@@ -283,7 +282,7 @@ func (e *Evaluator) trainAlone(ctx context.Context, name string) error {
 	release, _ := e.Server.Model(name)
 	e.Changing(release)
 	kept := e.keepAlone(name, alone, rows.Snapshot())
-	e.change(name, func(w *savedResult) { w.Trained, w.Alone, w.Kept = from, figure, kept })
+	e.change(name, func(w *savedResult) { w.Trained, w.Alone, w.Unkept = from, figure, !kept })
 	e.Log.Info("trained a model alone", "model", name)
 	return err
 }

@@ -2,6 +2,8 @@ package compare
 
 import (
 	"encoding/hex"
+	"errors"
+	"maps"
 	"os"
 	"sync"
 
@@ -37,7 +39,8 @@ func (k *keptModels) file(name string, source *store.Snapshot) (sealedfile.File,
 	return sealedfile.In(k.dir, alonePrefix+hex.EncodeToString([]byte(name))+".choir", box), err
 }
 
-// keepAlone replaces the model that was trained alone. It reports whether the new one is kept.
+// keepAlone replaces the model that was trained alone. It reports false if such a model cannot be
+// kept, so that another training would not help.
 func (e *Evaluator) keepAlone(name string, m *model.Model, source *store.Snapshot) bool {
 	k := &e.kept
 	k.mu.Lock()
@@ -46,7 +49,7 @@ func (e *Evaluator) keepAlone(name string, m *model.Model, source *store.Snapsho
 	file, err := k.file(name, source)
 	_ = os.Remove(file.Path) // there may be none
 	if m == nil || err != nil {
-		return false
+		return errors.Is(err, store.ErrErased)
 	}
 	bytes := 4 * int64(len(m.Params))
 	if bytes > mostKept || e.Examples.Budget().IsLarge(2*bytes) { // with its predictor
@@ -66,11 +69,11 @@ func (e *Evaluator) keepAlone(name string, m *model.Model, source *store.Snapsho
 // AloneOf returns the model that the node has trained alone beside a release, or nil.
 func (e *Evaluator) AloneOf(release *model.Model) *model.Model {
 	name, k := release.Name, &e.kept
-	if !e.TrainAlone || !e.results.of(name).Kept {
-		return nil
-	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if r := e.results.of(name); !e.TrainAlone || r.Trained == "" || r.Unkept {
+		return nil
+	}
 	one, known := k.byName[name]
 	if !known {
 		one = k.load(name, e.TableOf(release))
@@ -78,13 +81,20 @@ func (e *Evaluator) AloneOf(release *model.Model) *model.Model {
 	}
 	if one.Model == nil || one.source.Erased() {
 		delete(k.byName, name)
-		e.change(name, func(w *savedResult) { w.Kept, w.Trained = false, "" }) // it is trained again
+		e.change(name, func(w *savedResult) { w.Trained = "" }) // it is trained again
 		return nil
 	}
 	if one.Schema.Digest() != release.Schema.Digest() {
 		return nil
 	}
 	return one.Model
+}
+
+// dropErased forgets the models whose rows were erased, also where no release is served any more.
+func (k *keptModels) dropErased() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	maps.DeleteFunc(k.byName, func(_ string, one keptModel) bool { return one.source.Erased() })
 }
 
 // load returns no model if the file is damaged, or its key is gone.

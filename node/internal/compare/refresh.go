@@ -67,11 +67,12 @@ func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
 	looks := map[string]look{}
 	for ctx.Err() == nil {
 		wait := compareLook
+		e.kept.dropErased()
 		for _, used := range e.Server.InUse() {
 			now := look{version: used.Version, rows: e.RowsOf(used.Name)}
 			if m, _ := e.Server.Model(used.Name); m != nil {
 				now.own = weak.Make(e.PersonalOf(m))
-				e.AloneOf(m) // notices if an erasure has taken it
+				e.AloneOf(m) // notices if that model is gone
 			}
 			err := when.UntilPause(ctx, func(ctx context.Context) (err error) {
 				if e.isDue(used.Name, looks[used.Name], now) && when.Rests() == "" {

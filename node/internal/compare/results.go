@@ -45,7 +45,7 @@ type savedResult struct {
 	Result
 	Job     []byte `json:"job,omitempty"`     // specification of the job that trains the model
 	Trained string `json:"trained,omitempty"` // digest of the rows and settings behind Alone
-	Kept    bool   `json:"kept,omitempty"`    // whether the model behind Alone is kept
+	Unkept  bool   `json:"unkept,omitempty"`  // the model behind Alone cannot be kept
 	Done    uint64 `json:"done,omitempty"`    // release that was compared with Alone
 	Judged  int    `json:"judged,omitempty"`  // number of validation rows at that comparison
 	Largest Size   `json:"largest,omitzero"`  // see Evaluator.Largest

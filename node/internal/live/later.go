@@ -8,15 +8,12 @@ import (
 	"choir.example/node/internal/compare"
 )
 
-const (
-	laterDays = 30
-	// LeastLater is the number of rows from which models are compared on later rows.
-	LeastLater = 50
-)
+const laterDays = 30
 
 // Later compares a node's models on the rows of the last 30 days. Each row came after the models
 // that answered it, so it trained and chose none of them.
 type Later struct {
+	Figure   string   `json:"figure"` // the metric, such as AUC
 	Rows     int64    `json:"rows"`
 	Shared   float64  `json:"shared"`
 	Alone    *float64 `json:"alone,omitempty"`
@@ -44,10 +41,10 @@ func (w *Watch) Later(name string) *Later {
 		}
 	}
 	shared := sum.Shared.Value(h.Metric)
-	if shared == nil || sum.Shared.Rows < LeastLater {
+	if !sum.Shared.Tells() {
 		return nil
 	}
-	l := &Later{Rows: sum.Shared.Rows, Shared: *shared}
+	l := &Later{Figure: h.Title, Rows: sum.Shared.Rows, Shared: *shared}
 	if wanted.alone {
 		l.Alone = sum.Alone.Value(h.Metric)
 	}
@@ -57,8 +54,8 @@ func (w *Watch) Later(name string) *Later {
 	return l
 }
 
-// String says it, such as "alone .811, shared .692, personal .824 on 4,310 later rows of the last
-// 30 days".
+// String says it, such as "AUC alone .811, shared .692, personal .824 on 4,310 later rows of the
+// last 30 days".
 func (l Later) String() string {
 	var parts []string
 	names := []string{"alone ", "shared ", "personal "}
@@ -67,6 +64,6 @@ func (l Later) String() string {
 			parts = append(parts, names[i]+compare.FormatMetric(*value))
 		}
 	}
-	return fmt.Sprintf("%s on %s of the last %d days", strings.Join(parts, ", "),
+	return fmt.Sprintf("%s %s on %s of the last %d days", l.Figure, strings.Join(parts, ", "),
 		format.Count(l.Rows, "later row"), laterDays)
 }

@@ -34,6 +34,8 @@ const (
 	look     = 5 * time.Second // how often to look for new rows
 	day      = 24 * time.Hour
 	keptDays = 90
+	// mostSettling is how long a change of models waits for rows to be measured.
+	mostSettling = 10 * time.Second
 )
 
 // Deps are the collaborators of a Watch.
@@ -54,16 +56,6 @@ type Watch struct {
 
 	mu      sync.Mutex // guards the field below
 	byModel map[string]history
-}
-
-// history is what is known of a model. Its slices are never changed.
-type history struct {
-	Mark    examples.Mark `json:"mark"` // of the last row in Periods, or that a model may have learnt
-	Periods []Period      `json:"periods"`
-	Metric  string        `json:"metric"` // the key of the metric of the periods
-
-	// Today's rows after the mark. They are measured anew each time, so an erasure reaches them.
-	open *Period
 }
 
 // lookAt is what a model's rows were when they were last measured.
@@ -88,8 +80,8 @@ func Open(dir string, box *seal.Box, deps Deps) *Watch {
 	return w
 }
 
-// Run measures new rows until ctx ends. That costs as much as predicting them, so it does not wait
-// for the node's hours.
+// Run measures new rows until ctx ends. It takes about a hundredth of the time at most, and does not
+// wait for the node's hours.
 func (w *Watch) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		w.Refresh(ctx)
@@ -132,15 +124,15 @@ func (w *Watch) Settle(release *model.Model) {
 	w.measuring.Lock()
 	defer w.measuring.Unlock()
 	lowpriority.Run(func() {
-		last, measured := w.update(context.Background(), release.Name)
-		if !measured {
-			last = w.lastArrival(release)
+		ctx, cancel := context.WithTimeout(context.Background(), mostSettling)
+		defer cancel()
+		if used, _ := w.Server.Model(release.Name); used != nil && used.External == nil {
+			w.update(ctx, release.Name) // a trainer's program may hang, and a rollback must not wait
 		}
+		last := w.lastArrival(release)
 		w.change(release.Name, func(h *history) {
-			if h.open != nil {
-				h.add(*h.open)
-			}
-			h.Mark, h.open = last, nil
+			h.closeOpen()
+			h.moveMark(last)
 		})
 	})
 }
@@ -148,7 +140,7 @@ func (w *Watch) Settle(release *model.Model) {
 // lastArrival returns the mark of the last row for a model. If the table does not tell, it is the
 // present.
 func (w *Watch) lastArrival(m *model.Model) examples.Mark {
-	if rows, err := w.rowsFor(m); err == nil {
+	if rows, _, err := w.rowsFor(m); err == nil {
 		defer rows.Close()
 		if last, err := rows.LastArrival(); err == nil {
 			return last
@@ -159,83 +151,81 @@ func (w *Watch) lastArrival(m *model.Model) examples.Mark {
 
 var errNoTable = errors.New("the node has no table for the model")
 
-func (w *Watch) rowsFor(m *model.Model) (*examples.Reader, error) {
+func (w *Watch) rowsFor(m *model.Model) (*examples.Reader, []store.Import, error) {
 	table := w.Evaluator.TableOf(m)
 	if table == nil {
-		return nil, errNoTable
+		return nil, nil, errNoTable
 	}
-	return w.Evaluator.Examples.Follow(table, m.Schema, &w.lookOf(m.Name).layout)
+	rows, err := w.Evaluator.Examples.Follow(table, m.Schema, &w.lookOf(m.Name).layout)
+	return rows, table.List(), err
 }
 
-// update measures the rows after a model's mark, and returns the mark of the last one.
-func (w *Watch) update(ctx context.Context, name string) (last examples.Mark, ok bool) {
+// update measures the rows after a model's mark.
+func (w *Watch) update(ctx context.Context, name string) {
 	var err error
 	for range examples.ErasureTries {
-		if last, err = w.measureNew(ctx, name); !errors.Is(err, store.ErrErased) {
+		if err = w.measureNew(ctx, name); !errors.Is(err, store.ErrErased) {
 			break
 		}
 	}
-	if err != nil {
-		w.change(name, func(h *history) { h.open = nil })
-	}
-	if err != nil && ctx.Err() == nil && !errors.Is(err, errNoTable) &&
-		!errors.Is(err, errNotServed) {
+	switch {
+	case errors.Is(err, errNoTable):
+		w.change(name, func(h *history) { h.keepImports(nil) })
+	case err != nil && ctx.Err() == nil:
 		w.Log.Warn("live quality not measured", "model", name, "error", err)
 	}
-	return last, err == nil
 }
 
-var errNotServed = errors.New("no release is served")
-
 // measureNew measures day by day. Each past day moves the mark.
-func (w *Watch) measureNew(ctx context.Context, name string) (last examples.Mark, _ error) {
+func (w *Watch) measureNew(ctx context.Context, name string) error {
 	m, version := w.Server.Model(name)
 	if m == nil {
-		return last, errNotServed
+		return nil
 	}
-	rows, err := w.rowsFor(m)
+	rows, imports, err := w.rowsFor(m)
 	if err != nil {
-		return last, err
+		return err
 	}
 	defer rows.Close()
-	if last, err = rows.LastArrival(); err != nil {
-		return last, err
+	last, err := rows.LastArrival()
+	if err != nil {
+		return err
 	}
 	g, err := w.gaugeOf(m, version)
 	if err != nil {
-		return last, err
+		return err
 	}
+	now := rows.Snapshot().Now()
 	h, known := w.of(name)
-	mark, today := h.Mark, dayOf(rows.Snapshot().Now())
-	if !known || mark.Arrived > today.Add(2*day).Unix() { // or a wrong clock has set it
-		mark = last
+	if !known {
+		h.Mark = last
 	}
-	var closed []Period
-	var open *Period
-	from := max(mark.Arrived, today.Add(-keptDays*day).Unix())
-	if from > mark.Arrived {
-		mark = examples.EndOf(time.Unix(from, 0))
+	h.setMetric(g.judge.Figures()[0])
+	h.keepImports(imports)
+	if h.open != nil && h.open.models() != g.models() { // an erasure has taken some
+		h.closeOpen()
 	}
-	for d := dayOf(time.Unix(from, 0)); !d.After(today) && mark.Compare(last) < 0; d = d.Add(day) {
-		p, err := g.measure(ctx, rows, mark, d)
-		switch end := examples.EndOf(d.Add(day)); {
-		case err != nil:
-			return last, err
-		case d.Equal(today):
-			open = &p
-		default: // an import that is under way has arrived after the last row, perhaps on this day
-			closed = append(closed, p)
-			mark = slices.MinFunc([]examples.Mark{last, end}, examples.Mark.Compare)
+	h.followClock(now, last)
+	h.open = nil
+	today := dayOf(now)
+	for d := dayOf(time.Unix(h.Mark.Arrived, 0)); !d.After(today); d = d.Add(day) {
+		if h.Mark.Compare(last) >= 0 {
+			break
+		}
+		p, err := g.measure(ctx, rows, h.Mark, d)
+		if err != nil {
+			return err
+		}
+		// An import that is under way has arrived after the last row, but perhaps on this day.
+		h.open = &p
+		h.openEnd = slices.MinFunc([]examples.Mark{last, examples.EndOf(d.Add(day))},
+			examples.Mark.Compare)
+		if d.Before(today) {
+			h.closeOpen()
 		}
 	}
-	w.change(name, func(h *history) {
-		if key := g.judge.Figures()[0].Key; h.Metric != key {
-			h.Metric, h.Periods = key, nil
-		}
-		h.Mark, h.open = mark, open
-		h.add(closed...)
-	})
-	return last, nil
+	w.change(name, func(old *history) { *old = h })
+	return nil
 }
 
 func (w *Watch) of(name string) (h history, known bool) {
@@ -245,8 +235,8 @@ func (w *Watch) of(name string) (h history, known bool) {
 	return h, known
 }
 
-// change changes a model's history, and saves it if its mark has moved. If that fails, the next
-// start measures from the mark before.
+// change changes a model's history, and saves it if its closed periods may differ. If that fails,
+// the next start measures from the mark before.
 func (w *Watch) change(name string, how func(*history)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -257,35 +247,10 @@ func (w *Watch) change(name string, how func(*history)) {
 		return
 	}
 	w.byModel[name] = h
-	if known && h.Mark == before.Mark {
+	if known && h.Mark == before.Mark && len(h.Periods) == len(before.Periods) {
 		return
 	}
 	if err := w.file.WriteJSON(w.byModel); err != nil {
 		w.Log.Warn("live quality not saved", "model", name, "error", err)
 	}
-}
-
-// add adds periods, and drops those that are too old.
-func (h *history) add(periods ...Period) {
-	for _, p := range periods {
-		if p.Shared.Rows == 0 {
-			continue
-		}
-		all := slices.DeleteFunc(slices.Clone(h.Periods),
-			func(old Period) bool { return p.Day.Sub(old.Day) >= keptDays*day })
-		if i := slices.IndexFunc(all, p.isLike); i >= 0 {
-			all[i] = all[i].plus(p)
-		} else {
-			all = append(all, p)
-		}
-		h.Periods = all
-	}
-}
-
-// all returns the periods with today's.
-func (h history) all() []Period {
-	if h.open != nil {
-		h.add(*h.open)
-	}
-	return h.Periods
 }

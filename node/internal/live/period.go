@@ -1,7 +1,11 @@
 package live
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"math"
+	"slices"
 	"time"
 
 	"choir.example/internal/personal"
@@ -45,17 +49,34 @@ type gauge struct {
 	release   *model.Model
 	version   uint64
 	judge     task.Task
-	predictor task.Predictor
+	predictor *checked
 	own       *personal.Model // may be nil
 	alone     *model.Model    // may be nil
 	pause     func()
 }
 
 func (w *Watch) gaugeOf(m *model.Model, version uint64) (g gauge, err error) {
-	g = gauge{release: m, version: version, predictor: w.Server.Predictor(m),
+	g = gauge{release: m, version: version, predictor: &checked{Predictor: w.Server.Predictor(m)},
 		own: w.Evaluator.PersonalOf(m), alone: w.Evaluator.AloneOf(m), pause: w.Server.Pauser()}
 	g.judge, err = task.OfModel(m)
 	return g, err
+}
+
+func (g *gauge) models() models { return models{g.own != nil, g.alone != nil} }
+
+// checked is a predictor that notices if a trainer's program has given no answers, and asks no more.
+type checked struct {
+	task.Predictor
+	err error
+}
+
+func (c *checked) Predict(x, outputs []float32) {
+	if c.err == nil {
+		c.Predictor.Predict(x, outputs)
+	}
+	if slices.ContainsFunc(outputs, func(z float32) bool { return math.IsNaN(float64(z)) }) {
+		c.err = errors.New("the model gives no answers")
+	}
 }
 
 // measure measures the rows of a day that came after a mark.
@@ -84,7 +105,7 @@ func (g *gauge) measure(
 			alone.Add(task.EvaluateByBatch(aloneJudge, alonePredictor, g.alone.Network.Outputs(),
 				g.alone.Statistics, rows, has...))
 		}
-		return ctx.Err()
+		return cmp.Or(g.predictor.err, ctx.Err())
 	})
 	return Period{Day: d, Release: g.version, Shared: quality.ScoreOf(g.judge, &shared),
 		Personal: quality.ScoreOf(g.judge, &own), Alone: quality.ScoreOf(aloneJudge, &alone)}, err

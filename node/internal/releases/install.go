@@ -233,7 +233,10 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	if worse != nil && !errors.Is(worse, compare.ErrWorse) {
 		return worse
 	}
-	if err := f.checkNotRecalled(m.Name, ref.Version, id); err != nil { // verifying takes time
+	if worse == nil {
+		f.Evaluator.Changing(m)
+	}
+	if err := f.checkNotRecalled(m.Name, ref.Version, id); err != nil { // the above takes time
 		return errors.Join(err, shred.File(staged))
 	}
 	if worse != nil {

@@ -219,10 +219,10 @@ func printLocalEvaluations(t *cli.Terminal, all []node.LocalEvaluation) {
 			fmt.Fprintln(t.Out, w)
 		}
 		if w.Later != nil {
-			fmt.Fprintf(t.Out, "%s: %s %s\n", w.Model, w.Figure, w.Later)
+			fmt.Fprintf(t.Out, "%s: %s\n", w.Model, w.Later)
 		} else if w.Others != nil {
-			fmt.Fprintf(t.Out, "%s: that is provisional: validation rows help to end a training, so "+
-				"rows that arrive later will test these models\n", w.Model)
+			fmt.Fprintf(t.Out, "%s: that is provisional: validation rows may have helped to choose "+
+				"these models, and rows that arrive later will test them\n", w.Model)
 		}
 		if w.Unjudged != "" {
 			fmt.Fprintf(t.Out, "takes releases of %s without comparing them: %s\n", w.Model, w.Unjudged)

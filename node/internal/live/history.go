@@ -1,0 +1,112 @@
+package live
+
+import (
+	"slices"
+	"time"
+
+	"choir.example/model/task"
+	"choir.example/node/internal/examples"
+	"choir.example/node/store"
+)
+
+// history is what is known of a model. Its slices and maps are replaced, and never changed.
+type history struct {
+	Mark    examples.Mark `json:"mark"` // of the last row in Periods, or that a model may have learnt
+	Periods []Period      `json:"periods"`
+	Metric  string        `json:"metric"` // the key of the periods' metric, such as auc
+	Title   string        `json:"title"`  // its name for people
+	// the days of the table's recent imports, by id
+	Imports map[string]days `json:"imports,omitempty"`
+	// a mark that lay in the future. It holds again if the clock was only put back for a while.
+	Ahead examples.Mark `json:"ahead,omitzero"`
+
+	// Today's rows after the mark, up to openEnd. They are measured anew at each change.
+	open    *Period
+	openEnd examples.Mark
+}
+
+// days are those from one to another.
+type days struct{ First, Last time.Time }
+
+func (d days) has(p Period) bool { return !p.Day.Before(d.First) && !p.Day.After(d.Last) }
+
+func (h *history) setMetric(f task.Figure) {
+	if h.Metric != f.Key {
+		h.Metric, h.Title, h.Periods, h.open = f.Key, f.Title, nil, nil
+	}
+}
+
+// moveMark never goes back: rows that are hidden or gone for now may return.
+func (h *history) moveMark(to examples.Mark) {
+	if to.Compare(h.Mark) > 0 {
+		h.Mark = to
+	}
+}
+
+// closeOpen adds the open period to the others.
+func (h *history) closeOpen() {
+	if h.open == nil {
+		return
+	}
+	p := *h.open
+	h.moveMark(h.openEnd)
+	h.open = nil
+	if p.Shared.Rows == 0 {
+		return
+	}
+	h.Periods = slices.Clone(h.Periods)
+	if i := slices.IndexFunc(h.Periods, p.isLike); i >= 0 {
+		h.Periods[i] = h.Periods[i].plus(p)
+	} else {
+		h.Periods = append(h.Periods, p)
+	}
+}
+
+// all returns the periods with today's.
+func (h history) all() []Period {
+	h.closeOpen()
+	return h.Periods
+}
+
+func (h *history) drop(drops func(Period) bool) {
+	h.Periods = slices.DeleteFunc(slices.Clone(h.Periods), drops)
+	if h.open != nil && drops(*h.open) {
+		h.open = nil
+	}
+}
+
+// followClock drops what is too old, and keeps a wrong clock from stopping the measurements.
+func (h *history) followClock(now time.Time, last examples.Mark) {
+	oldest, horizon := dayOf(now).Add(-keptDays*day), now.Add(day).Unix()
+	if h.Ahead.Arrived <= horizon {
+		h.moveMark(h.Ahead)
+		h.Ahead = examples.Mark{}
+	}
+	if h.Mark.Arrived > horizon {
+		h.Mark, h.Ahead = last, slices.MaxFunc([]examples.Mark{h.Mark, h.Ahead}, examples.Mark.Compare)
+	}
+	h.moveMark(examples.EndOf(oldest))
+	h.drop(func(p Period) bool { return p.Day.Before(oldest) })
+}
+
+// keepImports drops the days of imports that are gone: they were probably wrong.
+func (h *history) keepImports(all []store.Import) {
+	next, present := map[string]days{}, map[string]bool{}
+	for _, one := range all {
+		last, since := dayOf(one.Time), time.Unix(h.Mark.Arrived, 0)
+		known, had := h.Imports[one.ID]
+		present[one.ID] = true
+		switch {
+		case had && since.Sub(last) <= keptDays*day:
+			next[one.ID] = days{known.First, last}
+		case one.Rows > 0 && !last.Before(dayOf(since)):
+			next[one.ID] = days{last, last}
+		}
+	}
+	for id, gone := range h.Imports {
+		if !present[id] {
+			h.drop(gone.has)
+		}
+	}
+	h.Imports = next
+}
