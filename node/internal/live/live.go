@@ -87,6 +87,11 @@ func (w *Watch) Run(ctx context.Context) {
 		w.Refresh(ctx)
 		_ = pause.For(ctx, look) // ctx ends the loop
 	}
+	w.measuring.Lock()
+	defer w.measuring.Unlock()
+	for name := range w.looks { // for the status of the stopped node
+		w.change(name, (*history).closeOpen)
+	}
 }
 
 // Refresh measures the models whose rows have changed, unless that has just taken a while.

@@ -33,7 +33,8 @@ const recentLines = 10
 func (statusCommand) Help() string {
 	return `Shows what the node holds, what it does, and the last updates that left this machine: job,
 round, size, time, digest, privacy policy, and whether the update counted. The node records 1,000.
-It also compares, on the node's own validation rows, the released models with ones trained alone.
+It also compares shared and personal models with ones trained alone, on the node's validation rows
+and on the rows that came after these models.
 If the node does not run, the command reads its directory.
 
 Example: choir node status --config n1.yaml`
