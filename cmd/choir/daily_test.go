@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"math/rand/v2"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -49,9 +51,11 @@ func TestDailyPrivateJob(t *testing.T) {
 	slow.Proof(t)
 	var private, plain *daily
 	t.Run("job", func(t *testing.T) {
-		t.Run("private", func(t *testing.T) { private = runDaily(t, true) })
+		t.Run("private", func(t *testing.T) {
+			private = runDaily(t, &daily{private: true, rows: *dailyRows, keys: *dailyKeys})
+		})
 		if *dailyWindow >= 30 {
-			t.Run("plain", func(t *testing.T) { plain = runDaily(t, false) })
+			t.Run("plain", func(t *testing.T) { plain = runDaily(t, &daily{rows: *dailyRows}) })
 		}
 	})
 	if t.Failed() || private == nil {
@@ -65,18 +69,83 @@ func TestDailyPrivateJob(t *testing.T) {
 	if want := *dailyDays - 4*private.restores - 1; private.runs < want {
 		t.Errorf("%d runs, want at least %d", private.runs, want)
 	}
-	if private.privacy.Clipping != "" && math.Abs(private.ratio-1) > .15 {
-		t.Errorf("the mean answer is %.2f times the mean label, want .85 to 1.15", private.ratio)
+	if private.privacy.Clipping != "" && math.Abs(private.ratios[0]-1) > .15 {
+		t.Errorf("the mean answer is %.2f times the mean label, want .85 to 1.15", private.ratios[0])
 	}
 	if plain != nil && private.auc < plain.auc-.03 {
 		t.Errorf("the private model is %.4f worse, want at most .03", plain.auc-private.auc)
 	}
 }
 
+// dailyLabel takes the place of a session's purchase.
+type dailyLabel struct {
+	column string // in the schema
+	draw   func(rng *rand.Rand, price float64, bought bool) string
+}
+
+var dailyLabels = map[string]*dailyLabel{
+	"number": {"kind: numeric, min: 0, max: 32", func(rng *rand.Rand, price float64, _ bool) string {
+		if rng.Float64() < .75 { // so the median is 0 for every session
+			return "0"
+		}
+		return fmt.Sprintf("%.2f", math.Sqrt(price))
+	}},
+	"category": {"kind: category, categories: [none, small, large]",
+		func(rng *rand.Rand, price float64, bought bool) string {
+			switch {
+			case !bought:
+				return "none"
+			case price*rng.Float64() < 20:
+				return "small"
+			}
+			return "large"
+		}},
+}
+
+// After the last run, the mean of a number and the share of every class are right within 15 %.
+func TestOnlyPlainClippingBiasesDailyAnswers(t *testing.T) {
+	slow.Proof(t)
+	for name, label := range dailyLabels {
+		for keys, want := range map[string]bool{"": true, ", clipping: plain": false} {
+			ratios := label.meanRatios(t, name, keys)
+			t.Logf("%s%s: mean answers over mean labels %.2f", name, keys, ratios)
+			if right := slices.Min(ratios) >= .85 && slices.Max(ratios) <= 1.15; right != want {
+				t.Errorf("%s%s: calibrated is %v, want %v", name, keys, right, want)
+			}
+		}
+	}
+}
+
+// meanRatios averages daily.ratios over several federations with many rows. Their noise is secret,
+// and moves a rare class of a single one by some 7 %.
+func (l *dailyLabel) meanRatios(t *testing.T, name, keys string) []float64 {
+	all := make([]daily, 6)
+	t.Run(name+keys, func(t *testing.T) {
+		for i := range all {
+			all[i] = daily{private: true, draw: uint64(i), rows: 5 * *dailyRows, keys: keys, label: l}
+			t.Run(fmt.Sprint(i), func(t *testing.T) { runDaily(t, &all[i]) })
+		}
+	})
+	if slices.ContainsFunc(all, func(d daily) bool { return d.ratios == nil }) {
+		t.Fatal("a federation was not measured")
+	}
+	mean := make([]float64, len(all[0].ratios))
+	for _, d := range all {
+		for k, ratio := range d.ratios {
+			mean[k] += ratio / float64(len(all))
+		}
+	}
+	return mean
+}
+
 // daily is a federation with a daily job.
 type daily struct {
 	*life
 	private  bool
+	draw     uint64      // added to the seed
+	rows     int         // that each shop gets a day
+	keys     string      // further keys of its privacy, each after a comma
+	label    *dailyLabel // nil for the purchase
 	privacy  fedavg.Privacy
 	header   string
 	sessions []string
@@ -85,8 +154,8 @@ type daily struct {
 	last [dailyShops]time.Time // when each shop last sent an update
 	runs int
 	auc  float64
-	// mean answer over mean label, of the newest release on the test rows
-	ratio float64
+	// mean answer over mean label, of the newest release on the test rows; one for each class
+	ratios []float64
 }
 
 // dailyRow is a row of a shop, on whichever machine and under whichever name the shop runs.
@@ -98,15 +167,15 @@ type dailyRow struct {
 // dailyReads counts the updates that left a shop while a row was in their window.
 type dailyReads struct{ statistics, trainings int }
 
-func runDaily(t *testing.T, private bool) (d *daily) {
+func runDaily(t *testing.T, d *daily) *daily {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		d = &daily{life: newLife(t, *dailySeed), private: private, read: map[dailyRow]dailyReads{}}
+		d.life, d.read = newLife(t, *dailySeed+d.draw), map[dailyRow]dailyReads{}
 		defer d.end()
 		if fault := faultOf(d.run); fault != nil {
 			t.Fatalf("%s\n%s", fault.text, strings.Join(d.story[max(len(d.story)-20, 0):], "\n"))
 		}
-		t.Logf("%d runs, AUC %.4f, mean answer over mean label %.2f", d.runs, d.auc, d.ratio)
+		t.Logf("%d runs, mean answer over mean label %.2f", d.runs, d.ratios)
 	})
 	return d
 }
@@ -153,7 +222,7 @@ func (d *daily) offline(format string, args ...any) {
 
 // generate makes the sessions of all days, and gives their schema a key.
 func (d *daily) generate() {
-	n := dailyHeld + *dailyDays**dailyRows*dailyShops
+	n := dailyHeld + *dailyDays*d.rows*dailyShops
 	d.offline("data generate shop --to ./shop --seed %d --sessions %d --users %d", d.seed, n, n/8)
 	file, err := os.ReadFile(d.path("shop/sessions.csv"))
 	d.must(err)
@@ -161,6 +230,7 @@ func (d *daily) generate() {
 	d.header, lines = lines[0], lines[1:]
 	var held []string
 	for i, line := range lines {
+		line = d.relabel(line)
 		if (i+1)*dailyHeld/n > len(held) {
 			held = append(held, line)
 		} else {
@@ -172,8 +242,25 @@ func (d *daily) generate() {
 	d.write("test.csv", "%s%s", d.header, strings.Join(held[2000:], ""))
 	schema, err := os.ReadFile(d.path("shop/shop.yaml"))
 	d.must(err)
+	label := "kind: boolean"
+	if d.label != nil {
+		label = d.label.column
+	}
 	d.write("schema.yaml", "%s", strings.NewReplacer("[session, ", "[",
+		"purchase, kind: boolean", "purchase, "+label,
 		"columns:\n", "columns:\n  - {name: session, key: true}\n").Replace(string(schema)))
+}
+
+// relabel replaces the purchase, which is the last cell of a session's line.
+func (d *daily) relabel(line string) string {
+	if d.label == nil {
+		return line
+	}
+	cells := strings.Split(strings.TrimSpace(line), ",")
+	price, err := strconv.ParseFloat(cells[slices.Index(strings.Split(d.header, ","), "price")], 64)
+	d.must(err)
+	cells[len(cells)-1] = d.label.draw(d.rng, price, cells[len(cells)-1] == "true")
+	return strings.Join(cells, ",") + "\n"
 }
 
 func (d *daily) found() {
@@ -207,7 +294,7 @@ func (d *daily) submit() {
 	const job = "name: daily\nschema: schema.yaml\nevery: 24h\nvalidation: public.csv\n" +
 		"student_rows: 64\nstudent_epochs: 1\n"
 	path := d.write("job.yaml", job+"window: %dd\nprivacy: {protect: example, epsilon: %d%s}\n",
-		*dailyWindow, dailyCap, *dailyKeys)
+		*dailyWindow, dailyCap, d.keys)
 	file, err := jobfile.Read(path, jobfile.Overrides{}, io.Discard)
 	d.must(err)
 	settings, err := jobspec.Settings(file.Spec)
@@ -223,7 +310,7 @@ func (d *daily) submit() {
 func (d *daily) export(shop, day int) {
 	var file strings.Builder
 	file.WriteString(d.header)
-	each := *dailyRows * dailyShops
+	each := d.rows * dailyShops
 	for i := max(day-2, 0)*each + shop; i < (day+1)*each; i += dailyShops {
 		file.WriteString(d.sessions[i])
 	}
@@ -317,7 +404,7 @@ func (d *daily) night(day int) {
 	d.startCoordinator(nil)
 }
 
-// measure takes the AUC of the newest release on rows that no shop had.
+// measure takes the figures of the newest release on rows that no shop had.
 func (d *daily) measure() {
 	d.choir("model pull daily --variant float32 --to ./last.safetensors")
 	file, err := os.ReadFile(d.path("last.safetensors"))
@@ -332,10 +419,40 @@ func (d *daily) measure() {
 		rows = append(rows, slices.Clone(row))
 		return nil
 	}))
-	e, err := task.EvaluateRows(m, rows, nil)
-	d.must(err)
-	d.auc = float64(task.Values(task.ByKind(data.Boolean), &e)[0]) / 1e6
-	d.ratio, _ = meanratio.OfRows(m, rows)
+	ratio, _ := meanratio.OfRows(m, rows)
+	d.ratios = []float64{ratio}
+	switch m.Schema.LabelColumn().Kind {
+	case data.Boolean:
+		e, err := task.EvaluateRows(m, rows, nil)
+		d.must(err)
+		d.auc = float64(task.Values(task.ByKind(data.Boolean), &e)[0]) / 1e6
+		d.t.Logf("AUC %.4f", d.auc)
+	case data.Category:
+		d.ratios = classRatios(m, rows)
+	}
+}
+
+// classRatios returns each class's mean probability over its share of the rows.
+func classRatios(m *model.Model, rows []data.Row) []float64 {
+	x, y := m.Statistics.Matrix(rows)
+	classes := m.Network.Outputs()
+	logits := make([]float32, len(y)*classes)
+	m.Predictor().Predict(x, logits)
+	ratios, counts := make([]float64, classes), make([]float64, classes)
+	for i, label := range y {
+		counts[int(label)]++
+		row, sum := logits[i*classes:][:classes], 0.
+		for _, logit := range row {
+			sum += math.Exp(float64(logit))
+		}
+		for class, logit := range row {
+			ratios[class] += math.Exp(float64(logit)) / sum
+		}
+	}
+	for class := range ratios {
+		ratios[class] /= counts[class]
+	}
+	return ratios
 }
 
 // mostEpsilon returns the most that any row has spent, by an accountant of its own.
