@@ -111,6 +111,33 @@ func TestOnlyPlainClippingBiasesAnswers(t *testing.T) {
 	}
 }
 
+// Much of such a label's sum lies more than four deviations above its mean.
+func TestMostlyZeroLabelKeepsItsMean(t *testing.T) {
+	slow.Proof(t)
+	t.Parallel()
+	x := madeUpLabel{"95 % zeros", `"kind":"numeric","max":50`,
+		func(rng *rand.Rand, score float64) any {
+			if rng.Float64() > 1/(1+math.Exp(3.4-score)) {
+				return 0
+			}
+			return min(-10*math.Log(1-rng.Float64()), 50)
+		}}.experiment(t, 48_000)
+	x.Privacy = fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 3}
+	const seeds = 8 // their mean shows the bias without the noise
+	mean := 0.
+	for seed := range uint64(seeds) {
+		r, err := Run(t.Context(), x, RunConfig{Seed: seed})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Logf("seed %d: ratio %.2f", seed, r.Figures[meanratio.Key])
+		mean += r.Figures[meanratio.Key] / seeds
+	}
+	if math.Abs(mean-1) > .15 {
+		t.Errorf("the mean ratio is %.2f, want .85 to 1.15", mean)
+	}
+}
+
 // A customer who leaves does so in all their rows.
 func TestCustomersWithOneLabelBiasNothing(t *testing.T) {
 	slow.Test(t)

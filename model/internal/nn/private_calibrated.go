@@ -17,16 +17,22 @@ import (
 // bound rests on none of this.
 //
 // Numbers. Their residual has no bound, and a factor for the far labels would drown the near ones
-// in noise. So only the last layer's bias, the offset, learns from the whole residual, in its own
-// share of the norm. All else learns from clipped gradients of the output without the offset. If it
-// saw the offset, it would pull the answers back to the median, and the two would drift apart.
+// in noise. So only the last layer's bias, the offset, learns from the whole residual. All else
+// learns from clipped gradients of the output without the offset. If it saw the offset, it would
+// pull the answers back to the median, and the two would drift apart.
+//
+// Each unit splits the clip norm by its own residual: the offset takes what it needs, and the rest
+// is clipped to what is left. A fixed share would have to cut far labels, such as all that count in
+// a label that is mostly 0, or shrink every residual against the same noise.
 
 const (
-	// offsetShare is the offset's part of the clip norm. The rest keeps √(1 − share²), or 92 %.
-	offsetShare = .4
-	// offsetReach is the largest residual that counts in full, in deviations of the label.
-	offsetReach = 4
-	// offsetGain lengthens the offset's steps, which the two above make short. Without it the offset
+	// offsetSlope is the part of the clip norm that the offset takes for a residual of one deviation
+	// of the label.
+	offsetSlope = .1
+	// mostOffset is the largest such part. So residuals count in full up to 9.5 deviations, and the
+	// rest keeps at least √(1 − .95²), or 31 %.
+	mostOffset = .95
+	// offsetGain lengthens the offset's steps, which offsetSlope makes short. Without it the offset
 	// would lag behind the rest in the two rounds of a recurring job's first run.
 	offsetGain = 2
 )
@@ -35,26 +41,48 @@ const (
 type offset struct {
 	at    int // among the parameters; -1 if there is no offset
 	value *float32
-	clip  float64
+	clip  float64 // of a whole unit
 	sum   float64
+
+	// Of the unit that is being clipped:
+	seen     int     // examples that reserve has seen; 0 after the last
+	residual float64 // their sum
+	reserved float64 // part of the clip norm
 }
 
-// newOffset returns the offset of a training, and the clip norm that it leaves for the rest.
+// newOffset returns the offset of a training, and the clip norm of the rest until reserve cuts it.
 func newOffset(n *Network, params []float32, p *Private) (o offset, rest float64) {
 	last := n.last()
 	if !p.Calibrated || !losses.LearnsMean(n.loss) || n.CheckBaseRate() != nil || !last.trains() {
 		return offset{at: -1}, p.Clip
 	}
 	at := last.at + last.size() - last.width
-	return offset{at: at, value: &params[at], clip: offsetShare * p.Clip},
-		p.Clip * math.Sqrt(1-offsetShare*offsetShare)
+	return offset{at: at, value: &params[at], clip: p.Clip}, p.Clip
 }
 
-// add adds a unit of so many examples, whose residuals have the given sum.
-func (o *offset) add(residual float64, examples int) {
-	if share := residual * exampleWeight(examples) / offsetReach; !math.IsNaN(share) {
-		o.sum += o.clip * min(max(share, -1), 1)
+// reserve notes the residual of the next part of a unit's examples. After the last part it has
+// reserved the offset's part of the clip norm, and returns the clip norm of the rest.
+func (o *offset) reserve(residual float64, part, examples int) (rest float64) {
+	if o.seen == 0 {
+		o.residual = 0
 	}
+	o.seen, o.residual = (o.seen+part)%examples, o.residual+residual
+	o.reserved = math.Abs(offsetPart(o.residual, examples, mostOffset))
+	return o.clip * math.Sqrt(1-o.reserved*o.reserved)
+}
+
+// add adds a unit of so many examples, whose residuals have the given sum. It takes no more of the
+// clip norm than is reserved.
+func (o *offset) add(residual float64, examples int) {
+	o.sum += o.clip * offsetPart(residual, examples, o.reserved)
+}
+
+// offsetPart returns a unit's gradient of the offset in clip norms, from -most to most.
+func offsetPart(residual float64, examples int, most float64) float64 {
+	if math.IsNaN(residual) {
+		return 0
+	}
+	return min(max(residual*exampleWeight(examples)*offsetSlope, -most), most)
 }
 
 // write ends a step. It replaces what the clipped gradients left at the offset's place in the sum.
@@ -131,8 +159,12 @@ func leastLikely(logits []float32) float32 {
 	return float32(max(slices.Index(logits, slices.Min(logits)), 0))
 }
 
-// weigh scales the deltas of some examples of the chunk, which belong to a unit of so many.
+// weigh prepares the clipping of a unit of so many examples, for those of them that are in the
+// chunk. For a number it splits the clip norm, and for classes it scales the deltas.
 func (c *clipper) weigh(from, to, examples int) {
+	if c.offset.at >= 0 {
+		c.clip = c.offset.reserve(c.residual(from, to), to-from, examples)
+	}
 	for i := from; i < to && c.tried > 0; i++ {
 		factor := clipFactor(c.longest[i], c.clip*exampleWeight(examples))
 		for _, l := range c.trained {

@@ -67,6 +67,47 @@ func TestOneUnitMovesACalibratedSumByAtMostTheClip(t *testing.T) {
 	}
 }
 
+// However a unit splits the norm with the offset, it uses no more than all of it. The units
+// before it have no say in the split.
+func TestOffsetAndRestShareExactlyTheClip(t *testing.T) {
+	const clip, large = .01, 2*kernel.MaxEvenRows + 1
+	n := withHead(t, privateSpecs()["dense"], 1, "squared")
+	trainer, params := newTrainer(t, n, 1), n.Initial(1)
+	x, all := slices.Repeat(n.someInputs(1), 2*large), everyUnit(2*large)
+	sum := func(y []float32, units ...[]int32) []float32 {
+		return calibratedSum(t, trainer, params, x, y, clip, units)
+	}
+	for _, label := range []float32{-40, -7, 2, 5, 9, 12, 1e6} {
+		for _, rows := range []int{1, 3, large} {
+			y := slices.Repeat([]float32{-3}, 2*large)
+			for i := range rows {
+				y[i] = label * (1 + float32(i%3)/4)
+			}
+			unit, before, after := all[:rows], all[large+1:], all[large:large+1]
+			alone, moved := sum(y, unit), sum(y, before, unit, after)
+			kernel.Axpy(moved, -1, sum(y, before, after))
+			checkNear(t, moved, alone, 1e-4)
+			// The offset replaces a coordinate of the clipped rest, which is lost.
+			if norm := euclidean(alone); !(norm > .8*clip && norm < 1.00001*clip) {
+				t.Errorf("%d rows with label %v move the sum by %v, want %v", rows, label, norm, clip)
+			}
+		}
+	}
+}
+
+// One label in 50 is 7 and the rest -1/7: they have mean 0 and deviation 1.
+func TestFarLabelsCountInFull(t *testing.T) {
+	n := compile(t, Spec{[]int{1}, []LayerSpec{{Kind: "dense", Units: 1}}, "squared"})
+	x, y := slices.Repeat([]float32{1}, 50), slices.Repeat([]float32{-1. / 7}, 50)
+	y[0] = 7
+	params, p := n.Initial(1), noiseless(.1)
+	p.Calibrated, p.Steps, p.Divisor = true, 1000, 50
+	_, err := newTrainer(t, n, 1).Train(t.Context(), params, x, y, TrainConfig{Private: p, Rate: 1})
+	if answer := float64(params[0] + params[1]); err != nil || math.Abs(answer) > .001 {
+		t.Errorf("the answer is %v, want 0; error %v", answer, err)
+	}
+}
+
 func TestOddInputsKeepTheCalibratedBound(t *testing.T) {
 	const clip, examples = .1, 12
 	all := everyUnit(examples)
