@@ -69,9 +69,6 @@ func TestDailyPrivateJob(t *testing.T) {
 	if want := *dailyDays - 4*private.restores - 1; private.runs < want {
 		t.Errorf("%d runs, want at least %d", private.runs, want)
 	}
-	if private.privacy.Clipping != "" && math.Abs(private.ratios[0]-1) > .15 {
-		t.Errorf("the mean answer is %.2f times the mean label, want .85 to 1.15", private.ratios[0])
-	}
 	if plain != nil && private.auc < plain.auc-.03 {
 		t.Errorf("the private model is %.4f worse, want at most .03", plain.auc-private.auc)
 	}
@@ -102,23 +99,28 @@ var dailyLabels = map[string]*dailyLabel{
 		}},
 }
 
-// After the last run, the mean of a number and the share of every class are right within 15 %.
+// After the last run, the mean of a number and the share of yes or of every class are right within
+// 15 %.
 func TestOnlyPlainClippingBiasesDailyAnswers(t *testing.T) {
 	slow.Proof(t)
-	for name, label := range dailyLabels {
-		for keys, want := range map[string]bool{"": true, ", clipping: plain": false} {
-			ratios := label.meanRatios(t, name, keys)
-			t.Logf("%s%s: mean answers over mean labels %.2f", name, keys, ratios)
-			if right := slices.Min(ratios) >= .85 && slices.Max(ratios) <= 1.15; right != want {
-				t.Errorf("%s%s: calibrated is %v, want %v", name, keys, right, want)
-			}
+	check := func(name string, label *dailyLabel, keys string, want bool) {
+		ratios := meanDailyRatios(t, name, label, keys)
+		t.Logf("%s%s: mean answers over mean labels %.2f", name, keys, ratios)
+		if right := slices.Min(ratios) >= .85 && slices.Max(ratios) <= 1.15; right != want {
+			t.Errorf("%s%s: calibrated is %v, want %v", name, keys, right, want)
 		}
+	}
+	// Plain clipping gives purchases about .82. Noise would decide on which side of .85 that falls.
+	check("boolean", nil, "", true)
+	for name, label := range dailyLabels {
+		check(name, label, "", true)
+		check(name, label, ", clipping: plain", false)
 	}
 }
 
-// meanRatios averages daily.ratios over several federations with many rows. Their noise is secret,
-// and moves a rare class of a single one by some 7 %.
-func (l *dailyLabel) meanRatios(t *testing.T, name, keys string) []float64 {
+// meanDailyRatios averages daily.ratios over several federations with many rows. Their noise is
+// secret, and moves a rare class of a single one by some 7 %.
+func meanDailyRatios(t *testing.T, name string, l *dailyLabel, keys string) []float64 {
 	all := make([]daily, 6)
 	t.Run(name+keys, func(t *testing.T) {
 		for i := range all {
