@@ -15,6 +15,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"choir.example/internal/mend"
@@ -49,7 +50,8 @@ type Deps struct {
 // Watch measures the models in use. It is safe for concurrent use.
 type Watch struct {
 	Deps
-	file sealedfile.File
+	file      sealedfile.File
+	interrupt atomic.Pointer[context.CancelFunc] // ends the last Refresh
 
 	measuring sync.Mutex // held while rows are read, before mu; guards the field below
 	looks     map[string]*lookAt
@@ -100,11 +102,17 @@ func (w *Watch) Refresh(ctx context.Context) {
 		return
 	}
 	defer w.measuring.Unlock()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	w.interrupt.Store(&cancel)
 	for _, used := range w.Server.InUse() {
 		l, rows, now := w.lookOf(used.Name), w.Evaluator.RowsOf(used.Name), time.Now()
 		if today := dayOf(w.Now()); (l.rows != rows || !l.day.Equal(today)) && !now.Before(l.rest) {
-			l.rows, l.day = rows, today
 			lowpriority.Run(func() { w.update(ctx, used.Name) })
+			if ctx.Err() != nil {
+				return
+			}
+			l.rows, l.day = rows, today
 			l.rest = time.Now().Add(compare.RestFactor * max(time.Since(now)-quick, 0))
 		}
 	}
@@ -126,8 +134,12 @@ func (w *Watch) lookOf(name string) *lookAt {
 // judged on them. Call it before a release is served, or gets another personal model or model
 // trained alone.
 func (w *Watch) Settle(release *model.Model) {
+	if interrupt := w.interrupt.Load(); interrupt != nil {
+		(*interrupt)()
+	}
 	w.measuring.Lock()
 	defer w.measuring.Unlock()
+	w.lookOf(release.Name).rows = compare.Rows{}
 	lowpriority.Run(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), mostSettling)
 		defer cancel()
@@ -227,6 +239,9 @@ func (w *Watch) measureNew(ctx context.Context, name string) error {
 			examples.Mark.Compare)
 		if d.Before(today) {
 			h.closeOpen()
+		}
+		if d.Before(today) && p.Shared.Rows > 0 { // the next day may be interrupted
+			w.change(name, func(old *history) { *old = h })
 		}
 	}
 	w.change(name, func(old *history) { *old = h })
