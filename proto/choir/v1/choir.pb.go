@@ -1527,6 +1527,7 @@ type PollRequest struct {
 	Serving       []*Serving `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"`
 	Keeps         []string   `protobuf:"bytes,21,rep,name=keeps,proto3" json:"keeps,omitempty"`                           // jobs whose models the node keeps on disk
 	LastOrder     uint64     `protobuf:"varint,55,opt,name=last_order,json=lastOrder,proto3" json:"last_order,omitempty"` // as in the last reply's orders; the reply comes at once if it changes
+	Condition     *Condition `protobuf:"bytes,120,opt,name=condition,proto3" json:"condition,omitempty"`                  // may be absent if it is as in the last poll on this connection
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1678,6 +1679,13 @@ func (x *PollRequest) GetLastOrder() uint64 {
 		return x.LastOrder
 	}
 	return 0
+}
+
+func (x *PollRequest) GetCondition() *Condition {
+	if x != nil {
+		return x.Condition
+	}
+	return nil
 }
 
 // Progress says how far a node is with a task. It has no count of rows or training steps.
@@ -2203,11 +2211,15 @@ type PollReply struct {
 	TimeMs int64 `protobuf:"varint,15,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 	// releases that some nodes got first. While they are listed, the node reports how its own release
 	// of the model does.
-	Canaries      []*ReleaseRef `protobuf:"bytes,20,rep,name=canaries,proto3" json:"canaries,omitempty"`
-	Forget        []string      `protobuf:"bytes,21,rep,name=forget,proto3" json:"forget,omitempty"` // the jobs in the request's keeps that need no models any more
-	Orders        *OrderNews    `protobuf:"bytes,55,opt,name=orders,proto3" json:"orders,omitempty"` // absent if the node has no orders
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Canaries []*ReleaseRef `protobuf:"bytes,20,rep,name=canaries,proto3" json:"canaries,omitempty"`
+	Forget   []string      `protobuf:"bytes,21,rep,name=forget,proto3" json:"forget,omitempty"` // the jobs in the request's keeps that need no models any more
+	Orders   *OrderNews    `protobuf:"bytes,55,opt,name=orders,proto3" json:"orders,omitempty"` // absent if the node has no orders
+	// No officer's cap or demand of masks forbids figures about rows. Without it a node sends none.
+	Figures bool `protobuf:"varint,120,opt,name=figures,proto3" json:"figures,omitempty"`
+	// the models in the request's versions that a masked or private job has made, or one that is unknown
+	ProtectedModels []string `protobuf:"bytes,121,rep,name=protected_models,json=protectedModels,proto3" json:"protected_models,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *PollReply) Reset() {
@@ -2341,6 +2353,20 @@ func (x *PollReply) GetForget() []string {
 func (x *PollReply) GetOrders() *OrderNews {
 	if x != nil {
 		return x.Orders
+	}
+	return nil
+}
+
+func (x *PollReply) GetFigures() bool {
+	if x != nil {
+		return x.Figures
+	}
+	return false
+}
+
+func (x *PollReply) GetProtectedModels() []string {
+	if x != nil {
+		return x.ProtectedModels
 	}
 	return nil
 }
@@ -16307,6 +16333,898 @@ func (x *OddNode) GetColumns() []*OddColumn {
 	return nil
 }
 
+// Condition is what a node tells of its machine, its imports and the models that it serves. It holds no
+// values of rows. Days count from 1970, in UTC.
+type Condition struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// why it tells nothing about rows, such as "its rows are protected"; then only the next two are set
+	Withheld        string            `protobuf:"bytes,1,opt,name=withheld,proto3" json:"withheld,omitempty"`
+	DiskLow         bool              `protobuf:"varint,2,opt,name=disk_low,json=diskLow,proto3" json:"disk_low,omitempty"`                           // less than a tenth of its disk is free
+	RestsUntilMs    int64             `protobuf:"varint,3,opt,name=rests_until_ms,json=restsUntilMs,proto3" json:"rests_until_ms,omitempty"`          // outside its hours: when they begin again, in Unix time
+	DiskFreePercent uint32            `protobuf:"varint,4,opt,name=disk_free_percent,json=diskFreePercent,proto3" json:"disk_free_percent,omitempty"` // rounded up to a multiple of 5; 0: unknown
+	Tables          []*TableCondition `protobuf:"bytes,5,rep,name=tables,proto3" json:"tables,omitempty"`                                             // by name, at most 16
+	Models          []*ModelCondition `protobuf:"bytes,6,rep,name=models,proto3" json:"models,omitempty"`                                             // by name, at most 16
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Condition) Reset() {
+	*x = Condition{}
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Condition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Condition) ProtoMessage() {}
+
+func (x *Condition) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Condition.ProtoReflect.Descriptor instead.
+func (*Condition) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+}
+
+func (x *Condition) GetWithheld() string {
+	if x != nil {
+		return x.Withheld
+	}
+	return ""
+}
+
+func (x *Condition) GetDiskLow() bool {
+	if x != nil {
+		return x.DiskLow
+	}
+	return false
+}
+
+func (x *Condition) GetRestsUntilMs() int64 {
+	if x != nil {
+		return x.RestsUntilMs
+	}
+	return 0
+}
+
+func (x *Condition) GetDiskFreePercent() uint32 {
+	if x != nil {
+		return x.DiskFreePercent
+	}
+	return 0
+}
+
+func (x *Condition) GetTables() []*TableCondition {
+	if x != nil {
+		return x.Tables
+	}
+	return nil
+}
+
+func (x *Condition) GetModels() []*ModelCondition {
+	if x != nil {
+		return x.Models
+	}
+	return nil
+}
+
+// TableCondition says when a table took rows. Times are Unix times, rounded down to the hour.
+type TableCondition struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Table      string                 `protobuf:"bytes,1,opt,name=table,proto3" json:"table,omitempty"`
+	ImportedMs int64                  `protobuf:"varint,2,opt,name=imported_ms,json=importedMs,proto3" json:"imported_ms,omitempty"` // when it last took an import, also one without rows; 0: never
+	ArrivedMs  int64                  `protobuf:"varint,3,opt,name=arrived_ms,json=arrivedMs,proto3" json:"arrived_ms,omitempty"`    // the same, or rows by HTTP or feedback if those came later
+	// how long it usually goes without either, at most; 0 if they have not come regularly
+	UsualGapHours uint32 `protobuf:"varint,4,opt,name=usual_gap_hours,json=usualGapHours,proto3" json:"usual_gap_hours,omitempty"`
+	RefusedMs     int64  `protobuf:"varint,5,opt,name=refused_ms,json=refusedMs,proto3" json:"refused_ms,omitempty"`          // when it last refused an import; 0: never
+	Refusal       string `protobuf:"bytes,6,opt,name=refusal,proto3" json:"refusal,omitempty"`                                // the kind of that refusal, from a fixed list
+	StillRefused  bool   `protobuf:"varint,7,opt,name=still_refused,json=stillRefused,proto3" json:"still_refused,omitempty"` // it has taken no import since
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TableCondition) Reset() {
+	*x = TableCondition{}
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TableCondition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TableCondition) ProtoMessage() {}
+
+func (x *TableCondition) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
+func (*TableCondition) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+}
+
+func (x *TableCondition) GetTable() string {
+	if x != nil {
+		return x.Table
+	}
+	return ""
+}
+
+func (x *TableCondition) GetImportedMs() int64 {
+	if x != nil {
+		return x.ImportedMs
+	}
+	return 0
+}
+
+func (x *TableCondition) GetArrivedMs() int64 {
+	if x != nil {
+		return x.ArrivedMs
+	}
+	return 0
+}
+
+func (x *TableCondition) GetUsualGapHours() uint32 {
+	if x != nil {
+		return x.UsualGapHours
+	}
+	return 0
+}
+
+func (x *TableCondition) GetRefusedMs() int64 {
+	if x != nil {
+		return x.RefusedMs
+	}
+	return 0
+}
+
+func (x *TableCondition) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
+func (x *TableCondition) GetStillRefused() bool {
+	if x != nil {
+		return x.StillRefused
+	}
+	return false
+}
+
+// ModelCondition says how the shared model does on the rows that came after it.
+type ModelCondition struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Model string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
+	// The next four have an element for each figure, oldest first, at most 56. Each figure has at least 50
+	// outcomes, and no outcome is in two of them.
+	Days          []uint32         `protobuf:"varint,2,rep,packed,name=days,proto3" json:"days,omitempty"`       // when its last row arrived; each day at most once
+	Rows          []uint32         `protobuf:"varint,3,rep,packed,name=rows,proto3" json:"rows,omitempty"`       // rounded down to two digits
+	Weights       []uint32         `protobuf:"varint,4,rep,packed,name=weights,proto3" json:"weights,omitempty"` // see internal/quality; rounded likewise
+	Values        []float32        `protobuf:"fixed32,5,rep,packed,name=values,proto3" json:"values,omitempty"`  // of the task's first metric, rounded
+	Metric        string           `protobuf:"bytes,6,opt,name=metric,proto3" json:"metric,omitempty"`           // its key, as in Figure
+	Drifted       []*DriftedColumn `protobuf:"bytes,7,rep,name=drifted,proto3" json:"drifted,omitempty"`         // at most 8
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ModelCondition) Reset() {
+	*x = ModelCondition{}
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ModelCondition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ModelCondition) ProtoMessage() {}
+
+func (x *ModelCondition) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
+func (*ModelCondition) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+}
+
+func (x *ModelCondition) GetModel() string {
+	if x != nil {
+		return x.Model
+	}
+	return ""
+}
+
+func (x *ModelCondition) GetDays() []uint32 {
+	if x != nil {
+		return x.Days
+	}
+	return nil
+}
+
+func (x *ModelCondition) GetRows() []uint32 {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+func (x *ModelCondition) GetWeights() []uint32 {
+	if x != nil {
+		return x.Weights
+	}
+	return nil
+}
+
+func (x *ModelCondition) GetValues() []float32 {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
+func (x *ModelCondition) GetMetric() string {
+	if x != nil {
+		return x.Metric
+	}
+	return ""
+}
+
+func (x *ModelCondition) GetDrifted() []*DriftedColumn {
+	if x != nil {
+		return x.Drifted
+	}
+	return nil
+}
+
+// DriftedColumn names a column whose newest values, at least 50, are unlike those that the release has
+// learnt from.
+type DriftedColumn struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Column        string                 `protobuf:"bytes,1,opt,name=column,proto3" json:"column,omitempty"`
+	Requests      bool                   `protobuf:"varint,2,opt,name=requests,proto3" json:"requests,omitempty"` // they are those of requests; otherwise of new rows
+	How           string                 `protobuf:"bytes,3,opt,name=how,proto3" json:"how,omitempty"`            // missing, unknown, higher, lower or shares
+	Percent       uint32                 `protobuf:"varint,4,opt,name=percent,proto3" json:"percent,omitempty"`   // share of the values that would have to move, rounded to tens
+	Day           uint32                 `protobuf:"varint,5,opt,name=day,proto3" json:"day,omitempty"`           // when the last of them came
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DriftedColumn) Reset() {
+	*x = DriftedColumn{}
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DriftedColumn) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DriftedColumn) ProtoMessage() {}
+
+func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
+func (*DriftedColumn) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+}
+
+func (x *DriftedColumn) GetColumn() string {
+	if x != nil {
+		return x.Column
+	}
+	return ""
+}
+
+func (x *DriftedColumn) GetRequests() bool {
+	if x != nil {
+		return x.Requests
+	}
+	return false
+}
+
+func (x *DriftedColumn) GetHow() string {
+	if x != nil {
+		return x.How
+	}
+	return ""
+}
+
+func (x *DriftedColumn) GetPercent() uint32 {
+	if x != nil {
+		return x.Percent
+	}
+	return 0
+}
+
+func (x *DriftedColumn) GetDay() uint32 {
+	if x != nil {
+		return x.Day
+	}
+	return 0
+}
+
+type OverviewRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OverviewRequest) Reset() {
+	*x = OverviewRequest{}
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OverviewRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OverviewRequest) ProtoMessage() {}
+
+func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
+func (*OverviewRequest) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+}
+
+type Overview struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	Models        []*ModelOverview       `protobuf:"bytes,3,rep,name=models,proto3" json:"models,omitempty"`     // by name
+	Concerns      []*Concern             `protobuf:"bytes,4,rep,name=concerns,proto3" json:"concerns,omitempty"` // worst first
+	Nodes         uint32                 `protobuf:"varint,5,opt,name=nodes,proto3" json:"nodes,omitempty"`      // that are not revoked
+	Present       uint32                 `protobuf:"varint,6,opt,name=present,proto3" json:"present,omitempty"`
+	Resting       uint32                 `protobuf:"varint,7,opt,name=resting,proto3" json:"resting,omitempty"`
+	BlindSpots    []string               `protobuf:"bytes,8,rep,name=blind_spots,json=blindSpots,proto3" json:"blind_spots,omitempty"` // what the coordinators cannot see, and why; for people
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Overview) Reset() {
+	*x = Overview{}
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Overview) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Overview) ProtoMessage() {}
+
+func (x *Overview) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Overview.ProtoReflect.Descriptor instead.
+func (*Overview) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+}
+
+func (x *Overview) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *Overview) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *Overview) GetModels() []*ModelOverview {
+	if x != nil {
+		return x.Models
+	}
+	return nil
+}
+
+func (x *Overview) GetConcerns() []*Concern {
+	if x != nil {
+		return x.Concerns
+	}
+	return nil
+}
+
+func (x *Overview) GetNodes() uint32 {
+	if x != nil {
+		return x.Nodes
+	}
+	return 0
+}
+
+func (x *Overview) GetPresent() uint32 {
+	if x != nil {
+		return x.Present
+	}
+	return 0
+}
+
+func (x *Overview) GetResting() uint32 {
+	if x != nil {
+		return x.Resting
+	}
+	return 0
+}
+
+func (x *Overview) GetBlindSpots() []string {
+	if x != nil {
+		return x.BlindSpots
+	}
+	return nil
+}
+
+// ModelOverview is the newest release of a model, or its job while there is none.
+type ModelOverview struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Model         string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"`
+	Release       uint64                 `protobuf:"varint,2,opt,name=release,proto3" json:"release,omitempty"`                         // 0: none yet
+	ReleasedMs    int64                  `protobuf:"varint,3,opt,name=released_ms,json=releasedMs,proto3" json:"released_ms,omitempty"` // Unix time; 0 if unknown
+	Canary        bool                   `protobuf:"varint,4,opt,name=canary,proto3" json:"canary,omitempty"`
+	Job           string                 `protobuf:"bytes,5,opt,name=job,proto3" json:"job,omitempty"`
+	JobState      string                 `protobuf:"bytes,6,opt,name=job_state,json=jobState,proto3" json:"job_state,omitempty"`       // as in JobStatus; empty if the job is deleted
+	LastRunMs     int64                  `protobuf:"varint,7,opt,name=last_run_ms,json=lastRunMs,proto3" json:"last_run_ms,omitempty"` // when its last run ended; 0 if unknown
+	NextRunMs     int64                  `protobuf:"varint,8,opt,name=next_run_ms,json=nextRunMs,proto3" json:"next_run_ms,omitempty"` // 0 if none is planned
+	Promised      *Figure                `protobuf:"bytes,9,opt,name=promised,proto3" json:"promised,omitempty"`                       // the release's first metric; absent if it has none
+	Live          *Figure                `protobuf:"bytes,10,opt,name=live,proto3" json:"live,omitempty"`                              // the same on the nodes' newest later rows; absent if they tell none
+	LiveRows      uint64                 `protobuf:"varint,11,opt,name=live_rows,json=liveRows,proto3" json:"live_rows,omitempty"`
+	LiveNodes     uint32                 `protobuf:"varint,12,opt,name=live_nodes,json=liveNodes,proto3" json:"live_nodes,omitempty"`
+	Blind         string                 `protobuf:"bytes,13,opt,name=blind,proto3" json:"blind,omitempty"`       // why live is absent, or lacks some nodes; for people
+	Serving       uint32                 `protobuf:"varint,14,opt,name=serving,proto3" json:"serving,omitempty"`  // nodes that have the release that is meant for them
+	Due           uint32                 `protobuf:"varint,15,opt,name=due,proto3" json:"due,omitempty"`          // nodes that should have one
+	Curve         []*LivePoint           `protobuf:"bytes,16,rep,name=curve,proto3" json:"curve,omitempty"`       // by day, ascending
+	Releases      []*ReleasePoint        `protobuf:"bytes,17,rep,name=releases,proto3" json:"releases,omitempty"` // of the curve's days, ascending
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ModelOverview) Reset() {
+	*x = ModelOverview{}
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ModelOverview) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ModelOverview) ProtoMessage() {}
+
+func (x *ModelOverview) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
+func (*ModelOverview) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+}
+
+func (x *ModelOverview) GetModel() string {
+	if x != nil {
+		return x.Model
+	}
+	return ""
+}
+
+func (x *ModelOverview) GetRelease() uint64 {
+	if x != nil {
+		return x.Release
+	}
+	return 0
+}
+
+func (x *ModelOverview) GetReleasedMs() int64 {
+	if x != nil {
+		return x.ReleasedMs
+	}
+	return 0
+}
+
+func (x *ModelOverview) GetCanary() bool {
+	if x != nil {
+		return x.Canary
+	}
+	return false
+}
+
+func (x *ModelOverview) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *ModelOverview) GetJobState() string {
+	if x != nil {
+		return x.JobState
+	}
+	return ""
+}
+
+func (x *ModelOverview) GetLastRunMs() int64 {
+	if x != nil {
+		return x.LastRunMs
+	}
+	return 0
+}
+
+func (x *ModelOverview) GetNextRunMs() int64 {
+	if x != nil {
+		return x.NextRunMs
+	}
+	return 0
+}
+
+func (x *ModelOverview) GetPromised() *Figure {
+	if x != nil {
+		return x.Promised
+	}
+	return nil
+}
+
+func (x *ModelOverview) GetLive() *Figure {
+	if x != nil {
+		return x.Live
+	}
+	return nil
+}
+
+func (x *ModelOverview) GetLiveRows() uint64 {
+	if x != nil {
+		return x.LiveRows
+	}
+	return 0
+}
+
+func (x *ModelOverview) GetLiveNodes() uint32 {
+	if x != nil {
+		return x.LiveNodes
+	}
+	return 0
+}
+
+func (x *ModelOverview) GetBlind() string {
+	if x != nil {
+		return x.Blind
+	}
+	return ""
+}
+
+func (x *ModelOverview) GetServing() uint32 {
+	if x != nil {
+		return x.Serving
+	}
+	return 0
+}
+
+func (x *ModelOverview) GetDue() uint32 {
+	if x != nil {
+		return x.Due
+	}
+	return 0
+}
+
+func (x *ModelOverview) GetCurve() []*LivePoint {
+	if x != nil {
+		return x.Curve
+	}
+	return nil
+}
+
+func (x *ModelOverview) GetReleases() []*ReleasePoint {
+	if x != nil {
+		return x.Releases
+	}
+	return nil
+}
+
+type LivePoint struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Day           uint32                 `protobuf:"varint,1,opt,name=day,proto3" json:"day,omitempty"` // from 1970, in UTC
+	Value         float64                `protobuf:"fixed64,2,opt,name=value,proto3" json:"value,omitempty"`
+	Rows          uint64                 `protobuf:"varint,3,opt,name=rows,proto3" json:"rows,omitempty"`
+	Nodes         uint32                 `protobuf:"varint,4,opt,name=nodes,proto3" json:"nodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LivePoint) Reset() {
+	*x = LivePoint{}
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LivePoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LivePoint) ProtoMessage() {}
+
+func (x *LivePoint) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
+func (*LivePoint) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+}
+
+func (x *LivePoint) GetDay() uint32 {
+	if x != nil {
+		return x.Day
+	}
+	return 0
+}
+
+func (x *LivePoint) GetValue() float64 {
+	if x != nil {
+		return x.Value
+	}
+	return 0
+}
+
+func (x *LivePoint) GetRows() uint64 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
+}
+
+func (x *LivePoint) GetNodes() uint32 {
+	if x != nil {
+		return x.Nodes
+	}
+	return 0
+}
+
+type ReleasePoint struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	Promised      *Figure                `protobuf:"bytes,3,opt,name=promised,proto3" json:"promised,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleasePoint) Reset() {
+	*x = ReleasePoint{}
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleasePoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleasePoint) ProtoMessage() {}
+
+func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
+func (*ReleasePoint) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+}
+
+func (x *ReleasePoint) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *ReleasePoint) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *ReleasePoint) GetPromised() *Figure {
+	if x != nil {
+		return x.Promised
+	}
+	return nil
+}
+
+// Concern is something that needs a person.
+type Concern struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // for programs, such as quality; see internal/present/overview
+	Critical      bool                   `protobuf:"varint,2,opt,name=critical,proto3" json:"critical,omitempty"`
+	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"` // what is wrong
+	Cure          string                 `protobuf:"bytes,4,opt,name=cure,proto3" json:"cure,omitempty"`
+	Model         string                 `protobuf:"bytes,5,opt,name=model,proto3" json:"model,omitempty"` // empty if it concerns none
+	Job           string                 `protobuf:"bytes,6,opt,name=job,proto3" json:"job,omitempty"`     // likewise
+	Nodes         []string               `protobuf:"bytes,7,rep,name=nodes,proto3" json:"nodes,omitempty"` // the first 20 by name
+	NodeCount     uint32                 `protobuf:"varint,8,opt,name=node_count,json=nodeCount,proto3" json:"node_count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Concern) Reset() {
+	*x = Concern{}
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Concern) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Concern) ProtoMessage() {}
+
+func (x *Concern) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Concern.ProtoReflect.Descriptor instead.
+func (*Concern) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+}
+
+func (x *Concern) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Concern) GetCritical() bool {
+	if x != nil {
+		return x.Critical
+	}
+	return false
+}
+
+func (x *Concern) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *Concern) GetCure() string {
+	if x != nil {
+		return x.Cure
+	}
+	return ""
+}
+
+func (x *Concern) GetModel() string {
+	if x != nil {
+		return x.Model
+	}
+	return ""
+}
+
+func (x *Concern) GetJob() string {
+	if x != nil {
+		return x.Job
+	}
+	return ""
+}
+
+func (x *Concern) GetNodes() []string {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *Concern) GetNodeCount() uint32 {
+	if x != nil {
+		return x.NodeCount
+	}
+	return 0
+}
+
 var File_choir_v1_choir_proto protoreflect.FileDescriptor
 
 const file_choir_v1_choir_proto_rawDesc = "" +
@@ -16404,7 +17322,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bRoundKey\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x18\n" +
-	"\aattempt\x18\x03 \x01(\rR\aattempt\"\xce\x05\n" +
+	"\aattempt\x18\x03 \x01(\rR\aattempt\"\x81\x06\n" +
 	"\vPollRequest\x12&\n" +
 	"\x04done\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x04done\x12\x17\n" +
 	"\await_ms\x18\x02 \x01(\x04R\x06waitMs\x12?\n" +
@@ -16424,7 +17342,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aserving\x18\x14 \x03(\v2\x11.choir.v1.ServingR\aserving\x12\x14\n" +
 	"\x05keeps\x18\x15 \x03(\tR\x05keeps\x12\x1d\n" +
 	"\n" +
-	"last_order\x187 \x01(\x04R\tlastOrder\x1a;\n" +
+	"last_order\x187 \x01(\x04R\tlastOrder\x121\n" +
+	"\tcondition\x18x \x01(\v2\x13.choir.v1.ConditionR\tcondition\x1a;\n" +
 	"\rVersionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x81\x01\n" +
@@ -16470,7 +17389,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04used\x18\x03 \x01(\bR\x04used\x12\x17\n" +
-	"\abad_box\x18\x04 \x01(\rR\x06badBox\"\x85\x04\n" +
+	"\abad_box\x18\x04 \x01(\rR\x06badBox\"\xca\x04\n" +
 	"\tPollReply\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.choir.v1.TaskR\x04task\x125\n" +
 	"\taddresses\x18\x02 \x03(\v2\x17.choir.v1.UploadAddressR\taddresses\x12 \n" +
@@ -16488,7 +17407,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\atime_ms\x18\x0f \x01(\x03R\x06timeMs\x120\n" +
 	"\bcanaries\x18\x14 \x03(\v2\x14.choir.v1.ReleaseRefR\bcanaries\x12\x16\n" +
 	"\x06forget\x18\x15 \x03(\tR\x06forget\x12+\n" +
-	"\x06orders\x187 \x01(\v2\x13.choir.v1.OrderNewsR\x06orders\"Z\n" +
+	"\x06orders\x187 \x01(\v2\x13.choir.v1.OrderNewsR\x06orders\x12\x18\n" +
+	"\afigures\x18x \x01(\bR\afigures\x12)\n" +
+	"\x10protected_models\x18y \x03(\tR\x0fprotectedModels\"Z\n" +
 	"\x10ProveHeadRequest\x12\x14\n" +
 	"\x05sizes\x18\x01 \x03(\x04R\x05sizes\x12\x16\n" +
 	"\x06newest\x18\x02 \x01(\bR\x06newest\x12\x18\n" +
@@ -17663,7 +18584,90 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03how\x18\x03 \x01(\tR\x03how\"L\n" +
 	"\aOddNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12-\n" +
-	"\acolumns\x18\x02 \x03(\v2\x13.choir.v1.OddColumnR\acolumns*q\n" +
+	"\acolumns\x18\x02 \x03(\v2\x13.choir.v1.OddColumnR\acolumns\"\xf8\x01\n" +
+	"\tCondition\x12\x1a\n" +
+	"\bwithheld\x18\x01 \x01(\tR\bwithheld\x12\x19\n" +
+	"\bdisk_low\x18\x02 \x01(\bR\adiskLow\x12$\n" +
+	"\x0erests_until_ms\x18\x03 \x01(\x03R\frestsUntilMs\x12*\n" +
+	"\x11disk_free_percent\x18\x04 \x01(\rR\x0fdiskFreePercent\x120\n" +
+	"\x06tables\x18\x05 \x03(\v2\x18.choir.v1.TableConditionR\x06tables\x120\n" +
+	"\x06models\x18\x06 \x03(\v2\x18.choir.v1.ModelConditionR\x06models\"\xec\x01\n" +
+	"\x0eTableCondition\x12\x14\n" +
+	"\x05table\x18\x01 \x01(\tR\x05table\x12\x1f\n" +
+	"\vimported_ms\x18\x02 \x01(\x03R\n" +
+	"importedMs\x12\x1d\n" +
+	"\n" +
+	"arrived_ms\x18\x03 \x01(\x03R\tarrivedMs\x12&\n" +
+	"\x0fusual_gap_hours\x18\x04 \x01(\rR\rusualGapHours\x12\x1d\n" +
+	"\n" +
+	"refused_ms\x18\x05 \x01(\x03R\trefusedMs\x12\x18\n" +
+	"\arefusal\x18\x06 \x01(\tR\arefusal\x12#\n" +
+	"\rstill_refused\x18\a \x01(\bR\fstillRefused\"\xcb\x01\n" +
+	"\x0eModelCondition\x12\x14\n" +
+	"\x05model\x18\x01 \x01(\tR\x05model\x12\x12\n" +
+	"\x04days\x18\x02 \x03(\rR\x04days\x12\x12\n" +
+	"\x04rows\x18\x03 \x03(\rR\x04rows\x12\x18\n" +
+	"\aweights\x18\x04 \x03(\rR\aweights\x12\x16\n" +
+	"\x06values\x18\x05 \x03(\x02R\x06values\x12\x16\n" +
+	"\x06metric\x18\x06 \x01(\tR\x06metric\x121\n" +
+	"\adrifted\x18\a \x03(\v2\x17.choir.v1.DriftedColumnR\adrifted\"\x81\x01\n" +
+	"\rDriftedColumn\x12\x16\n" +
+	"\x06column\x18\x01 \x01(\tR\x06column\x12\x1a\n" +
+	"\brequests\x18\x02 \x01(\bR\brequests\x12\x10\n" +
+	"\x03how\x18\x03 \x01(\tR\x03how\x12\x18\n" +
+	"\apercent\x18\x04 \x01(\rR\apercent\x12\x10\n" +
+	"\x03day\x18\x05 \x01(\rR\x03day\"\x11\n" +
+	"\x0fOverviewRequest\"\x88\x02\n" +
+	"\bOverview\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12/\n" +
+	"\x06models\x18\x03 \x03(\v2\x17.choir.v1.ModelOverviewR\x06models\x12-\n" +
+	"\bconcerns\x18\x04 \x03(\v2\x11.choir.v1.ConcernR\bconcerns\x12\x14\n" +
+	"\x05nodes\x18\x05 \x01(\rR\x05nodes\x12\x18\n" +
+	"\apresent\x18\x06 \x01(\rR\apresent\x12\x18\n" +
+	"\aresting\x18\a \x01(\rR\aresting\x12\x1f\n" +
+	"\vblind_spots\x18\b \x03(\tR\n" +
+	"blindSpots\"\x98\x04\n" +
+	"\rModelOverview\x12\x14\n" +
+	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
+	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x1f\n" +
+	"\vreleased_ms\x18\x03 \x01(\x03R\n" +
+	"releasedMs\x12\x16\n" +
+	"\x06canary\x18\x04 \x01(\bR\x06canary\x12\x10\n" +
+	"\x03job\x18\x05 \x01(\tR\x03job\x12\x1b\n" +
+	"\tjob_state\x18\x06 \x01(\tR\bjobState\x12\x1e\n" +
+	"\vlast_run_ms\x18\a \x01(\x03R\tlastRunMs\x12\x1e\n" +
+	"\vnext_run_ms\x18\b \x01(\x03R\tnextRunMs\x12,\n" +
+	"\bpromised\x18\t \x01(\v2\x10.choir.v1.FigureR\bpromised\x12$\n" +
+	"\x04live\x18\n" +
+	" \x01(\v2\x10.choir.v1.FigureR\x04live\x12\x1b\n" +
+	"\tlive_rows\x18\v \x01(\x04R\bliveRows\x12\x1d\n" +
+	"\n" +
+	"live_nodes\x18\f \x01(\rR\tliveNodes\x12\x14\n" +
+	"\x05blind\x18\r \x01(\tR\x05blind\x12\x18\n" +
+	"\aserving\x18\x0e \x01(\rR\aserving\x12\x10\n" +
+	"\x03due\x18\x0f \x01(\rR\x03due\x12)\n" +
+	"\x05curve\x18\x10 \x03(\v2\x13.choir.v1.LivePointR\x05curve\x122\n" +
+	"\breleases\x18\x11 \x03(\v2\x16.choir.v1.ReleasePointR\breleases\"]\n" +
+	"\tLivePoint\x12\x10\n" +
+	"\x03day\x18\x01 \x01(\rR\x03day\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value\x12\x12\n" +
+	"\x04rows\x18\x03 \x01(\x04R\x04rows\x12\x14\n" +
+	"\x05nodes\x18\x04 \x01(\rR\x05nodes\"o\n" +
+	"\fReleasePoint\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12,\n" +
+	"\bpromised\x18\x03 \x01(\v2\x10.choir.v1.FigureR\bpromised\"\xbe\x01\n" +
+	"\aConcern\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1a\n" +
+	"\bcritical\x18\x02 \x01(\bR\bcritical\x12\x12\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\x12\x12\n" +
+	"\x04cure\x18\x04 \x01(\tR\x04cure\x12\x14\n" +
+	"\x05model\x18\x05 \x01(\tR\x05model\x12\x10\n" +
+	"\x03job\x18\x06 \x01(\tR\x03job\x12\x14\n" +
+	"\x05nodes\x18\a \x03(\tR\x05nodes\x12\x1d\n" +
+	"\n" +
+	"node_count\x18\b \x01(\rR\tnodeCount*q\n" +
 	"\tRoundKind\x12\x1a\n" +
 	"\x16ROUND_KIND_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15ROUND_KIND_STATISTICS\x10\x01\x12\x14\n" +
@@ -17765,7 +18769,10 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bSignHead\x12\x19.choir.v1.SignHeadRequest\x1a\x17.choir.v1.SignHeadReply\x12A\n" +
 	"\tCommitted\x12\x1a.choir.v1.CommittedRequest\x1a\x18.choir.v1.CommittedReply2?\n" +
 	"\x06Relays\x125\n" +
-	"\x05Relay\x12\x16.choir.v1.RelayRequest\x1a\x14.choir.v1.RelayReplyB&Z$choir.example/proto/choir/v1;choirv1b\x06proto3"
+	"\x05Relay\x12\x16.choir.v1.RelayRequest\x1a\x14.choir.v1.RelayReply2J\n" +
+	"\n" +
+	"Monitoring\x12<\n" +
+	"\vGetOverview\x12\x19.choir.v1.OverviewRequest\x1a\x12.choir.v1.OverviewB&Z$choir.example/proto/choir/v1;choirv1b\x06proto3"
 
 var (
 	file_choir_v1_choir_proto_rawDescOnce sync.Once
@@ -17780,7 +18787,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 218)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 228)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -17998,11 +19005,21 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*ColumnReview)(nil),              // 213: choir.v1.ColumnReview
 	(*OddColumn)(nil),                 // 214: choir.v1.OddColumn
 	(*OddNode)(nil),                   // 215: choir.v1.OddNode
-	nil,                               // 216: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 217: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 218: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 219: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 220: choir.v1.CreateToken.LabelsEntry
+	(*Condition)(nil),                 // 216: choir.v1.Condition
+	(*TableCondition)(nil),            // 217: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 218: choir.v1.ModelCondition
+	(*DriftedColumn)(nil),             // 219: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 220: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 221: choir.v1.Overview
+	(*ModelOverview)(nil),             // 222: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 223: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 224: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 225: choir.v1.Concern
+	nil,                               // 226: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 227: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 228: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 229: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 230: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	6,   // 0: choir.v1.LearntReply.releases:type_name -> choir.v1.LearntRelease
@@ -18013,7 +19030,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	18,  // 5: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	147, // 6: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	23,  // 7: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	216, // 8: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	226, // 8: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	23,  // 9: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	30,  // 10: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	23,  // 11: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -18021,315 +19038,328 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	25,  // 13: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	26,  // 14: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	28,  // 15: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	23,  // 16: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
-	1,   // 17: choir.v1.Progress.stage:type_name -> choir.v1.Stage
-	27,  // 18: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	214, // 19: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
-	23,  // 20: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
-	38,  // 21: choir.v1.PollReply.task:type_name -> choir.v1.Task
-	36,  // 22: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
-	37,  // 23: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
-	35,  // 24: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
-	37,  // 25: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	200, // 26: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	34,  // 27: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
-	23,  // 28: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
-	23,  // 29: choir.v1.Task.key:type_name -> choir.v1.RoundKey
-	0,   // 30: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
-	43,  // 31: choir.v1.Task.job:type_name -> choir.v1.JobSpec
-	22,  // 32: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
-	21,  // 33: choir.v1.Task.signatures:type_name -> choir.v1.Signature
-	23,  // 34: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	208, // 35: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	208, // 36: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
-	23,  // 37: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
-	2,   // 38: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
-	2,   // 39: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
-	39,  // 40: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
-	45,  // 41: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	44,  // 42: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	37,  // 43: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	47,  // 44: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
-	23,  // 45: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	50,  // 46: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
-	23,  // 47: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	51,  // 48: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	52,  // 49: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
-	21,  // 50: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
-	21,  // 51: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	32,  // 52: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
-	33,  // 53: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
-	60,  // 54: choir.v1.Release.variants:type_name -> choir.v1.Variant
-	21,  // 55: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	58,  // 56: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	75,  // 57: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	208, // 58: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	208, // 59: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
-	59,  // 60: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	59,  // 61: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	61,  // 62: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	62,  // 63: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	62,  // 64: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	217, // 65: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	67,  // 66: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	218, // 67: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	72,  // 68: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	219, // 69: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	76,  // 70: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	26,  // 71: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	74,  // 72: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	73,  // 73: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	74,  // 74: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	83,  // 75: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	90,  // 76: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	182, // 77: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	91,  // 78: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	182, // 79: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	182, // 80: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	116, // 81: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	111, // 82: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	54,  // 83: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	57,  // 84: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	43,  // 85: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	43,  // 86: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
-	113, // 87: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
-	114, // 88: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
-	118, // 89: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	136, // 90: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	60,  // 91: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	117, // 92: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	209, // 93: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	210, // 94: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	215, // 95: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
-	43,  // 96: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
-	113, // 97: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
-	25,  // 98: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 99: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	61,  // 100: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	119, // 101: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	2,   // 102: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	120, // 103: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	156, // 104: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	123, // 105: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	23,  // 106: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	37,  // 107: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	23,  // 108: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 109: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	136, // 110: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	136, // 111: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	135, // 112: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	134, // 113: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	132, // 114: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	28,  // 115: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	25,  // 116: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	26,  // 117: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	21,  // 118: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	146, // 119: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	148, // 120: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	149, // 121: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	150, // 122: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	151, // 123: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	154, // 124: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	160, // 125: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	162, // 126: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	163, // 127: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	164, // 128: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	166, // 129: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	167, // 130: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	168, // 131: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	180, // 132: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	169, // 133: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	170, // 134: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	174, // 135: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	175, // 136: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	176, // 137: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	177, // 138: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	179, // 139: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	181, // 140: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	183, // 141: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	184, // 142: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	191, // 143: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	185, // 144: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	186, // 145: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	145, // 146: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	187, // 147: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	188, // 148: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	189, // 149: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	190, // 150: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	10,  // 151: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	178, // 152: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	155, // 153: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	159, // 154: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	192, // 155: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	193, // 156: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	171, // 157: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	142, // 158: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	144, // 159: choir.v1.Command.act:type_name -> choir.v1.Act
-	142, // 160: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	143, // 161: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	147, // 162: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	22,  // 163: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	220, // 164: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	43,  // 165: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	153, // 166: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	207, // 167: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	152, // 168: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	23,  // 169: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 170: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	155, // 171: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	23,  // 172: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	157, // 173: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	156, // 174: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	23,  // 175: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	23,  // 176: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	161, // 177: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	23,  // 178: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	23,  // 179: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	23,  // 180: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	61,  // 181: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	165, // 182: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	158, // 183: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	210, // 184: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	23,  // 185: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	23,  // 186: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	60,  // 187: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	61,  // 188: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	23,  // 189: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	207, // 190: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	209, // 191: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	182, // 192: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	182, // 193: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	198, // 194: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	199, // 195: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	14,  // 196: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	203, // 197: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	200, // 198: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	208, // 199: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	208, // 200: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	211, // 201: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	213, // 202: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	212, // 203: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	212, // 204: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	214, // 205: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	11,  // 206: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	13,  // 207: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	19,  // 208: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	14,  // 209: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	24,  // 210: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	46,  // 211: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	49,  // 212: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	53,  // 213: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	56,  // 214: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	39,  // 215: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	63,  // 216: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	65,  // 217: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	68,  // 218: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	70,  // 219: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	77,  // 220: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	79,  // 221: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	81,  // 222: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	84,  // 223: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	88,  // 224: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	92,  // 225: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	94,  // 226: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	96,  // 227: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	86,  // 228: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	98,  // 229: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	100, // 230: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	109, // 231: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	111, // 232: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	115, // 233: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	115, // 234: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	56,  // 235: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	53,  // 236: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	121, // 237: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	124, // 238: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	102, // 239: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	104, // 240: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	204, // 241: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	108, // 242: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	107, // 243: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	106, // 244: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	125, // 245: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	127, // 246: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	194, // 247: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	196, // 248: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	201, // 249: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	3,   // 250: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	172, // 251: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	205, // 252: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	16,  // 253: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	8,   // 254: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	32,  // 255: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	129, // 256: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	54,  // 257: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	53,  // 258: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	131, // 259: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	137, // 260: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	139, // 261: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	41,  // 262: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	12,  // 263: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	12,  // 264: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	20,  // 265: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	15,  // 266: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	31,  // 267: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	48,  // 268: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	50,  // 269: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	54,  // 270: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	57,  // 271: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	40,  // 272: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	64,  // 273: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	66,  // 274: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	69,  // 275: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	71,  // 276: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	78,  // 277: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	80,  // 278: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	82,  // 279: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	85,  // 280: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	89,  // 281: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	93,  // 282: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	95,  // 283: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	97,  // 284: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	87,  // 285: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	99,  // 286: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	101, // 287: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	110, // 288: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	112, // 289: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	116, // 290: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	116, // 291: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	57,  // 292: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	54,  // 293: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	122, // 294: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	54,  // 295: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	103, // 296: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	105, // 297: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	54,  // 298: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	57,  // 299: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	57,  // 300: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	112, // 301: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	126, // 302: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	128, // 303: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	195, // 304: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	197, // 305: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	202, // 306: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	4,   // 307: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	173, // 308: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	206, // 309: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	17,  // 310: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	9,   // 311: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	33,  // 312: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	130, // 313: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	55,  // 314: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	54,  // 315: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	133, // 316: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	138, // 317: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	140, // 318: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	42,  // 319: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	263, // [263:320] is the sub-list for method output_type
-	206, // [206:263] is the sub-list for method input_type
-	206, // [206:206] is the sub-list for extension type_name
-	206, // [206:206] is the sub-list for extension extendee
-	0,   // [0:206] is the sub-list for field type_name
+	216, // 16: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	23,  // 17: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
+	1,   // 18: choir.v1.Progress.stage:type_name -> choir.v1.Stage
+	27,  // 19: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
+	214, // 20: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	23,  // 21: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
+	38,  // 22: choir.v1.PollReply.task:type_name -> choir.v1.Task
+	36,  // 23: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
+	37,  // 24: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
+	35,  // 25: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
+	37,  // 26: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
+	200, // 27: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	34,  // 28: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
+	23,  // 29: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
+	23,  // 30: choir.v1.Task.key:type_name -> choir.v1.RoundKey
+	0,   // 31: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
+	43,  // 32: choir.v1.Task.job:type_name -> choir.v1.JobSpec
+	22,  // 33: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
+	21,  // 34: choir.v1.Task.signatures:type_name -> choir.v1.Signature
+	23,  // 35: choir.v1.Task.next:type_name -> choir.v1.RoundKey
+	208, // 36: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	208, // 37: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	23,  // 38: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
+	2,   // 39: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
+	2,   // 40: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
+	39,  // 41: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
+	45,  // 42: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	44,  // 43: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	37,  // 44: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	47,  // 45: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	23,  // 46: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
+	50,  // 47: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	23,  // 48: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
+	51,  // 49: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	52,  // 50: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	21,  // 51: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
+	21,  // 52: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
+	32,  // 53: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
+	33,  // 54: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
+	60,  // 55: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	21,  // 56: choir.v1.Release.signatures:type_name -> choir.v1.Signature
+	58,  // 57: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	75,  // 58: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	208, // 59: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	208, // 60: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	59,  // 61: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	59,  // 62: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	61,  // 63: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	62,  // 64: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	62,  // 65: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
+	227, // 66: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	67,  // 67: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	228, // 68: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	72,  // 69: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	229, // 70: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	76,  // 71: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	26,  // 72: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	74,  // 73: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	73,  // 74: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	74,  // 75: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	83,  // 76: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	90,  // 77: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	182, // 78: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	91,  // 79: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	182, // 80: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	182, // 81: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	116, // 82: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	111, // 83: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	54,  // 84: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	57,  // 85: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	43,  // 86: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	43,  // 87: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
+	113, // 88: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
+	114, // 89: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
+	118, // 90: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	136, // 91: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	60,  // 92: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	117, // 93: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	209, // 94: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	210, // 95: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	215, // 96: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	43,  // 97: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
+	113, // 98: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	25,  // 99: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 100: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	61,  // 101: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	119, // 102: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	2,   // 103: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	120, // 104: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	156, // 105: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	123, // 106: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	23,  // 107: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	37,  // 108: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	23,  // 109: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 110: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	136, // 111: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	136, // 112: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	135, // 113: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	134, // 114: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	132, // 115: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	28,  // 116: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	25,  // 117: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	26,  // 118: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	21,  // 119: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	146, // 120: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	148, // 121: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	149, // 122: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	150, // 123: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	151, // 124: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	154, // 125: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	160, // 126: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	162, // 127: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	163, // 128: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	164, // 129: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	166, // 130: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	167, // 131: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	168, // 132: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	180, // 133: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	169, // 134: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	170, // 135: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	174, // 136: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	175, // 137: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	176, // 138: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	177, // 139: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	179, // 140: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	181, // 141: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	183, // 142: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	184, // 143: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	191, // 144: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	185, // 145: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	186, // 146: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	145, // 147: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	187, // 148: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	188, // 149: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	189, // 150: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	190, // 151: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	10,  // 152: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	178, // 153: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	155, // 154: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	159, // 155: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	192, // 156: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	193, // 157: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	171, // 158: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	142, // 159: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	144, // 160: choir.v1.Command.act:type_name -> choir.v1.Act
+	142, // 161: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	143, // 162: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	147, // 163: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	22,  // 164: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	230, // 165: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	43,  // 166: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	153, // 167: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	207, // 168: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	152, // 169: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	23,  // 170: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 171: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	155, // 172: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	23,  // 173: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	157, // 174: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	156, // 175: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	23,  // 176: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	23,  // 177: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	161, // 178: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	23,  // 179: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	23,  // 180: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	23,  // 181: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	61,  // 182: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	165, // 183: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	158, // 184: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	210, // 185: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	23,  // 186: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	23,  // 187: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	60,  // 188: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	61,  // 189: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	23,  // 190: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	207, // 191: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	209, // 192: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	182, // 193: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	182, // 194: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	198, // 195: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	199, // 196: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	14,  // 197: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	203, // 198: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	200, // 199: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	208, // 200: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	208, // 201: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	211, // 202: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	213, // 203: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	212, // 204: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	212, // 205: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	214, // 206: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	217, // 207: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	218, // 208: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	219, // 209: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	222, // 210: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	225, // 211: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	62,  // 212: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	62,  // 213: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	223, // 214: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	224, // 215: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	62,  // 216: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	11,  // 217: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	13,  // 218: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	19,  // 219: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	14,  // 220: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	24,  // 221: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	46,  // 222: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	49,  // 223: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	53,  // 224: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	56,  // 225: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	39,  // 226: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	63,  // 227: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	65,  // 228: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	68,  // 229: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	70,  // 230: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	77,  // 231: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	79,  // 232: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	81,  // 233: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	84,  // 234: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	88,  // 235: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	92,  // 236: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	94,  // 237: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	96,  // 238: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	86,  // 239: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	98,  // 240: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	100, // 241: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	109, // 242: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	111, // 243: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	115, // 244: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	115, // 245: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	56,  // 246: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	53,  // 247: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	121, // 248: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	124, // 249: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	102, // 250: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	104, // 251: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	204, // 252: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	108, // 253: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	107, // 254: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	106, // 255: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	125, // 256: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	127, // 257: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	194, // 258: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	196, // 259: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	201, // 260: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	3,   // 261: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	172, // 262: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	205, // 263: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	16,  // 264: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	8,   // 265: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	32,  // 266: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	129, // 267: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	54,  // 268: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	53,  // 269: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	131, // 270: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	137, // 271: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	139, // 272: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	41,  // 273: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	220, // 274: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	12,  // 275: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	12,  // 276: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	20,  // 277: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	15,  // 278: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	31,  // 279: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	48,  // 280: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	50,  // 281: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	54,  // 282: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	57,  // 283: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	40,  // 284: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	64,  // 285: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	66,  // 286: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	69,  // 287: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	71,  // 288: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	78,  // 289: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	80,  // 290: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	82,  // 291: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	85,  // 292: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	89,  // 293: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	93,  // 294: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	95,  // 295: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	97,  // 296: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	87,  // 297: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	99,  // 298: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	101, // 299: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	110, // 300: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	112, // 301: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	116, // 302: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	116, // 303: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	57,  // 304: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	54,  // 305: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	122, // 306: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	54,  // 307: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	103, // 308: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	105, // 309: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	54,  // 310: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	57,  // 311: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	57,  // 312: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	112, // 313: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	126, // 314: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	128, // 315: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	195, // 316: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	197, // 317: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	202, // 318: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	4,   // 319: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	173, // 320: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	206, // 321: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	17,  // 322: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	9,   // 323: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	33,  // 324: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	130, // 325: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	55,  // 326: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	54,  // 327: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	133, // 328: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	138, // 329: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	140, // 330: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	42,  // 331: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	221, // 332: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	275, // [275:333] is the sub-list for method output_type
+	217, // [217:275] is the sub-list for method input_type
+	217, // [217:217] is the sub-list for extension type_name
+	217, // [217:217] is the sub-list for extension extendee
+	0,   // [0:217] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -18404,9 +19434,9 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   218,
+			NumMessages:   228,
 			NumExtensions: 0,
-			NumServices:   16,
+			NumServices:   17,
 		},
 		GoTypes:           file_choir_v1_choir_proto_goTypes,
 		DependencyIndexes: file_choir_v1_choir_proto_depIdxs,

@@ -3407,3 +3407,111 @@ var Relays_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "choir/v1/choir.proto",
 }
+
+const (
+	Monitoring_GetOverview_FullMethodName = "/choir.v1.Monitoring/GetOverview"
+)
+
+// MonitoringClient is the client API for Monitoring service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Monitoring tells people how the federation does.
+type MonitoringClient interface {
+	// GetOverview returns what choir status shows.
+	GetOverview(ctx context.Context, in *OverviewRequest, opts ...grpc.CallOption) (*Overview, error)
+}
+
+type monitoringClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewMonitoringClient(cc grpc.ClientConnInterface) MonitoringClient {
+	return &monitoringClient{cc}
+}
+
+func (c *monitoringClient) GetOverview(ctx context.Context, in *OverviewRequest, opts ...grpc.CallOption) (*Overview, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Overview)
+	err := c.cc.Invoke(ctx, Monitoring_GetOverview_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// MonitoringServer is the server API for Monitoring service.
+// All implementations must embed UnimplementedMonitoringServer
+// for forward compatibility.
+//
+// Monitoring tells people how the federation does.
+type MonitoringServer interface {
+	// GetOverview returns what choir status shows.
+	GetOverview(context.Context, *OverviewRequest) (*Overview, error)
+	mustEmbedUnimplementedMonitoringServer()
+}
+
+// UnimplementedMonitoringServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedMonitoringServer struct{}
+
+func (UnimplementedMonitoringServer) GetOverview(context.Context, *OverviewRequest) (*Overview, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetOverview not implemented")
+}
+func (UnimplementedMonitoringServer) mustEmbedUnimplementedMonitoringServer() {}
+func (UnimplementedMonitoringServer) testEmbeddedByValue()                    {}
+
+// UnsafeMonitoringServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to MonitoringServer will
+// result in compilation errors.
+type UnsafeMonitoringServer interface {
+	mustEmbedUnimplementedMonitoringServer()
+}
+
+func RegisterMonitoringServer(s grpc.ServiceRegistrar, srv MonitoringServer) {
+	// If the following call panics, it indicates UnimplementedMonitoringServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Monitoring_ServiceDesc, srv)
+}
+
+func _Monitoring_GetOverview_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(OverviewRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MonitoringServer).GetOverview(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Monitoring_GetOverview_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MonitoringServer).GetOverview(ctx, req.(*OverviewRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Monitoring_ServiceDesc is the grpc.ServiceDesc for Monitoring service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Monitoring_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "choir.v1.Monitoring",
+	HandlerType: (*MonitoringServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "GetOverview",
+			Handler:    _Monitoring_GetOverview_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "choir/v1/choir.proto",
+}
