@@ -120,6 +120,8 @@ var calls = map[string]callRule{
 	choirv1.Officers_GetPolicy_FullMethodName: {readers, confirmed},
 	choirv1.Officers_Decide_FullMethodName:    {byOfficers, command},
 
+	choirv1.Monitoring_GetOverview_FullMethodName: {readers, confirmed},
+
 	choirv1.Lineage_Learnt_FullMethodName: {byNodes, confirmed},
 
 	choirv1.Orders_Give_FullMethodName: {byOperatorsOrOfficers, command},

@@ -88,6 +88,8 @@ func (c nodesService) answer(
 		r, _ := s.Release(ref.Model, ref.Version)
 		return r.From > 0
 	})
+	reply.Figures = whyNoFigures(s) == ""
+	reply.ProtectedModels = protectedModels(s, req.Versions, reply.Releases)
 	reply.BusyMs = uint32(c.presence.Busy() / time.Millisecond)
 	return reply, nil
 }

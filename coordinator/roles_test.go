@@ -43,6 +43,7 @@ var mayCall = map[string][]seal.Role{
 	"choir.v1.Rosters":      {seal.RoleNone},
 	"choir.v1.Restorations": {seal.RoleNone}, // whoever gets in by a certificate need not ask
 	"choir.v1.Withdrawals":  {seal.RoleNone},
+	"choir.v1.Monitoring":   {seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor},
 }
 
 // mayCallAlone holds the methods that differ from the rest of their service.
