@@ -50,7 +50,7 @@ func TestPageShowsMaskedRounds(t *testing.T) {
 	}
 	// The second decision says nothing of masks, and keeps them.
 	for text, want := range map[string]int{
-		"masks: required, with at least hide_among 2 and colluders 1":  3, // once as an act
+		"masks: required, with at least hide_among 2 and colluders 1":  4, // also summary and act
 		"Masked by secure aggregation":                                 1,
 		"1 of 2 groups counted, threshold 3, 6 of 7 survived":          1,
 		">2 groups, threshold 3, 6 of 7 survived":                      99,

@@ -32,6 +32,8 @@ type Report struct {
 	AsOf      string `json:"as_of,omitempty"`       // the log's last day; the caller sets it
 	AsOfBasis string `json:"as_of_basis,omitempty"` // what that day rests on
 
+	Summary []Finding `json:"summary"`
+
 	Policy    []Event `json:"policy"` // all changes up to the period's end
 	Jobs      []*Job  `json:"jobs"`
 	Nodes     []Node  `json:"nodes"`
@@ -82,6 +84,8 @@ type Job struct {
 	last    *Round   // in the period or not
 	present *Earlier // the period's rounds under its present terms; nil before the first
 	update  pendingUpdate
+
+	unmasked, unapproved bool // in some round of the period
 }
 
 // Masks are the thresholds of a job's secure aggregation.
@@ -139,7 +143,9 @@ type reader struct {
 	nodes    map[string]*Node
 	first    int // number of the records before the period
 	maskings Maskings
-	required audit.Masks // by the policy
+	required audit.Masks     // by the policy
+	policy   *audit.Decision // in force; nil before the first
+	releases int             // that jobs made in the period
 	people
 }
 
@@ -186,6 +192,7 @@ func New(records []audit.Record, from, to string) *Report {
 	r.Jobs = slices.DeleteFunc(r.Jobs, func(j *Job) bool { return !j.active })
 	r.addNodes()
 	r.addOrders(records[:end])
+	r.Summary = r.summary()
 	return r.Report
 }
 
@@ -197,6 +204,7 @@ func (r *reader) readFederation(record audit.Record) {
 		r.day = dayOf(x.TimeMS)
 		r.inside = r.From <= r.day
 	case *audit.OfficerRequired:
+		r.requireOfficer()
 		r.add(&r.Policy, "officer: required, by the configuration of coordinator %s", x.Coordinator)
 	case *audit.OfficerAdmitted:
 		r.add(&r.Policy, "officer %s admitted (key %x)", x.Name, x.Key[:8])
@@ -233,7 +241,7 @@ func (r *reader) decision(d *audit.Decision) {
 			r.required = d.Masks
 		}
 		inForce := *d
-		inForce.Masks = r.required
+		inForce.Masks, r.policy = r.required, &inForce
 		r.add(&r.Policy, "%s; set %s", inForce.Policy(), by)
 		r.Delta = protect.TotalsDelta(d.Delta)
 	case audit.DecideApprove:
@@ -294,6 +302,9 @@ func (r *reader) readJob(record audit.Record) {
 			r.add(&r.job(x.Job).Events, "%s", r.act.Text)
 			break
 		}
+		if r.inside {
+			r.releases++
+		}
 		r.add(&r.job(x.Job).Events, "made release %d of model %s from round %d",
 			x.Version, x.Model, x.Round)
 	case *audit.JobEnded:
@@ -317,6 +328,8 @@ func (r *reader) open(j *Job, x *audit.RoundOpened) {
 	if r.inside {
 		j.Rounds = append(j.Rounds, j.last)
 		j.noteTerms(j.last)
+		j.unmasked = j.unmasked || j.Masks == nil
+		j.unapproved = j.unapproved || len(j.ApprovedBy) == 0
 	}
 	account, byRounds := r.ledger.Accounts[j.Name], map[int64]float64{}
 	for _, node := range x.Cohort {

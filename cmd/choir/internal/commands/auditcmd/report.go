@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"time"
 
 	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/format"
+	"choir.example/internal/format/plaintext"
 )
 
 // reportCommand is `choir audit report`.
@@ -25,7 +27,8 @@ type reportCommand struct {
 func (reportCommand) Help() string {
 	return `Verifies the audit log and writes one HTML page: jobs, purposes, who approved them,
 who took part, epsilon by round, node and period, erasures, recalls, withdrawals, incidents, and
-what was deleted. The page has at most 1 MB, and says where it is shortened. -o json prints all.
+what was deleted. The page begins with a summary, which is printed too; "!" marks what to look at.
+The page has at most 1 MB, and says where it is shortened. -o json prints all.
 
 Example: choir audit report --from 2026-01-01 --to 2026-03-31 --out q1.html`
 }
@@ -54,6 +57,7 @@ func (c *reportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, r)
 	}
+	printSummary(t.Out, r.Summary)
 	if c.Bundle != "" {
 		fmt.Fprintf(t.Out, "%s verifies as of %s, by the %s\n", c.Bundle, r.AsOf, r.AsOfBasis)
 	}
@@ -61,6 +65,17 @@ func (c *reportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		path, format.Count(len(r.Jobs), "job"), format.Count(len(r.Nodes), "node"),
 		format.Count(len(r.Incidents), "incident"))
 	return err
+}
+
+func printSummary(w io.Writer, summary []auditreport.Finding) {
+	for _, f := range summary {
+		mark := " "
+		if f.Attention {
+			mark = "!"
+		}
+		fmt.Fprintf(w, "%s %-10s  %s\n", mark, f.Topic, plaintext.Line(f.Text))
+	}
+	fmt.Fprintln(w)
 }
 
 func checkDays(from, to string) error {

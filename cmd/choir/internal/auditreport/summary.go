@@ -1,0 +1,195 @@
+package auditreport
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"choir.example/internal/format"
+	"choir.example/internal/present/oversight"
+	"choir.example/privacy/audit"
+)
+
+// Finding is one line of the summary.
+type Finding struct {
+	Topic     string `json:"topic"`
+	Text      string `json:"text"`
+	Attention bool   `json:"attention,omitempty"` // an officer should read its section
+
+	Section string `json:"-"` // anchor of that section on the page
+}
+
+// mostNamed is how many jobs, officers or orders a finding names.
+const mostNamed = 3
+
+// summary sums up the report in a few lines, however long the log is.
+func (r *reader) summary() []Finding {
+	return []Finding{
+		{Topic: "Policy", Section: "policy", Text: r.policyInForce()},
+		r.activity(), r.protection(), r.approvals(), r.spending(),
+		progress("Erasures", r.Erasures), progress("Recalls", r.Recalls),
+		{Topic: "Incidents", Section: "incidents", Attention: len(r.Incidents) > 0,
+			Text: counted(tally{len(r.Incidents), "incident"})},
+		{Topic: "Changes", Section: "withdrawals", Text: counted(
+			tally{len(r.Withdrawals), "withdrawal"}, tally{len(r.Successions), "succession"},
+			tally{len(r.Deleted), "deletion"})},
+	}
+}
+
+func (r *reader) policyInForce() string {
+	if r.policy == nil {
+		return "No officer has set one."
+	}
+	return "At the end of the period: " + r.policy.Policy() + "."
+}
+
+// requireOfficer notes that a coordinator's configuration demands approvals.
+func (r *reader) requireOfficer() {
+	r.policy = cmp.Or(r.policy, &audit.Decision{})
+	r.policy.Required = true
+}
+
+func (r *reader) activity() Finding {
+	f := Finding{Topic: "Training", Section: "jobs", Text: "No job had a round."}
+	ran, tookPart := r.ran(func(*Job) bool { return true }), map[string]bool{}
+	for _, j := range r.Jobs {
+		for _, round := range j.Rounds {
+			for _, node := range round.Sent {
+				tookPart[node] = true
+			}
+		}
+	}
+	if len(ran) > 0 {
+		f.Text = fmt.Sprintf("%s ran. %d of %s took part.", someJobs(ran), len(tookPart),
+			format.Count(len(r.Nodes), "node"))
+	}
+	if r.releases > 0 {
+		f.Text += " Jobs made " + format.Count(r.releases, "release") + "."
+	}
+	return f
+}
+
+// ran names the jobs that had a round in the period and meet a condition.
+func (r *reader) ran(is func(*Job) bool) (names []string) {
+	for _, j := range r.Jobs {
+		if len(j.Rounds) > 0 && is(j) {
+			names = append(names, j.Name)
+		}
+	}
+	return names
+}
+
+func someJobs(names []string) string {
+	return fmt.Sprintf("%s (%s)", format.Count(len(names), "job"), oversight.Some(names, mostNamed))
+}
+
+func (r *reader) protection() Finding {
+	f := Finding{Topic: "Protection", Section: "jobs"}
+	var sentences []string
+	for _, kind := range []struct {
+		is        func(*Job) bool
+		had       string
+		attention bool
+	}{
+		{func(j *Job) bool { return j.Privacy != nil }, "differential privacy.", false},
+		{func(j *Job) bool { return j.Privacy == nil && !j.unmasked },
+			"masks but no differential privacy: sums and models may reveal rows.", true},
+		{func(j *Job) bool { return j.Privacy == nil && j.unmasked },
+			"neither masks nor differential privacy: updates and models may reveal rows.", true},
+	} {
+		if jobs := r.ran(kind.is); len(jobs) > 0 {
+			sentences = append(sentences, someJobs(jobs)+" had "+kind.had)
+			f.Attention = f.Attention || kind.attention
+		}
+	}
+	f.Text = cmp.Or(strings.Join(sentences, " "), "No job needed any.")
+	return f
+}
+
+func (r *reader) approvals() Finding {
+	f := Finding{Topic: "Approvals", Section: "jobs"}
+	var officers, sentences []string
+	approved := 0
+	for _, j := range r.Jobs {
+		approved += min(1, len(j.ApprovedBy))
+		for _, officer := range j.ApprovedBy {
+			officers = including(officers, officer)
+		}
+	}
+	if approved > 0 {
+		sentences = append(sentences, fmt.Sprintf("%s approved %d of %s.",
+			oversight.Some(officers, mostNamed), approved, format.Count(len(r.Jobs), "job")))
+	}
+	if jobs := r.ran(func(j *Job) bool { return j.unapproved }); len(jobs) > 0 {
+		f.Attention = true
+		sentences = append(sentences, someJobs(jobs)+" ran on terms that no officer had approved.")
+	}
+	f.Text = cmp.Or(strings.Join(sentences, " "), "None.")
+	return f
+}
+
+func (r *reader) spending() Finding {
+	f := Finding{Topic: "Epsilon", Section: "nodes", Text: "No private job has charged a node."}
+	var most Node
+	uncovered := 0
+	for _, n := range r.Nodes {
+		if n.Epsilon > most.Epsilon {
+			most = n
+		}
+		uncovered += min(1, len(n.Unprotected))
+	}
+	if most.Epsilon > 0 {
+		f.Text = fmt.Sprintf("The highest total since the founding is %s at delta %v, at node %s",
+			oversight.Epsilon(most.Epsilon), r.Delta, most.Name)
+		if len(most.Units) > 0 {
+			f.Text += ", for " + strings.Join(most.Units, " or ")
+		}
+		f.Text += "."
+	}
+	if uncovered > 0 {
+		f.Text += fmt.Sprintf(" Jobs that no epsilon covers have invited %s.",
+			format.Count(uncovered, "node"))
+	}
+	return f
+}
+
+// progress says how far some orders are.
+func progress(topic string, orders []oversight.Order) Finding {
+	f := Finding{Topic: topic, Section: strings.ToLower(topic), Text: "None."}
+	var open []uint64
+	for _, o := range orders {
+		if len(o.Outstanding) > 0 {
+			open = append(open, o.Number)
+		}
+	}
+	switch all := format.Count(len(orders), "order"); {
+	case len(open) > 0:
+		f.Attention = true
+		f.Text = fmt.Sprintf("Nodes are outstanding for %d of %s: number %s.", len(open), all,
+			oversight.Some(open, mostNamed))
+	case len(orders) > 0:
+		f.Text = all + ", confirmed by all nodes that were asked."
+	}
+	if slices.ContainsFunc(orders, func(o oversight.Order) bool { return len(o.Unchecked) > 0 }) {
+		f.Attention = true
+		f.Text += " Some answers follow the older rules."
+	}
+	return f
+}
+
+type tally struct {
+	n    int
+	noun string
+}
+
+// counted lists the tallies that are not zero.
+func counted(all ...tally) string {
+	var parts []string
+	for _, t := range all {
+		if t.n > 0 {
+			parts = append(parts, format.Count(t.n, t.noun))
+		}
+	}
+	return cmp.Or(strings.Join(parts, ", "), "None") + "."
+}
