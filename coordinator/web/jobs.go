@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/groups"
 	"choir.example/internal/present/oversight"
+	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -23,7 +24,7 @@ type jobRow struct {
 	Trained, Of         uint64
 	Doing               string // the open round
 	Release             uint64
-	Figure              figure // how good the last evaluated model was
+	Figure              figure // of the release; without one, of the last evaluated model
 }
 
 func jobs(_ *http.Request, s *state.State) (view, error) {
@@ -59,10 +60,27 @@ func rowOf(s *state.State, j *state.Job) (jobRow, *choirv1.JobSpec, error) {
 	if j.Stopping {
 		row.Doing = orNone(row.Doing, "a round") + "; stops after it"
 	}
-	if e := latest(j.Rounds); e.Examples > 0 {
-		row.Figure = headline(jobspec.Task(spec), e)
-	}
+	row.Figure = jobFigure(s, j, jobspec.Task(spec))
 	return row, spec, nil
+}
+
+// jobFigure returns the figure that stands beside a job's release. Its title says which model was
+// measured, because a round measures the model that it starts from.
+func jobFigure(s *state.State, j *state.Job, judge task.Task) figure {
+	if r, ok := s.Made(j); ok && r.Withheld() == "" && !r.MadeUp {
+		if f := headline(r.Task(), r.Variants[0].Evaluation); f.Value != "" {
+			f.Title += fmt.Sprintf(" of release %d", r.Version)
+			return f
+		}
+	}
+	for _, r := range slices.Backward(j.Rounds) {
+		if e, ok := measured(r); ok {
+			f := headline(judge, e)
+			f.Title += fmt.Sprintf(" before round %d", r.Number)
+			return f
+		}
+	}
+	return figure{}
 }
 
 // measured returns a closed training round's evaluation of the model that it started from.

@@ -12,10 +12,11 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// The officer's page has three lists, each with pages of its own, so its size does not grow with
+// The officer's page has four lists, each with pages of its own, so its size does not grow with
 // the fleet or the years.
 const (
 	awaitingRows = 10 // finding a job's terms takes a pass over the log
+	approvedRows = 25
 	orderRows    = 25
 	namedNodes   = 20 // outstanding nodes that an order's row names
 	periodLines  = 6  // in a node's row; the node's own page has all
@@ -31,16 +32,22 @@ type officerBody struct {
 	Unit   string
 
 	Awaiting []awaitingRow
+	Approved []approvedRow
 	Orders   []orderRow
 	Advice   []string // about the orders
 	Nodes    []spendingRow
 
-	AwaitingPager, OrderPager, NodePager pager
+	AwaitingPager, ApprovedPager, OrderPager, NodePager pager
 }
 
 type awaitingRow struct {
 	Job, Why string
 	Terms    []oversight.Line
+}
+
+type approvedRow struct {
+	*state.Job
+	Purpose string
 }
 
 type orderRow struct {
@@ -58,6 +65,7 @@ func (c *console) officer(r *http.Request, s *state.State) (view, error) {
 	b := officerBody{Policy: s.Policy, Delta: protect.TotalsDelta(s.Policy.Delta),
 		Unit: oversight.Unit}
 	b.Awaiting, b.AwaitingPager = awaiting(r, s, c.now(s))
+	b.Approved, b.ApprovedPager = approved(r, s, c.now(s))
 	b.Orders, b.OrderPager = openOrders(r, s)
 	b.Advice = advice(s, b.Orders)
 	names := s.NodeNames()
@@ -94,6 +102,27 @@ func awaiting(r *http.Request, s *state.State, now time.Time) ([]awaitingRow, pa
 		if terms := oversight.TermsOf(s.TermRecords(row.Job), row.Job); terms != nil {
 			rows[i].Terms = terms.Lines()
 		}
+	}
+	return rows, p
+}
+
+// approved returns a page of the jobs whose approval holds. Those that have ended come last, and
+// stay when their approval ends.
+func approved(r *http.Request, s *state.State, now time.Time) (rows []approvedRow, p pager) {
+	var all, ended []*state.Job
+	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
+		switch j := s.Jobs[name]; {
+		case j.Approved == "":
+		case j.Ended():
+			ended = append(ended, j)
+		case s.WhyUnapproved(j, now) == "":
+			all = append(all, j)
+		}
+	}
+	all = append(all, ended...)
+	p = pageBy(r, "approved", approvedRows, len(all))
+	for _, j := range cut(p, all) {
+		rows = append(rows, approvedRow{j, j.MustSpec().Purpose})
 	}
 	return rows, p
 }

@@ -59,8 +59,12 @@ func TestOfficerSeesWhatAwaitsApproval(t *testing.T) {
 
 	j := s.state.Jobs["purchase"]
 	j.Approved, j.Limits = "olga", audit.Limits{Set: true, Until: int64(dp.DayOf(newYear))}
-	want(t, page(t, timed{s, newYear.AddDate(0, 0, -1)}, "/officer"), "No job awaits")
-	want(t, page(t, timed{s, newYear.AddDate(0, 0, 1)}, "/officer"), "was approved until")
+	want(t, page(t, timed{s, newYear.AddDate(0, 0, -1)}, "/officer"), "No job awaits",
+		`"Approved by"><span>olga<`, `"Until"><span>2026-01-01<`)
+	want(t, page(t, timed{s, newYear.AddDate(0, 0, 1)}, "/officer"), "was approved until",
+		"No job has an approval")
+	j.State = state.JobFinished
+	want(t, page(t, timed{s, newYear.AddDate(0, 0, 1)}, "/officer"), `"Approved by"><span>olga<`)
 }
 
 func TestOfficerSeesOpenOrders(t *testing.T) {

@@ -202,6 +202,15 @@ func TestJobPage(t *testing.T) {
 	}
 }
 
+func TestAJobShowsTheFigureOfItsRelease(t *testing.T) {
+	s := site(t)
+	s.state.Releases["shop"][0].Variants[0].Evaluation.AUC = 934_500
+	want(t, page(t, s, "/jobs"), "0.9345<small>AUC of release 1<")
+	want(t, page(t, s, "/jobs/purchase"), "AUC of release 1</dt><dd>0.9345<")
+	s.state.Jobs["purchase"].Release = 0
+	want(t, page(t, s, "/jobs/purchase"), "AUC before round 2</dt><dd>0.9123<")
+}
+
 // A release of which nothing was published is none, and says why.
 func TestWithheldRelease(t *testing.T) {
 	s := site(t)
