@@ -137,22 +137,44 @@ func keyOf(values map[string]string) string {
 }
 
 // name labels the setups by the experiment's name, and by the keys that differ among setups with
-// the same name.
+// the same name. A section's name, such as the strategy's, comes first. Where that differs, a setup
+// shows only the section's parameters that it sets: the others belong to other strategies.
 func (r *Report) name() {
 	for _, group := range r.groups() {
-		varying := varyingKeys(group)
+		varying := namesFirst(varyingKeys(group))
 		for _, s := range group {
 			label := s.Name()
 			for i, short := range shortened(varying) {
-				label += " " + short + "=" + cmp.Or(s.values[varying[i]], "usual")
+				key := varying[i]
+				name := key[:strings.LastIndexByte(key, '.')+1] + "name"
+				if s.values[key] != "" || key == name || !slices.Contains(varying, name) {
+					label += " " + short + "=" + cmp.Or(s.values[key], "default")
+				}
 			}
 			s.Label = label
 		}
 	}
 }
 
-// shortened drops the sections of keys if the rest still distinguishes them.
+func namesFirst(keys []string) []string {
+	var names, others []string
+	for _, key := range keys {
+		if strings.HasSuffix(key, ".name") {
+			names = append(names, key)
+		} else {
+			others = append(others, key)
+		}
+	}
+	return append(names, others...)
+}
+
+// shortened drops the sections of keys if the rest still distinguishes them. A section stands for
+// its name.
 func shortened(keys []string) []string {
+	keys = slices.Clone(keys)
+	for i, key := range keys {
+		keys[i] = strings.TrimSuffix(key, ".name")
+	}
 	out := slices.Clone(keys)
 	for i, key := range keys {
 		last := key[strings.LastIndexByte(key, '.')+1:]

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/fedavg"
 	"choir.example/internal/plot"
 	"choir.example/simulate"
 	"choir.example/simulate/partition"
@@ -262,7 +263,7 @@ func TestFigures(t *testing.T) {
 		}
 	}
 	for _, want := range []string{"two-accuracy", "two-loss", "two-bytes", "two-2-accuracy",
-		"two-table", "two-bits-2-learning_rate-usual-partition"} {
+		"two-table", "two-bits-2-learning_rate-default-partition"} {
 		if !names[want] {
 			t.Errorf("%s is not among %v", want, names)
 		}
@@ -361,6 +362,24 @@ func TestNatural(t *testing.T) {
 		{"1 label", "2 labels"}, {"x 9 y", "x 10"}} {
 		if natural(c[0], c[1]) >= 0 || natural(c[1], c[0]) <= 0 || natural(c[0], c[0]) != 0 {
 			t.Errorf("%q is not before %q", c[0], c[1])
+		}
+	}
+}
+
+func TestLabelsOfStrategies(t *testing.T) {
+	for want, strategies := range map[string][]fedavg.StrategySettings{
+		"x strategy=fedadam, x strategy=fedprox mu=0.1": {{Name: "fedadam"}, {Name: "fedprox", Mu: .1}},
+		"x mu=default, x mu=0.1":                        {{Name: "fednova"}, {Name: "fednova", Mu: .1}},
+	} {
+		var r Report
+		for _, s := range strategies {
+			x := simulate.Experiment{Name: "x"}
+			x.Strategy = s
+			r.Setups = append(r.Setups, &Setup{Runs: []Run{{Experiment: x}}, values: flat(&x)})
+		}
+		r.name()
+		if got := r.Setups[0].Label + ", " + r.Setups[1].Label; got != want {
+			t.Errorf("%s, want %s", got, want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package sweep
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
+	"choir.example/fedavg"
 	"choir.example/simulate"
 )
 
@@ -56,6 +58,9 @@ func (f *Flags) Cells(fidelity simulate.Fidelity) (all []Cell, err error) {
 			if err != nil {
 				return nil, err
 			}
+			if f.triesStrategies() {
+				complete(&x.Strategy)
+			}
 			for _, seed := range seedsOf(&x, seeds) {
 				c, err := newCell(x, seed, fidelity, combination.text)
 				if err != nil {
@@ -75,6 +80,22 @@ func (f *Flags) Cells(fidelity simulate.Fidelity) (all []Cell, err error) {
 		}
 	}
 	return all, nil
+}
+
+func (f *Flags) triesStrategies() bool {
+	return slices.ContainsFunc(f.Grid,
+		func(g string) bool { return strings.HasPrefix(g, "strategy.name=") })
+}
+
+// complete sets the parameters that have no default, because a grid of strategies cannot set them
+// for one strategy alone. The report's labels show the values.
+func complete(s *fedavg.StrategySettings) {
+	switch s.Name {
+	case "fedprox":
+		s.Mu = cmp.Or(s.Mu, .01)
+	case "q-fedavg":
+		s.Q = cmp.Or(s.Q, .1)
+	}
 }
 
 // seedsOf returns the seeds from the command line, or the experiment's.

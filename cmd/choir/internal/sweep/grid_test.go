@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/fedavg"
 	"choir.example/simulate"
 )
 
@@ -146,6 +147,20 @@ func TestGridCombinations(t *testing.T) {
 	} {
 		if _, err := c.f.Cells(simulate.Math); err == nil || !strings.HasPrefix(err.Error(), c.want) {
 			t.Errorf("%v, want %s", err, c.want)
+		}
+	}
+}
+
+func TestAGridTriesEveryStrategy(t *testing.T) {
+	f := Flags{Experiments: []string{"quick"}, Seeds: "0",
+		Grid: []string{"strategy.name=" + strings.Join(fedavg.Strategies(), ",")}}
+	cells, err := f.Cells(simulate.Fidelity(""))
+	if err != nil || len(cells) != len(fedavg.Strategies()) {
+		t.Fatalf("%d cells: %v", len(cells), err)
+	}
+	for _, c := range cells {
+		if _, err := c.Experiment.Strategy.Strategy(); err != nil {
+			t.Error(err)
 		}
 	}
 }
