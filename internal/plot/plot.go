@@ -16,6 +16,7 @@ import (
 	"html"
 	"math"
 	"strings"
+	"time"
 )
 
 // Chart is a chart of lines over a common x axis. The legend below it explains the lines and levels
@@ -27,12 +28,18 @@ type Chart struct {
 	Levels []Level
 	Marks  []Mark
 	Ticks  Ticks
+
+	Days bool // X counts days from 1970, and the axis shows dates
+	// least range of the y axis, so that small changes look small; 0: the lines fill the chart
+	LeastSpan float64
 }
 
 // Ticks are short strokes on the x axis, for events that are too many for a Mark each.
 type Ticks struct {
 	Name string // for the legend
 	X    []float64
+	// of the strokes, in ascending order of X; may be nil. Where they are crowded, the later ones win.
+	Labels []string
 }
 
 // Line is a series of points in the order of X. Points that are not finite are left out.
@@ -40,6 +47,8 @@ type Line struct {
 	Name string // for the legend; if empty, the line is not there
 	X, Y []float64
 	End  bool // draw a dot at the last point, because it matters most
+
+	Dashed bool // like a Level
 
 	Low, High []float64 // a band around Y, such as the spread over several seeds; may be nil
 }
@@ -114,6 +123,7 @@ const (
 	legendLine               = 17.0 // height of one line in the legend
 	legendGap                = 7.0  // between the axis and the legend
 	tickHeight               = 9.0
+	dateWidth, digitWidth    = 52.0, 9.0 // at most
 )
 
 // scale maps the values from low to high to positions in the chart.
@@ -148,8 +158,12 @@ func (c Chart) SVG() string {
 	}
 	xStep := max(niceStep(xHigh-xLow), 1)
 	for _, v := range ticks(math.Ceil(xLow/xStep)*xStep, xHigh, xStep) {
-		fmt.Fprintf(&b, `<text x="%.1f" y="%g" text-anchor="middle">%s</text>`, x.at(v), height-bottom+18,
-			label(v, xStep))
+		at, text := x.at(v), label(v, xStep)
+		if c.Days {
+			at, text = min(at, width-dateWidth/2), time.Unix(int64(v)*24*3600, 0).UTC().Format("2 Jan")
+		}
+		fmt.Fprintf(&b, `<text x="%.1f" y="%g" text-anchor="middle">%s</text>`, at, height-bottom+18,
+			text)
 	}
 	fmt.Fprintf(&b, `<polyline class="axis" points="%g,%g %g,%g %g,%g"/>`, left, top, left,
 		height-bottom, width-right, height-bottom)
@@ -198,7 +212,14 @@ func (c Chart) colour(i int) int {
 	}
 	return i % Colours
 }
-func (c Chart) lineClass(i int) string { return fmt.Sprintf("line s%d", c.colour(i)) }
+
+func (c Chart) lineClass(i int) string {
+	if c.Lines[i].Dashed {
+		return fmt.Sprintf("line level s%d", c.colour(i))
+	}
+	return fmt.Sprintf("line s%d", c.colour(i))
+}
+
 func (c Chart) levelClass(i int) string {
 	return fmt.Sprintf("level s%d", c.colour(len(c.Lines)+i))
 }
@@ -211,12 +232,7 @@ func (c Chart) draw(b *strings.Builder, x, y scale) {
 				width-right, y.at(l.Y), y.at(l.Y))
 		}
 	}
-	for _, at := range c.Ticks.X {
-		if at >= x.low && at <= x.high {
-			fmt.Fprintf(b, `<line class="tick" x1="%.1f" x2="%.1f" y1="%g" y2="%g"/>`, x.at(at), x.at(at),
-				height-bottom-tickHeight, height-bottom)
-		}
-	}
+	c.Ticks.draw(b, x)
 	for _, m := range c.Marks {
 		if !(m.X >= x.low && m.X <= x.high) {
 			continue
@@ -243,6 +259,26 @@ func (c Chart) draw(b *strings.Builder, x, y scale) {
 			p := points[n-1]
 			fmt.Fprintf(b, `<circle class="k%d" cx="%.1f" cy="%.1f" r="3.5"/>`, c.colour(i), x.at(p[0]),
 				y.at(p[1]))
+		}
+	}
+}
+
+// draw draws the strokes, and the labels that have room.
+func (t Ticks) draw(b *strings.Builder, x scale) {
+	for _, at := range t.X {
+		if at >= x.low && at <= x.high {
+			fmt.Fprintf(b, `<line class="tick" x1="%.1f" x2="%.1f" y1="%g" y2="%g"/>`, x.at(at), x.at(at),
+				height-bottom-tickHeight, height-bottom)
+		}
+	}
+	free := width // labels have taken the room to the right of this
+	for i := min(len(t.X), len(t.Labels)) - 1; i >= 0; i-- {
+		half := digitWidth * float64(len(t.Labels[i])) / 2
+		at := min(max(x.at(t.X[i]), left+half), width-half)
+		if t.X[i] >= x.low && t.X[i] <= x.high && at+half <= free {
+			fmt.Fprintf(b, `<text x="%.1f" y="%g" text-anchor="middle">%s</text>`, at,
+				height-bottom-tickHeight-3, html.EscapeString(t.Labels[i]))
+			free = at - half - 3*digitWidth
 		}
 	}
 }
@@ -298,6 +334,15 @@ func (c Chart) extent() (xLow, xHigh, yLow, yHigh float64, ok bool) {
 	}
 	if math.IsInf(xLow, 0) {
 		return 0, 0, 0, 0, false
+	}
+	if c.Days && xHigh-xLow < 2 {
+		xLow, xHigh = xLow-1, xHigh+1
+	}
+	if lacks := c.LeastSpan - (yHigh - yLow); lacks > 0 {
+		yLow, yHigh = yLow-lacks/2, yHigh+lacks/2
+	}
+	if len(c.Ticks.Labels) > 0 { // keep the lines above them
+		yLow -= (yHigh - yLow) / 5
 	}
 	return xLow, widen(xLow, xHigh, 1), yLow, widen(yLow, yHigh, 1e-3), true
 }

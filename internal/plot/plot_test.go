@@ -182,3 +182,24 @@ func TestTicks(t *testing.T) {
 		}
 	}
 }
+
+func TestOneDayStandsBetweenItsNeighbours(t *testing.T) {
+	svg := Chart{Days: true, LeastSpan: .1, Lines: []Line{{X: []float64{31}, Y: []float64{.8}}}}.SVG()
+	for _, want := range []string{">31 Jan<", ">1 Feb<", ">2 Feb<", `cx="220.0" cy="112.0"`} {
+		if !strings.Contains(svg, want) {
+			t.Errorf("%s is not in %s", want, svg)
+		}
+	}
+}
+
+func TestCrowdedTicksKeepTheLastLabel(t *testing.T) {
+	c := Chart{Lines: []Line{{X: []float64{0, 99}, Y: []float64{0, 1}}}}
+	for i := range 100 {
+		c.Ticks.X = append(c.Ticks.X, float64(i))
+		c.Ticks.Labels = append(c.Ticks.Labels, "#"+label(float64(i), 1))
+	}
+	svg := c.SVG()
+	if n := strings.Count(svg, ">#"); n < 4 || n > 8 || !strings.Contains(svg, ">#99<") {
+		t.Errorf("%d labels: %s", n, svg)
+	}
+}
