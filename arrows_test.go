@@ -48,7 +48,7 @@ var layers = map[string][]string{
 	"internal/predictor": {"model"},
 	"internal/personal":  {"model"},
 	"internal/meanratio": {"model"},
-	"internal/quality":   {"model"},
+	"internal/quality":   {"model", "proto"},
 	"internal/baseline": {"model", "fedavg", "internal/job", "internal/personal", "privacy",
 		"proto"},
 	"internal/sealedfile": {"privacy/seal"},

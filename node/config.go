@@ -51,7 +51,9 @@ type Config struct {
 	// adapt releases to this node's rows, and serve that; nil: as their jobs say, but never in a
 	// private job or under a policy of differential privacy
 	Personalise *bool
-	Poll        time.Duration // how long a poll waits for work, in [100 ms, 30 s]; default 20 s
+	// Report false keeps live quality, drift and the times of imports on the machine. nil is true.
+	Report *bool
+	Poll   time.Duration // how long a poll waits for work, in [100 ms, 30 s]; default 20 s
 
 	// Certificate and Key are PEM files for TLS on the prediction server; set both or neither. Beyond
 	// loopback the server requires the bearer token in Dir/http.token.

@@ -1,4 +1,5 @@
-// Package quality says how a served model does on rows that came after it.
+// Package quality says how a served model does on rows that came after it. Nodes sum up scores and
+// tell them rounded; coordinators assess the fleet's, and decide whether quality has fallen.
 //
 //	day := quality.ScoreOf(judge, &evaluation)
 //	month = month.Plus(day)

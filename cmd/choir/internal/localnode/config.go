@@ -46,6 +46,9 @@ type File struct {
 	// adapt releases to this node's rows, and serve that; false always wins. Default: as each job
 	// says, but never for a private one; see docs/explanation/personal-models.md
 	Personalise *bool `yaml:"personalise"`
+	// tell coordinators live quality, drifted columns and the times of imports, as far as the rows'
+	// protection allows; true by default. See docs/explanation/live-quality.md
+	Report *bool `yaml:"report"`
 	// YAML file with your own reply text for each class; "" is for answers without a class
 	Replies string `yaml:"replies"`
 	Hours   string `yaml:"hours"` // hours of training: 22-6, or 22-6 Asia/Tokyo; default: all
@@ -157,7 +160,7 @@ func (f File) Config() node.Config {
 	c.Name, c.Dir, c.HTTP, c.Certificate, c.Key, c.Variant = f.Name, f.Dir, f.HTTP, f.Certificate,
 		f.Key, f.Variant
 	c.GRPC, c.Origins, c.ServeWorse = f.GRPC, strings.Join(f.Origins, ","), f.ServeWorse
-	c.Personalise = f.Personalise
+	c.Personalise, c.Report = f.Personalise, f.Report
 	c.Models, c.Keep = strings.Join(f.Models, ","), f.Keep
 	c.Hours, c.OnlyOnPower, c.Health, c.Poll = f.Hours, f.OnlyOnPower, f.Health, f.Poll
 	c.Memory, c.RoundRows, c.Erasures = f.Memory, f.RoundRows, f.Erasures

@@ -1,0 +1,205 @@
+package quality
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Series is what one node has told of a model. Told must be clean.
+type Series struct {
+	Node string
+	Told *choirv1.ModelCondition
+}
+
+// Assessment is how a model does on the fleet.
+type Assessment struct {
+	Curve []*choirv1.LivePoint // by day, ascending
+	Live  *choirv1.Figure      // of the newest three days with figures; nil without recent ones
+	Rows  uint64               // behind Live
+	Nodes uint32
+	Falls []Fall
+}
+
+// Fall is a fall in quality that needs a person.
+type Fall struct {
+	Nodes []string // nil: the whole fleet
+	Text  string   // such as "AUC has fallen from .81 to .55"
+}
+
+const (
+	curveDays = 90
+	// recentDays is how long a node's last figure stands for it. It spans a weekly import.
+	recentDays = 9
+	liveDays   = 3
+)
+
+// Assess sums up the nodes' figures of a metric. If promised is set, the metric has the release's
+// own value.
+func Assess(metric *choirv1.Figure, promised bool, today uint32, nodes []Series) (a Assessment) {
+	var all, recent []series
+	for _, n := range nodes {
+		if s := read(n, metric.GetKey(), today); len(s.figures) > 0 {
+			all = append(all, s)
+			if s.last().day+recentDays > today {
+				recent = append(recent, s)
+			}
+		}
+	}
+	a.Curve = curve(metric.GetKey(), all, today)
+	if len(recent) == 0 {
+		return a
+	}
+	var live Score
+	newest := a.Curve[len(a.Curve)-1].Day
+	for _, s := range recent {
+		before := live.Rows
+		for _, f := range s.newest(liveDays) {
+			if f.day+liveDays > newest {
+				live = live.Plus(f.Score)
+			}
+		}
+		if live.Rows > before {
+			a.Nodes++
+		}
+	}
+	a.Live = &choirv1.Figure{Key: metric.Key, Title: metric.Title, Lower: metric.Lower,
+		Millionths: int64(math.Round(min(*live.Value(metric.Key), 1e12) * 1e6))}
+	a.Rows, a.Falls = uint64(live.Rows), falls(metric, recent)
+	if promised && (len(a.Falls) == 0 || a.Falls[0].Nodes != nil) {
+		if text := belowPromise(metric, recent); text != "" {
+			a.Falls = []Fall{{Text: text}}
+		}
+	}
+	return a
+}
+
+// series has a node's figures, oldest first.
+type series struct {
+	node    string
+	figures []figure
+}
+
+type figure struct {
+	Score
+	day uint32
+	bad float64 // see badness
+}
+
+func (s series) last() figure { return s.figures[len(s.figures)-1] }
+
+func (s series) newest(n int) []figure { return s.figures[max(len(s.figures)-n, 0):] }
+
+// read leaves out the figures of another metric, and those of a clock that is ahead.
+func read(n Series, key string, today uint32) series {
+	m := n.Told
+	if m.GetMetric() != key {
+		return series{}
+	}
+	s := series{n.Node, make([]figure, 0, len(m.GetDays()))}
+	for i, day := range m.GetDays() {
+		value := float64(m.Values[i])
+		if day <= today+1 {
+			s.figures = append(s.figures, figure{
+				NewScore(key, value, int64(m.Rows[i]), float64(m.Weights[i])), day, badness(key, value)})
+		}
+	}
+	return s
+}
+
+func curve(key string, all []series, today uint32) (points []*choirv1.LivePoint) {
+	type sum struct {
+		Score
+		nodes uint32
+	}
+	var byDay [curveDays + 2]sum // from tomorrow backwards
+	for _, s := range all {
+		for _, f := range s.figures {
+			if ago := today + 1 - f.day; ago < uint32(len(byDay)) {
+				byDay[ago] = sum{byDay[ago].Plus(f.Score), byDay[ago].nodes + 1}
+			}
+		}
+	}
+	for ago, s := range slices.Backward(byDay[:]) {
+		if s.nodes > 0 {
+			points = append(points, &choirv1.LivePoint{Day: today + 1 - uint32(ago),
+				Value: *s.Value(key), Rows: uint64(s.Rows), Nodes: s.nodes})
+		}
+	}
+	return points
+}
+
+// belowPromise words it if most nodes' newest figures are far from the release's own. That also finds
+// a model that was never good. The margin is wide, since an AUC over all nodes gains from their
+// different base rates, and one within each node does not.
+func belowPromise(metric *choirv1.Figure, recent []series) string {
+	key, promise := metric.Key, float64(metric.Millionths)/1e6
+	limit := .7 * promise
+	switch {
+	case isError(key):
+		limit = 1.5 * promise
+	case key == "auc":
+		limit = .5 + (promise-.5)/3
+	}
+	var values []float64
+	var weight float64
+	for _, s := range recent {
+		for _, f := range s.newest(3) {
+			values, weight = append(values, f.bad), weight+f.Weight
+		}
+	}
+	middle, promised := quantile(values, .5), badness(key, promise)
+	chance := fleetErrors * spread(key, promised) / math.Sqrt(weight)
+	if len(values) < 3 || promise <= 0 || middle <= badness(key, limit) ||
+		middle-promised < max(leastFall(key, promised), chance) {
+		return ""
+	}
+	return fmt.Sprintf("%s is %s on new rows, and the release promised %s", metric.Title,
+		Format(valueOf(key, middle)), Format(promise))
+}
+
+// Format returns a metric with three digits, such as .812 or 14.1.
+func Format(value float64) string {
+	digits := 3
+	if value >= 1 {
+		digits = max(2-int(math.Log10(value)), 0)
+	} else if value > 0 && value < .01 {
+		digits = min(2-int(math.Floor(math.Log10(value))), 12)
+	}
+	return strings.TrimPrefix(strconv.FormatFloat(value, 'f', digits, 64), "0")
+}
+
+// falls tests the whole fleet, and if that has not fallen, each node.
+func falls(metric *choirv1.Figure, recent []series) []Fall {
+	text := func(c change) string {
+		verb := "fallen"
+		if metric.Lower {
+			verb = "risen"
+		}
+		return fmt.Sprintf("%s has %s from %s to %s", metric.Title, verb,
+			Format(valueOf(metric.Key, c.before)), Format(valueOf(metric.Key, c.before+c.last)))
+	}
+	fallen := map[string]change{}
+	for _, span := range spans {
+		t := newTest(metric.Key, recent, span)
+		if c, fell := t.ofFleet(); fell {
+			return []Fall{{Text: text(c)}}
+		}
+		t.ofNodes(fallen)
+	}
+	if len(fallen) == 0 {
+		return nil
+	}
+	names := slices.Sorted(maps.Keys(fallen))
+	var mean change
+	for _, name := range names {
+		mean.before += fallen[name].before / float64(len(names))
+		mean.last += fallen[name].last / float64(len(names))
+	}
+	return []Fall{{names, text(mean)}}
+}
