@@ -60,6 +60,7 @@ func (n *Node) serveData(mux *http.ServeMux) {
 		mux.HandleFunc("GET"+at+"list", jsonHandler(n.listImports))
 		mux.HandleFunc("POST"+at+"delete", jsonHandler(n.deleteImport))
 		mux.HandleFunc("POST"+at+"import", jsonHandler(n.takeImport))
+		mux.HandleFunc("POST"+at+"refusal", jsonHandler(n.takeRefusal))
 		mux.HandleFunc("POST"+at+"dry-run", jsonHandler(n.dryRun))
 		mux.HandleFunc("POST"+at+"backup", n.giveBackup)
 		mux.HandleFunc("POST"+at+"backup-sound", n.giveBackup)

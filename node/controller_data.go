@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"choir.example/internal/errkind"
+	"choir.example/internal/importlog"
 	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -113,6 +114,7 @@ func (c *Controller) ImportIDX(
 		return store.Imported{}, err
 	}
 	if len(b) == 0 {
+		_ = c.NoteRefusal(ctx, importlog.Unreadable) // the next error says more
 		return store.Imported{},
 			errkind.Of(fmt.Errorf("import %s: the label file %s is empty", src.Name, src.Labels),
 				store.ErrNotImported)
@@ -121,6 +123,12 @@ func (c *Controller) ImportIDX(
 	o.Labels = int64(len(b))
 	return c.transfer(ctx, "import", o,
 		io.MultiReader(bytes.NewReader(b), io.LimitReader(images, length)))
+}
+
+// NoteRefusal records that a file was refused before it was sent. See Store.NoteRefusal.
+func (c *Controller) NoteRefusal(ctx context.Context, kind importlog.Kind) error {
+	path := c.path("refusal") + "&kind=" + url.QueryEscape(string(kind))
+	return c.call(ctx, http.MethodPost, path, nil, &struct{}{})
 }
 
 // DryRun says what an import would do. See Tables.DryRun.

@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/errkind"
+	"choir.example/internal/importlog"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/overlap"
 )
@@ -151,6 +153,7 @@ func (f *importWriter) readOtherwise(old *record, how string) error {
 	if !f.src.rereads(old) {
 		why, again = "as the table reads files now,", ""
 	}
-	return fmt.Errorf("%s was imported before as %s; %s it has %s; run choir data delete %s, then "+
+	err := fmt.Errorf("%s was imported before as %s; %s it has %s; run choir data delete %s, then "+
 		"import it again%s", f.src.Name, old.File, why, how, old.ID, again)
+	return errkind.Of(err, importlog.ImportedBefore)
 }

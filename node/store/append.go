@@ -176,6 +176,7 @@ func (b *arrivals) store(ctx context.Context, s *Store) error {
 	}
 	if len(b.After) > 0 {
 		b.To++
+		c.noteRows()
 	}
 	b.keepReview(c)
 	c.small = len(b.rows) <= smallRows

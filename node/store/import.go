@@ -13,6 +13,7 @@ import (
 
 	"choir.example/internal/errkind"
 	"choir.example/internal/format"
+	"choir.example/internal/importlog"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
 )
@@ -118,6 +119,7 @@ func (i Imported) String() string {
 // The result says what happened.
 func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, error) {
 	done, err := s.importFile(ctx, r, src)
+	s.noteIfRefused(ctx, src, done, err)
 	if err == nil && done.Already && src.CSV.AsIs && src.dry == nil {
 		err = s.confirm(ctx, done.Import.ID)
 	}
@@ -161,7 +163,8 @@ func (s *Store) importFile(ctx context.Context, r io.Reader, src Source) (Import
 // the label becomes the schema's label.
 func (s *Store) ImportIDX(
 	ctx context.Context, images, labels io.Reader, src Source,
-) (Imported, error) {
+) (done Imported, err error) {
+	defer func() { s.noteIfRefused(ctx, src, done, err) }()
 	x := newInput(ctx, images, &src, 0)
 	y := newInput(ctx, labels, &Source{}, 0)
 	return s.load(ctx, src, func(g *data.Growth, add rowAdder) (data.Skipped, error) {
@@ -233,6 +236,9 @@ func (s *Store) load(
 	done.Skipped = skipped
 	if err == nil && f.file.rows > 0 {
 		done, err = f.commit(ctx, digest(), skipped)
+	} else if err == nil && src.dry == nil {
+		hasRows := f.gate.Expired+f.gate.Blocked > 0
+		err = s.saveImportLog(ctx, func(c *change) { c.noteIdleFile(digest(), hasRows) })
 	}
 	if err != nil {
 		return Imported{}, errkind.Of(fmt.Errorf("import into %s: %w", s.path, err), ErrNotImported)
@@ -250,10 +256,11 @@ func noRows(schema *data.Schema, name string, skipped data.Skipped) error {
 	case schema.Grow && (skipped.Rows == 0 || skipped.NoOutcome+skipped.NoOwner > 0):
 		return nil
 	case skipped.Rows == 0:
-		return errkind.Of(fmt.Errorf("%s has no rows", name), data.ErrStrict)
+		err := errkind.Of(fmt.Errorf("%s has no rows", name), data.ErrStrict)
+		return errkind.Of(err, importlog.NoRows)
 	}
-	return fmt.Errorf("all rows of %s are bad: %d were left out, the first because %s", name,
-		skipped.Rows, skipped.First[0])
+	return errkind.Of(fmt.Errorf("all rows of %s are bad: %d were left out, the first because %s",
+		name, skipped.Rows, skipped.First[0]), importlog.BadRows)
 }
 
 // importWriter writes the rows of a file.
@@ -363,6 +370,11 @@ func (f *importWriter) commit(
 	}
 	done.Skipped.Warnings = append(done.Skipped.Warnings, f.sheetWarnings...)
 	f.c.keepReview(r, &f.src)
+	if unchanged {
+		f.c.noteIdleFile(digest, true)
+	} else {
+		f.c.noteFile(digest)
+	}
 	if err = f.c.keepDialect(skipped); err == nil {
 		err = f.c.commit()
 	}

@@ -187,6 +187,9 @@ func (c *change) allImports() []*record {
 
 // dropImport removes an import with its rows.
 func (c *change) dropImport(id string) {
+	if c.base.state.byID(id) != nil { // its time may be the only record of its arrival
+		c.keepImportLog()
+	}
 	for _, b := range c.blocks() {
 		if b.owner == id {
 			c.drop(b.place)

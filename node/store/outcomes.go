@@ -65,6 +65,7 @@ func (s *Store) GrowByOutcomes(
 		err = c.planOutcomes(plan, outcomes, replace)
 	}
 	if err == nil && len(plan.writes)+plan.Corrected > 0 {
+		c.noteRows()
 		err = c.carryOut(plan, s.forgetting.arrival(at))
 	} else {
 		plan.Grown = nil

@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/importlog"
 	"choir.example/internal/platform/diskspace"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
@@ -71,6 +72,7 @@ type Store struct {
 	damages damages
 	counts  counts
 	stream  stream
+	refusal atomic.Pointer[importlog.Refusal] // the latest, also if it could not be saved
 
 	state               atomic.Pointer[state]
 	lastBlob, lastPlace atomic.Uint64 // the highest numbers given out

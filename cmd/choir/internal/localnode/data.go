@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
+	"choir.example/internal/importlog"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
@@ -37,6 +38,7 @@ type Data interface {
 		src node.Source) (node.Imported, error)
 	DryRun(ctx context.Context, schema *data.Schema, file, labels io.Reader,
 		src node.Source) (node.Imported, error)
+	NoteRefusal(ctx context.Context, kind importlog.Kind) error
 	// Budget opens the privacy ledger. Backups and restores carry it only after this call.
 	Budget() (Budget, error)
 	Backup(ctx context.Context, w io.Writer, lock seal.Lock) error
@@ -206,6 +208,14 @@ func (s stoppedStore) ImportIDX(
 	}
 	src.Overlap = s.policy.Overlap(src.Overlap)
 	return table.ImportIDX(ctx, io.LimitReader(images, length), labels, src)
+}
+
+func (s stoppedStore) NoteRefusal(ctx context.Context, kind importlog.Kind) error {
+	table, err := s.tables.Find(s.name)
+	if err != nil {
+		return err
+	}
+	return table.NoteRefusal(ctx, kind)
 }
 
 func (s stoppedStore) DryRun(

@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/errkind"
+	"choir.example/internal/importlog"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
@@ -131,6 +132,7 @@ func (c *importCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	var file io.ReadSeekCloser // nil for a folder
 	if c.Labels != "" || !rowsfile.IsFolder(c.File) {
 		if file, src.Size, err = rowsfile.OpenOrPipe(ctx, c.File); err != nil {
+			c.noteUnreadable(ctx, t)
 			return err
 		}
 		defer file.Close()
@@ -147,17 +149,22 @@ func (c *importCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if c.DryRun {
 		h = newDryData(h)
 	}
-	h, schema, err := c.choose(ctx, t, h)
+	table, schema, err := c.choose(ctx, t, h)
 	if err != nil {
+		c.noteRefusal(ctx, h, importlog.OtherColumns)
 		return tableHint(err)
 	}
+	judged := &verdict{Data: table}
 	if file == nil || schema.ImageInput() != "" && c.Labels == "" && src.Size > 0 && c.File != "-" {
-		err = c.loadImages(ctx, t, h, schema, src)
+		err = c.loadImages(ctx, t, judged, schema, src)
 	} else {
-		err = c.load(ctx, t, h, schema, file, src)
+		err = c.load(ctx, t, judged, schema, file, src)
+	}
+	if err != nil && !judged.given {
+		c.noteRefusal(ctx, h, importlog.KindOf(err))
 	}
 	if !c.DryRun {
-		reportNewTable(ctx, t, h, schema.Name, before, err != nil)
+		reportNewTable(ctx, t, table, schema.Name, before, err != nil)
 	} else if err == nil && !hasTable(before, schema.Name) {
 		fmt.Fprintf(t.Err, "table %s would be new\n", schema.Name)
 	}

@@ -1,0 +1,40 @@
+package node
+
+import (
+	"net/http"
+	"time"
+
+	"choir.example/internal/importlog"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// mostTableConditions bounds a poll.
+const mostTableConditions = 16
+
+// tableConditions says when each table took rows and refused a file. It reads only memory. Tables
+// that cannot be opened are left out; they are reported as damage.
+func (n *Node) tableConditions() (all []*choirv1.TableCondition) {
+	tables, _ := n.tables.All()
+	for _, table := range tables[:min(len(tables), mostTableConditions)] {
+		r := table.ImportLog()
+		all = append(all, &choirv1.TableCondition{
+			Table:         table.Schema().Name,
+			ImportedMs:    r.Imported.Time().UnixMilli(),
+			ArrivedMs:     r.Arrived.Time().UnixMilli(),
+			UsualGapHours: uint32(r.UsualGap() / time.Hour),
+			RefusedMs:     r.Refusal.At.Time().UnixMilli(),
+			Refusal:       string(r.Refusal.Kind),
+			StillRefused:  r.StillRefused(),
+		})
+	}
+	return all
+}
+
+// takeRefusal records a file that a command refused before it could send it.
+func (n *Node) takeRefusal(r *http.Request) (any, error) {
+	table, err := n.tables.Find(tableOf(r))
+	if err != nil {
+		return nil, err
+	}
+	return struct{}{}, table.NoteRefusal(r.Context(), importlog.Kind(r.URL.Query().Get("kind")))
+}
