@@ -116,6 +116,7 @@ var contained = map[string][]string{
 		"cmd/choir/internal/client", "cmd/choir/internal/daemon", "proto/...", "internal/rpc",
 		"internal/testutil/slowline"},
 	"google.golang.org/protobuf": {"internal/rpc", "coordinator", "coordinator/state", "node/...",
+		"coordinator/internal/presence",
 		"simulate", "cmd/choir", "cmd/choir/internal/commands/...", "proto/...",
 		"model/internal/onnx", "model/internal/onnxfile", "internal/job/jobspec"},
 }

@@ -11,6 +11,7 @@
 //	state               what all replicas agree on: pure functions of the log
 //	internal/rounds     the rounds of jobs; a round is one function, (*Rounds).round
 //	internal/presence   which nodes are there, and how long to wait for them
+//	internal/monitor    how the models do, and what needs a person
 //	internal/intake     uploads, their spool, and the verification of updates
 //	internal/keyring    the epoch keys to which nodes seal updates
 //	internal/cluster    the replicated log, and connections between coordinators
@@ -32,12 +33,14 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/canary"
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/internal/keyring"
+	"choir.example/coordinator/internal/monitor"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/internal/tasks"
@@ -92,6 +95,8 @@ type Coordinator struct {
 	participation rounds.Participation
 	canaries      canary.Reports
 	confirmations confirmations
+	chronicle     monitor.Chronicle
+	started       time.Time
 
 	// Calls and background work.
 	limits     *limits
@@ -158,7 +163,7 @@ func open(cfg Config, deps Deps) (*Coordinator, error) {
 		return nil, err
 	}
 	c := &Coordinator{
-		cfg: cfg, deps: deps, box: box, founder: founder,
+		cfg: cfg, deps: deps, box: box, founder: founder, started: deps.Now(),
 		replica: cluster.NewReplica(),
 		gate:    &disk.Gate{}, limits: newLimits(), usage: usage{dir: cfg.Dir},
 		damage:     damage{of: "blobs"},

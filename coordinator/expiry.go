@@ -5,10 +5,11 @@ import (
 	"time"
 
 	"choir.example/internal/pause"
+	"choir.example/internal/present/overview"
 )
 
 const (
-	expiryNotice = 60 * 24 * time.Hour // how long before their end certificates cause a warning
+	expiryNotice = overview.CertificateNotice
 	expiryAgain  = 24 * time.Hour
 )
 

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/present/rollout"
@@ -25,8 +26,14 @@ const (
 // releases of the given models. Commands, console and metrics all show this.
 func (c *Coordinator) nodeStatuses(
 	ctx context.Context, s *state.State, names, models []string,
+) []*choirv1.NodeStatus {
+	return c.describeNodes(s, c.presence.Fleet(ctx, s), names, models)
+}
+
+func (c *Coordinator) describeNodes(
+	s *state.State, fleet presence.Statuses, names, models []string,
 ) (out []*choirv1.NodeStatus) {
-	fleet, now := c.presence.Fleet(ctx, s), c.deps.Now()
+	now := c.deps.Now()
 	models = slices.DeleteFunc(slices.Clone(models), func(m string) bool { return !servable(s, m) })
 	spending := s.Ledger.Spending(names, protect.TotalsDelta(s.Policy.Delta))
 	for i, name := range names {

@@ -2,10 +2,19 @@ package coordinator
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
 
+	"choir.example/coordinator/internal/monitor"
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
 )
+
+// personNotice is how long before its end the caller's own certificate is a concern.
+const personNotice = 30 * 24 * time.Hour
 
 // monitoringService tells people how the federation does.
 type monitoringService struct {
@@ -17,17 +26,40 @@ type monitoringService struct {
 func (c monitoringService) GetOverview(
 	ctx context.Context, _ *choirv1.OverviewRequest,
 ) (*choirv1.Overview, error) {
-	return c.overview(ctx, c.replica.State()), nil
+	out, who := c.overview(ctx, c.replica.State()), caller(ctx)
+	out.Concerns = append(out.Concerns, overview.OfCertificate(
+		fmt.Sprintf("your certificate, of %s %s,", who.Role, who.Name), who.Certificate.NotAfter,
+		c.deps.Now(), personNotice,
+		fmt.Sprintf("choir credential create %s --renew --root-key FILE", who.Role))...)
+	slices.SortStableFunc(out.Concerns, overview.Compare)
+	return out, nil
 }
 
-// overview describes the models.
-func (c *Coordinator) overview(_ context.Context, s *state.State) *choirv1.Overview {
-	out := &choirv1.Overview{Cluster: s.Cluster, TimeMs: c.deps.Now().UnixMilli()}
-	for _, model := range modelNames(s) {
-		if r, ok := s.Newest(model); ok {
-			out.Models = append(out.Models, &choirv1.ModelOverview{Model: model, Release: r.Version,
-				ReleasedMs: r.Time, Canary: r.IsCanary(), Job: r.Job})
-		}
+// overview says how the models do, and what needs a person.
+func (c *Coordinator) overview(ctx context.Context, s *state.State) *choirv1.Overview {
+	return c.assess(ctx, s).Overview
+}
+
+// assess asks all coordinators what they know. Its report has the overview, and each node's
+// condition and concerns.
+func (c *Coordinator) assess(ctx context.Context, s *state.State) *monitor.Report {
+	facts := monitor.Facts{State: s, Started: c.started,
+		WhyWaits: func(j *state.Job) string { return c.statuses(ctx, s, j)[0].Reason }}
+	var wg sync.WaitGroup
+	wg.Go(func() { facts.Replicas = c.replicaStatuses(ctx, s) })
+	wg.Go(func() { facts.Dates = c.chronicle.Dates(s) })
+	fleet := c.presence.Fleet(ctx, s)
+	names := slices.DeleteFunc(s.NodeNames(), func(n string) bool { return s.Nodes[n].Revoked })
+	var statuses []*choirv1.NodeStatus
+	wg.Go(func() { statuses = c.describeNodes(s, fleet, names, modelNames(s)) })
+	conditions := c.presence.Conditions(ctx, s, fleet)
+	for _, name := range names {
+		facts.Nodes = append(facts.Nodes, monitor.Node{Condition: conditions[name].Decode()})
 	}
-	return out
+	wg.Wait()
+	for i := range facts.Nodes {
+		facts.Nodes[i].NodeStatus = statuses[i]
+	}
+	facts.Now = c.deps.Now()
+	return monitor.Assess(facts)
 }

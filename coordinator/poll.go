@@ -9,6 +9,7 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/canary"
+	"choir.example/coordinator/internal/monitor"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
@@ -27,6 +28,7 @@ func (c nodesService) Poll(
 	node := caller(ctx).Name
 	defer c.presence.BeginCall(node)()
 	c.presence.NotePoll(node, req)
+	c.presence.NoteCondition(ctx, node, req)
 	c.presence.NoteReport(ctx, node, req.Report, caller(ctx).Certificate.NotAfter)
 	c.canaries.Note(c.replica.State(), node, req.Serving, c.deps.Now())
 	if len(req.Declined) > 0 {
@@ -88,8 +90,8 @@ func (c nodesService) answer(
 		r, _ := s.Release(ref.Model, ref.Version)
 		return r.From > 0
 	})
-	reply.Figures = whyNoFigures(s) == ""
-	reply.ProtectedModels = protectedModels(s, req.Versions, reply.Releases)
+	reply.Figures = monitor.WhyNoFigures(s) == ""
+	reply.ProtectedModels = monitor.ProtectedModels(s, req.Versions, reply.Releases)
 	reply.BusyMs = uint32(c.presence.Busy() / time.Millisecond)
 	return reply, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
@@ -123,6 +124,17 @@ func (c operatorsService) GetStatus(
 		out.Cluster, out.Root = root.Subject.CommonName, root.Raw
 		s = &state.State{Index: s.Index, Coordinators: c.replica.ConfiguredCoordinators()}
 	}
+	out.Replicas = c.replicaStatuses(ctx, s)
+	if req.OlderNodes {
+		c.addOlder(ctx, req.OlderThan, out)
+	}
+	return out, nil
+}
+
+// replicaStatuses asks all voters how they are.
+func (c *Coordinator) replicaStatuses(
+	ctx context.Context, s *state.State,
+) (out []*choirv1.ReplicaStatus) {
 	load := map[string]float64{}
 	for _, m := range c.members.ByLoad() {
 		load[m.Name] = m.Load
@@ -132,7 +144,7 @@ func (c operatorsService) GetStatus(
 	own.Trouble, own.DiskBytes = c.trouble(), c.usage.look(c.deps.Now()).bytes
 	for _, v := range s.Coordinators {
 		r := &choirv1.ReplicaStatus{
-			Name: v.Name, Address: v.Address, State: "unreachable", Load: load[v.Name],
+			Name: v.Name, Address: v.Address, State: overview.Unreachable, Load: load[v.Name],
 			ExpiresMs: expiresMS(leafOf(v), issuerOf(v, answers)),
 		}
 		if a, ok := answers[v.Name]; ok {
@@ -143,12 +155,9 @@ func (c operatorsService) GetStatus(
 				r.State = "joining" // it has no vote yet: it is still getting the log
 			}
 		}
-		out.Replicas = append(out.Replicas, r)
+		out = append(out, r)
 	}
-	if req.OlderNodes {
-		c.addOlder(ctx, req.OlderThan, out)
-	}
-	return out, nil
+	return out
 }
 
 // enrolled counts the nodes that were not revoked.

@@ -81,6 +81,10 @@ func (c peersService) Presence(
 		reply.Masking = c.rounds.OwnReport(req.Masking)
 		return reply, nil
 	}
+	if len(req.Conditions) > 0 {
+		reply.Conditions = c.presence.OwnConditions(req.Conditions)
+		return reply, nil
+	}
 	if req.Declined == nil && req.Job == "" { // rounds ask often, and do not need it
 		reply.Trouble, reply.DiskBytes = c.trouble(), c.usage.look(c.deps.Now()).bytes
 	}

@@ -56,7 +56,7 @@ func (c operatorsService) ListCertificates(
 }
 
 // answers are what all voters, including this one, tell about themselves.
-func (c operatorsService) answers(
+func (c *Coordinator) answers(
 	ctx context.Context, s *state.State,
 ) map[string]*choirv1.PresenceReply {
 	answers := c.peers.Ask(ctx, s.Coordinators, &choirv1.PresenceRequest{})

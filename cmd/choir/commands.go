@@ -17,6 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/commands/predictcmd"
 	"choir.example/cmd/choir/internal/commands/privacycmd"
 	"choir.example/cmd/choir/internal/commands/simulatecmd"
+	"choir.example/cmd/choir/internal/commands/statuscmd"
 	"choir.example/cmd/choir/internal/commands/tokencmd"
 	"choir.example/cmd/choir/internal/commands/traincmd"
 	"choir.example/cmd/choir/internal/commands/trycmd"
@@ -27,6 +28,7 @@ import (
 type commandLine struct {
 	Demo        democmd.Command            `cmd:"" help:"Run a whole federation on this machine."`
 	Try         trycmd.Command             `cmd:"" help:"Find out whether a federation pays for a file of rows."`
+	Status      statuscmd.Command          `cmd:"" help:"Show how the models do, and what needs a person."`
 	Coordinator coordinatorcmd.Command     `cmd:"" help:"Run a coordinator."`
 	Node        nodecmd.Command            `cmd:"" help:"Run an edge node, or show its status."`
 	Token       tokencmd.Command           `cmd:"" help:"Manage tokens that admit nodes and coordinators."`

@@ -92,7 +92,7 @@ func (p *Tracker) Slow(
 	view := p.surveyCohort(ctx, s, id, open)
 	for _, node := range slices.DeleteFunc(silent, p.Declines.Refusers(s, id, view.declined)) {
 		one := view.nodes[node]
-		told := &choirv1.SlowNode{Node: node, Away: one.Left}
+		told := &choirv1.SlowNode{Node: node, Away: one.Left && !one.Resting}
 		if at := attempt.Of(one.Progress.GetKey()); at.Job != id.Job || at == id { // not an earlier round
 			told.Progress, told.StalledMs = one.Progress, uint64(one.Stalled/time.Millisecond)
 		}

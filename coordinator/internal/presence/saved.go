@@ -24,7 +24,8 @@ const (
 func (p *Tracker) SaveLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		pause.For(ctx, seenEvery)
-		if err := p.Save(); err != nil && !errors.Is(err, disk.ErrKilled) {
+		err := cmp.Or(p.Save(), p.saveConditions(ctx.Err() != nil))
+		if err != nil && !errors.Is(err, disk.ErrKilled) {
 			p.cfg.Log.Warn("the times of the nodes' last calls were not saved", "error", err)
 		}
 	}
@@ -54,6 +55,9 @@ func (p *Tracker) Load() {
 	}
 	p.recall(times)
 	p.recallReports(reports)
+	if err := p.loadConditions(); err != nil {
+		p.cfg.Log.Warn("the nodes' conditions cannot be read", "error", err)
+	}
 }
 
 func (p *Tracker) load(name string, into any) error {
@@ -89,9 +93,10 @@ func (p *Tracker) recall(times map[string]time.Time) {
 
 // savedReport is what a node's last poll said about it.
 type savedReport struct {
-	Protocol uint32
-	Expires  int64
-	Report   *choirv1.NodeReport `json:",omitempty"`
+	Protocol  uint32
+	Expires   int64
+	Report    *choirv1.NodeReport `json:",omitempty"`
+	Confirmed time.Time           `json:",omitzero"` // as in record
 }
 
 func (p *Tracker) reports() map[string]savedReport {
@@ -99,7 +104,7 @@ func (p *Tracker) reports() map[string]savedReport {
 	defer p.mu.Unlock()
 	out := map[string]savedReport{}
 	for name, r := range p.nodes {
-		out[name] = savedReport{r.protocol, r.expires, r.report}
+		out[name] = savedReport{r.protocol, r.expires, r.report, r.confirmed}
 	}
 	return out
 }
@@ -111,5 +116,6 @@ func (p *Tracker) recallReports(reports map[string]savedReport) {
 	for name, r := range p.nodes {
 		saved := reports[name]
 		r.protocol, r.expires, r.report = saved.Protocol, saved.Expires, saved.Report
+		r.confirmed = saved.Confirmed
 	}
 }

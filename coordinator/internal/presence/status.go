@@ -21,6 +21,7 @@ type Status struct {
 	Report    *choirv1.NodeReport // its latest; nil before protocol 3
 	Expires   int64               // end of its certificate, Unix milliseconds; 0 if unknown
 	reportAgo time.Duration       // since the poll that told both
+	condition heardCondition
 
 	Progress *choirv1.Progress // with its latest task; nil if unknown
 	Stalled  time.Duration     // time since that advanced
@@ -51,6 +52,9 @@ func (s Statuses) add(node string, other Status) {
 	if other.Expires > 0 && (own.Expires == 0 || other.reportAgo < own.reportAgo) {
 		own.Report, own.Expires, own.reportAgo = other.Report, other.Expires, other.reportAgo
 		own.Protocol = max(own.Protocol, other.Protocol)
+	}
+	if other.condition.isNewer(own.condition) {
+		own.condition = other.condition
 	}
 	s[node] = own
 }

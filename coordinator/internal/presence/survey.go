@@ -24,9 +24,9 @@ func (p *Tracker) Survey(
 	ctx context.Context, s *state.State, job string, within time.Duration,
 ) Statuses {
 	all := p.Recent(p.cfg.Now(), within, job)
-	for _, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
+	for peer, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
 		&choirv1.PresenceRequest{Job: job, SeenMs: uint64(within / time.Millisecond)}) {
-		all.take(reply)
+		all.take(peer, reply)
 	}
 	all.markBroken(s.Jobs[job])
 	return all
@@ -46,9 +46,9 @@ func (p *Tracker) PresentNodes(ctx context.Context, s *state.State) map[string]u
 // Fleet asks all coordinators for every node that they remember, with its report.
 func (p *Tracker) Fleet(ctx context.Context, s *state.State) Statuses {
 	all := p.Recent(p.cfg.Now(), Remembered, "")
-	for _, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
+	for peer, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
 		&choirv1.PresenceRequest{Reports: true, SeenMs: uint64(Remembered / time.Millisecond)}) {
-		all.take(reply)
+		all.take(peer, reply)
 	}
 	return all
 }
@@ -67,11 +67,11 @@ func (p *Tracker) surveyCohort(
 ) cohortView {
 	within := open + ReturnWindow
 	v := cohortView{nodes: p.Recent(p.cfg.Now(), within, id.Job)}
-	for _, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
+	for peer, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
 		&choirv1.PresenceRequest{Declined: id.Key(), Job: id.Job,
 			SeenMs: uint64(within / time.Millisecond)}) {
 		v.declined = append(v.declined, reply.Declining...)
-		v.nodes.take(reply)
+		v.nodes.take(peer, reply)
 	}
 	for name, one := range v.nodes {
 		if one.Left && (one.Recalled || one.Ago > within || p.cfg.Experiment) {
@@ -105,6 +105,8 @@ func (p *Tracker) Answer(req *choirv1.PresenceRequest, reply *choirv1.PresenceRe
 		if req.Reports {
 			told.Report, told.CertificateExpiresMs = one.Report, one.Expires
 			told.ReportAgoMs = uint64(one.reportAgo.Milliseconds())
+			told.ConditionDigest = one.condition.digest
+			told.ConditionAgoMs = uint64(one.condition.ago.Milliseconds())
 		}
 		reply.Sightings = append(reply.Sightings, told)
 		if one.Present() {
@@ -114,14 +116,16 @@ func (p *Tracker) Answer(req *choirv1.PresenceRequest, reply *choirv1.PresenceRe
 }
 
 // take merges everything that another coordinator knows.
-func (s Statuses) take(reply *choirv1.PresenceReply) {
+func (s Statuses) take(peer string, reply *choirv1.PresenceReply) {
 	for _, x := range reply.Sightings {
 		s.add(x.Node, Status{
 			Ago: time.Duration(x.AgoMs) * time.Millisecond, Protocol: protocol.Of(x.Protocol),
 			Working: x.Working, Left: x.Left, Unfit: printable(x.Unfit), Spent: x.Spent,
 			Report: x.Report, Expires: x.CertificateExpiresMs, Resting: x.Resting,
 			reportAgo: time.Duration(x.ReportAgoMs) * time.Millisecond,
-			Progress:  x.Progress, Stalled: time.Duration(x.StalledMs) * time.Millisecond,
+			condition: heardCondition{x.ConditionDigest,
+				time.Duration(x.ConditionAgoMs) * time.Millisecond, peer},
+			Progress: x.Progress, Stalled: time.Duration(x.StalledMs) * time.Millisecond,
 		})
 	}
 	if reply.Protocol == 0 { // older coordinators only list the present nodes

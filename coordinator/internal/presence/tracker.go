@@ -63,8 +63,12 @@ type Tracker struct {
 	responseTimes responseTimes
 	connections   atomic.Int64 // of all nodes
 
-	mu    sync.Mutex // guards nodes
-	nodes map[string]*record
+	mu        sync.Mutex // guards the fields below
+	nodes     map[string]*record
+	merged    map[string]Condition // what Conditions returned last
+	unsaved   bool                 // a condition has changed since they were saved
+	savedAt   time.Time
+	savePause time.Duration // until they are saved again
 }
 
 // New returns a Tracker that knows no node. Load adds those of an earlier process.
@@ -90,6 +94,10 @@ type record struct {
 	polled    time.Time     // start of the last poll
 	roundTrip time.Duration // of its line
 	task      taskProgress
+
+	condition   Condition
+	confirmed   time.Time // of the last poll that brought it, or left it as it is
+	reconnected bool      // all its connections have ended since it told that
 }
 
 // of returns a node's record. p.mu must be held.
@@ -176,6 +184,7 @@ func (p *Tracker) NoteConnection(node string, connected bool) {
 	defer p.mu.Unlock()
 	r := p.of(node)
 	if connected {
+		r.reconnected = r.reconnected || r.open == 0
 		r.open++
 		p.connections.Add(1)
 		return
@@ -197,6 +206,10 @@ func (p *Tracker) Recent(now time.Time, within time.Duration, job string) Status
 			Unfit: r.unfit[job].GetReason(), Spent: r.unfit[job].GetSpent(), Recalled: r.recalled,
 			Report: r.report, Expires: r.expires, reportAgo: max(now.Sub(r.polled), 0)}
 		s.Progress, s.Stalled = r.task.at(now)
+		if !r.confirmed.IsZero() {
+			s.condition = heardCondition{digest: r.condition.digest,
+				ago: max(now.Sub(r.confirmed), time.Millisecond)}
+		}
 		gone := false
 		if r.calls == 0 {
 			s.Ago = max(now.Sub(r.last), 1)

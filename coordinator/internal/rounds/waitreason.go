@@ -68,6 +68,7 @@ type attendance struct {
 	present  int
 	free     int // present nodes with unreserved budget
 	reserved int // present nodes whose remaining budget is all reserved
+	resting  int // nodes that take no tasks now, as outside their hours
 	atWork   int // absent nodes that owe an update to an open round of another job
 	// nodes that still work for an earlier round of this job; not counted as present
 	late    int
@@ -102,6 +103,8 @@ func attend(
 		if !all.Present(name) {
 			if rivals(s, job, a.employers, worksFor(name)) {
 				a.atWork++
+			} else if one.Resting {
+				a.resting++
 			}
 			continue
 		}
@@ -117,11 +120,14 @@ func attend(
 	return a
 }
 
-// working describes the absent nodes that work for other jobs, and those still at an earlier round.
+// working describes the nodes that work for other jobs, rest, or are still at an earlier round.
 func (a *attendance) working() string {
 	text := ""
 	if a.atWork > 0 {
 		text = fmt.Sprintf(", away at work for %s: %d", list(a.employers), a.atWork)
+	}
+	if a.resting > 0 {
+		text += fmt.Sprintf(", resting: %d", a.resting)
 	}
 	if a.late > 0 {
 		text += fmt.Sprintf(", still at an earlier round: %d", a.late)

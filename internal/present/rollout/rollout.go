@@ -22,6 +22,12 @@ const (
 	Unknown   = "unknown"   // there is no report
 )
 
+// Reasons in nodes' reports that coordinators recognise. Older nodes send them, so they stay as is.
+const (
+	SawFork   = "it has seen a fork of the audit log"
+	DoesWorse = "it does worse on the node's validation rows than the release in use"
+)
+
 const (
 	mostNames   = 5  // in a group
 	mostReasons = 20 // further reasons count as one, because nodes word them freely

@@ -9871,6 +9871,7 @@ type PresenceRequest struct {
 	Resign        bool                   `protobuf:"varint,15,opt,name=resign,proto3" json:"resign,omitempty"`              // the called coordinator is about to be removed
 	Canary        *ReleaseRef            `protobuf:"bytes,20,opt,name=canary,proto3" json:"canary,omitempty"`               // also return what nodes reported since this release went to some of them
 	Masking       string                 `protobuf:"bytes,21,opt,name=masking,proto3" json:"masking,omitempty"`             // return only the report on this job's masked rounds
+	Conditions    []string               `protobuf:"bytes,120,rep,name=conditions,proto3" json:"conditions,omitempty"`      // return only the conditions of these nodes, or of the first ones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9952,6 +9953,13 @@ func (x *PresenceRequest) GetMasking() string {
 		return x.Masking
 	}
 	return ""
+}
+
+func (x *PresenceRequest) GetConditions() []string {
+	if x != nil {
+		return x.Conditions
+	}
+	return nil
 }
 
 // MaskingReport is what only the leader knows of a job's masked rounds.
@@ -10062,11 +10070,12 @@ type PresenceReply struct {
 	DiskBytes       uint64                 `protobuf:"varint,12,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`                 // size of this coordinator's directory
 	// why it is not ready, or what was wrong with its disk; only if the request names no job and no
 	// attempt
-	Trouble       string         `protobuf:"bytes,14,opt,name=trouble,proto3" json:"trouble,omitempty"`
-	Resignation   []byte         `protobuf:"bytes,19,opt,name=resignation,proto3" json:"resignation,omitempty"` // after resign, as in RemoveCoordinator
-	Serving       []*NodeServing `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"`         // what nodes reported for the requested canary
-	Used          []string       `protobuf:"bytes,21,rep,name=used,proto3" json:"used,omitempty"`               // those of declining that have unmasked the round before
-	Masking       *MaskingReport `protobuf:"bytes,22,opt,name=masking,proto3" json:"masking,omitempty"`
+	Trouble       string           `protobuf:"bytes,14,opt,name=trouble,proto3" json:"trouble,omitempty"`
+	Resignation   []byte           `protobuf:"bytes,19,opt,name=resignation,proto3" json:"resignation,omitempty"` // after resign, as in RemoveCoordinator
+	Serving       []*NodeServing   `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"`         // what nodes reported for the requested canary
+	Used          []string         `protobuf:"bytes,21,rep,name=used,proto3" json:"used,omitempty"`               // those of declining that have unmasked the round before
+	Masking       *MaskingReport   `protobuf:"bytes,22,opt,name=masking,proto3" json:"masking,omitempty"`
+	Conditions    []*NodeCondition `protobuf:"bytes,120,rep,name=conditions,proto3" json:"conditions,omitempty"` // in the order of the request, about 1 MiB at most
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10213,6 +10222,13 @@ func (x *PresenceReply) GetMasking() *MaskingReport {
 	return nil
 }
 
+func (x *PresenceReply) GetConditions() []*NodeCondition {
+	if x != nil {
+		return x.Conditions
+	}
+	return nil
+}
+
 type NodeServing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -10289,8 +10305,11 @@ type Sighting struct {
 	CertificateExpiresMs int64                  `protobuf:"varint,11,opt,name=certificate_expires_ms,json=certificateExpiresMs,proto3" json:"certificate_expires_ms,omitempty"`
 	ReportAgoMs          uint64                 `protobuf:"varint,12,opt,name=report_ago_ms,json=reportAgoMs,proto3" json:"report_ago_ms,omitempty"` // time since the poll that brought or confirmed both
 	Resting              bool                   `protobuf:"varint,75,opt,name=resting,proto3" json:"resting,omitempty"`                              // as in NodeStatus
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// The next two come with reports.
+	ConditionDigest uint64 `protobuf:"fixed64,120,opt,name=condition_digest,json=conditionDigest,proto3" json:"condition_digest,omitempty"` // of the node's condition; 0: it tells none
+	ConditionAgoMs  uint64 `protobuf:"varint,121,opt,name=condition_ago_ms,json=conditionAgoMs,proto3" json:"condition_ago_ms,omitempty"`   // time since the poll that brought or confirmed that; 0: no poll
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Sighting) Reset() {
@@ -10412,6 +10431,20 @@ func (x *Sighting) GetResting() bool {
 		return x.Resting
 	}
 	return false
+}
+
+func (x *Sighting) GetConditionDigest() uint64 {
+	if x != nil {
+		return x.ConditionDigest
+	}
+	return 0
+}
+
+func (x *Sighting) GetConditionAgoMs() uint64 {
+	if x != nil {
+		return x.ConditionAgoMs
+	}
+	return 0
 }
 
 type NodeDecline struct {
@@ -16420,6 +16453,67 @@ func (x *Condition) GetModels() []*ModelCondition {
 	return nil
 }
 
+// NodeCondition is the latest Condition that a node has told one coordinator.
+type NodeCondition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Condition     []byte                 `protobuf:"bytes,2,opt,name=condition,proto3" json:"condition,omitempty"` // encoded
+	Known         bool                   `protobuf:"varint,3,opt,name=known,proto3" json:"known,omitempty"`        // false if there is none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeCondition) Reset() {
+	*x = NodeCondition{}
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeCondition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeCondition) ProtoMessage() {}
+
+func (x *NodeCondition) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
+func (*NodeCondition) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+}
+
+func (x *NodeCondition) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *NodeCondition) GetCondition() []byte {
+	if x != nil {
+		return x.Condition
+	}
+	return nil
+}
+
+func (x *NodeCondition) GetKnown() bool {
+	if x != nil {
+		return x.Known
+	}
+	return false
+}
+
 // TableCondition says when a table took rows. Times are Unix times, rounded down to the hour.
 type TableCondition struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -16437,7 +16531,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16449,7 +16543,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16462,7 +16556,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -16532,7 +16626,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16544,7 +16638,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16557,7 +16651,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -16624,7 +16718,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16636,7 +16730,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16649,7 +16743,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -16695,7 +16789,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16707,7 +16801,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16720,7 +16814,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 type Overview struct {
@@ -16739,7 +16833,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16751,7 +16845,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16764,7 +16858,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *Overview) GetCluster() string {
@@ -16849,7 +16943,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16861,7 +16955,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16874,7 +16968,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -17008,7 +17102,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17020,7 +17114,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17033,7 +17127,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -17075,7 +17169,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17087,7 +17181,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17100,7 +17194,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -17141,7 +17235,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17153,7 +17247,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17166,7 +17260,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *Concern) GetKind() string {
@@ -18062,7 +18156,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"duplicates\x18\x03 \x03(\tR\n" +
 	"duplicates\x12\x14\n" +
-	"\x05stale\x18\x04 \x01(\bR\x05stale\"\xe6\x01\n" +
+	"\x05stale\x18\x04 \x01(\bR\x05stale\"\x86\x02\n" +
 	"\x0fPresenceRequest\x12.\n" +
 	"\bdeclined\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\bdeclined\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x17\n" +
@@ -18070,7 +18164,10 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\areports\x18\x04 \x01(\bR\areports\x12\x16\n" +
 	"\x06resign\x18\x0f \x01(\bR\x06resign\x12,\n" +
 	"\x06canary\x18\x14 \x01(\v2\x14.choir.v1.ReleaseRefR\x06canary\x12\x18\n" +
-	"\amasking\x18\x15 \x01(\tR\amasking\"\xf4\x01\n" +
+	"\amasking\x18\x15 \x01(\tR\amasking\x12\x1e\n" +
+	"\n" +
+	"conditions\x18x \x03(\tR\n" +
+	"conditions\"\xf4\x01\n" +
 	"\rMaskingReport\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12$\n" +
 	"\x03key\x18\x02 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\"\n" +
@@ -18078,7 +18175,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\astep_ms\x18\x04 \x01(\x04R\x06stepMs\x12\x18\n" +
 	"\amissing\x18\x05 \x03(\tR\amissing\x120\n" +
 	"\bleft_out\x18\x06 \x03(\v2\x15.choir.v1.NodeDeclineR\aleftOut\x12 \n" +
-	"\vevaluations\x18\a \x01(\tR\vevaluations\"\xa6\x04\n" +
+	"\vevaluations\x18\a \x01(\tR\vevaluations\"\xdf\x04\n" +
 	"\rPresenceReply\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x18\n" +
 	"\aapplied\x18\x02 \x01(\x04R\aapplied\x12\x16\n" +
@@ -18097,11 +18194,14 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vresignation\x18\x13 \x01(\fR\vresignation\x12/\n" +
 	"\aserving\x18\x14 \x03(\v2\x15.choir.v1.NodeServingR\aserving\x12\x12\n" +
 	"\x04used\x18\x15 \x03(\tR\x04used\x121\n" +
-	"\amasking\x18\x16 \x01(\v2\x17.choir.v1.MaskingReportR\amasking\"e\n" +
+	"\amasking\x18\x16 \x01(\v2\x17.choir.v1.MaskingReportR\amasking\x127\n" +
+	"\n" +
+	"conditions\x18x \x03(\v2\x17.choir.v1.NodeConditionR\n" +
+	"conditions\"e\n" +
 	"\vNodeServing\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
 	"\x06ago_ms\x18\x02 \x01(\x04R\x05agoMs\x12+\n" +
-	"\aserving\x18\x03 \x01(\v2\x11.choir.v1.ServingR\aserving\"\x9c\x03\n" +
+	"\aserving\x18\x03 \x01(\v2\x11.choir.v1.ServingR\aserving\"\xf1\x03\n" +
 	"\bSighting\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
 	"\x06ago_ms\x18\x02 \x01(\x04R\x05agoMs\x12\x1a\n" +
@@ -18117,7 +18217,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	" \x01(\v2\x14.choir.v1.NodeReportR\x06report\x124\n" +
 	"\x16certificate_expires_ms\x18\v \x01(\x03R\x14certificateExpiresMs\x12\"\n" +
 	"\rreport_ago_ms\x18\f \x01(\x04R\vreportAgoMs\x12\x18\n" +
-	"\aresting\x18K \x01(\bR\aresting\"9\n" +
+	"\aresting\x18K \x01(\bR\aresting\x12)\n" +
+	"\x10condition_digest\x18x \x01(\x06R\x0fconditionDigest\x12(\n" +
+	"\x10condition_ago_ms\x18y \x01(\x04R\x0econditionAgoMs\"9\n" +
 	"\vNodeDecline\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"9\n" +
@@ -18591,7 +18693,11 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x0erests_until_ms\x18\x03 \x01(\x03R\frestsUntilMs\x12*\n" +
 	"\x11disk_free_percent\x18\x04 \x01(\rR\x0fdiskFreePercent\x120\n" +
 	"\x06tables\x18\x05 \x03(\v2\x18.choir.v1.TableConditionR\x06tables\x120\n" +
-	"\x06models\x18\x06 \x03(\v2\x18.choir.v1.ModelConditionR\x06models\"\xec\x01\n" +
+	"\x06models\x18\x06 \x03(\v2\x18.choir.v1.ModelConditionR\x06models\"W\n" +
+	"\rNodeCondition\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1c\n" +
+	"\tcondition\x18\x02 \x01(\fR\tcondition\x12\x14\n" +
+	"\x05known\x18\x03 \x01(\bR\x05known\"\xec\x01\n" +
 	"\x0eTableCondition\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x1f\n" +
 	"\vimported_ms\x18\x02 \x01(\x03R\n" +
@@ -18787,7 +18893,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 228)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 229)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -19006,20 +19112,21 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*OddColumn)(nil),                 // 214: choir.v1.OddColumn
 	(*OddNode)(nil),                   // 215: choir.v1.OddNode
 	(*Condition)(nil),                 // 216: choir.v1.Condition
-	(*TableCondition)(nil),            // 217: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 218: choir.v1.ModelCondition
-	(*DriftedColumn)(nil),             // 219: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 220: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 221: choir.v1.Overview
-	(*ModelOverview)(nil),             // 222: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 223: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 224: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 225: choir.v1.Concern
-	nil,                               // 226: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 227: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 228: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 229: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 230: choir.v1.CreateToken.LabelsEntry
+	(*NodeCondition)(nil),             // 217: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 218: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 219: choir.v1.ModelCondition
+	(*DriftedColumn)(nil),             // 220: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 221: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 222: choir.v1.Overview
+	(*ModelOverview)(nil),             // 223: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 224: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 225: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 226: choir.v1.Concern
+	nil,                               // 227: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 228: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 229: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 230: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 231: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	6,   // 0: choir.v1.LearntReply.releases:type_name -> choir.v1.LearntRelease
@@ -19030,7 +19137,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	18,  // 5: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	147, // 6: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	23,  // 7: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	226, // 8: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	227, // 8: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	23,  // 9: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	30,  // 10: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	23,  // 11: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -19088,11 +19195,11 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	61,  // 63: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
 	62,  // 64: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
 	62,  // 65: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	227, // 66: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	228, // 66: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	67,  // 67: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	228, // 68: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	229, // 68: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	72,  // 69: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	229, // 70: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	230, // 70: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	76,  // 71: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	26,  // 72: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	74,  // 73: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
@@ -19138,228 +19245,229 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	135, // 113: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
 	134, // 114: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
 	132, // 115: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	28,  // 116: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	25,  // 117: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	26,  // 118: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	21,  // 119: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	146, // 120: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	148, // 121: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	149, // 122: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	150, // 123: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	151, // 124: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	154, // 125: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	160, // 126: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	162, // 127: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	163, // 128: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	164, // 129: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	166, // 130: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	167, // 131: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	168, // 132: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	180, // 133: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	169, // 134: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	170, // 135: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	174, // 136: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	175, // 137: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	176, // 138: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	177, // 139: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	179, // 140: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	181, // 141: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	183, // 142: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	184, // 143: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	191, // 144: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	185, // 145: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	186, // 146: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	145, // 147: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	187, // 148: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	188, // 149: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	189, // 150: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	190, // 151: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	10,  // 152: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	178, // 153: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	155, // 154: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	159, // 155: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	192, // 156: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	193, // 157: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	171, // 158: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	142, // 159: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	144, // 160: choir.v1.Command.act:type_name -> choir.v1.Act
-	142, // 161: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	143, // 162: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	147, // 163: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	22,  // 164: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	230, // 165: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	43,  // 166: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	153, // 167: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	207, // 168: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	152, // 169: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	23,  // 170: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 171: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	155, // 172: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	23,  // 173: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	157, // 174: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	156, // 175: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	23,  // 176: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	23,  // 177: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	161, // 178: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	23,  // 179: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	23,  // 180: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	23,  // 181: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	61,  // 182: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	165, // 183: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	158, // 184: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	210, // 185: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	23,  // 186: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	23,  // 187: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	60,  // 188: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	61,  // 189: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	23,  // 190: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	207, // 191: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	209, // 192: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	182, // 193: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	182, // 194: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	198, // 195: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	199, // 196: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	14,  // 197: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	203, // 198: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	200, // 199: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	208, // 200: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	208, // 201: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	211, // 202: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	213, // 203: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	212, // 204: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	212, // 205: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	214, // 206: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	217, // 207: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	218, // 208: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	219, // 209: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	222, // 210: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	225, // 211: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	62,  // 212: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	62,  // 213: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	223, // 214: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	224, // 215: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	62,  // 216: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	11,  // 217: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	13,  // 218: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	19,  // 219: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	14,  // 220: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	24,  // 221: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	46,  // 222: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	49,  // 223: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	53,  // 224: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	56,  // 225: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	39,  // 226: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	63,  // 227: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	65,  // 228: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	68,  // 229: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	70,  // 230: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	77,  // 231: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	79,  // 232: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	81,  // 233: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	84,  // 234: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	88,  // 235: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	92,  // 236: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	94,  // 237: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	96,  // 238: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	86,  // 239: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	98,  // 240: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	100, // 241: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	109, // 242: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	111, // 243: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	115, // 244: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	115, // 245: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	56,  // 246: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	53,  // 247: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	121, // 248: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	124, // 249: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	102, // 250: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	104, // 251: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	204, // 252: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	108, // 253: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	107, // 254: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	106, // 255: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	125, // 256: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	127, // 257: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	194, // 258: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	196, // 259: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	201, // 260: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	3,   // 261: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	172, // 262: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	205, // 263: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	16,  // 264: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	8,   // 265: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	32,  // 266: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	129, // 267: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	54,  // 268: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	53,  // 269: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	131, // 270: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	137, // 271: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	139, // 272: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	41,  // 273: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	220, // 274: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	12,  // 275: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	12,  // 276: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	20,  // 277: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	15,  // 278: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	31,  // 279: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	48,  // 280: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	50,  // 281: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	54,  // 282: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	57,  // 283: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	40,  // 284: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	64,  // 285: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	66,  // 286: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	69,  // 287: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	71,  // 288: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	78,  // 289: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	80,  // 290: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	82,  // 291: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	85,  // 292: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	89,  // 293: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	93,  // 294: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	95,  // 295: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	97,  // 296: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	87,  // 297: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	99,  // 298: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	101, // 299: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	110, // 300: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	112, // 301: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	116, // 302: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	116, // 303: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	57,  // 304: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	54,  // 305: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	122, // 306: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	54,  // 307: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	103, // 308: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	105, // 309: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	54,  // 310: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	57,  // 311: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	57,  // 312: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	112, // 313: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	126, // 314: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	128, // 315: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	195, // 316: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	197, // 317: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	202, // 318: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	4,   // 319: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	173, // 320: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	206, // 321: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	17,  // 322: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	9,   // 323: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	33,  // 324: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	130, // 325: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	55,  // 326: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	54,  // 327: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	133, // 328: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	138, // 329: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	140, // 330: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	42,  // 331: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	221, // 332: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	275, // [275:333] is the sub-list for method output_type
-	217, // [217:275] is the sub-list for method input_type
-	217, // [217:217] is the sub-list for extension type_name
-	217, // [217:217] is the sub-list for extension extendee
-	0,   // [0:217] is the sub-list for field type_name
+	217, // 116: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	28,  // 117: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	25,  // 118: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	26,  // 119: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	21,  // 120: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	146, // 121: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	148, // 122: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	149, // 123: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	150, // 124: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	151, // 125: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	154, // 126: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	160, // 127: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	162, // 128: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	163, // 129: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	164, // 130: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	166, // 131: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	167, // 132: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	168, // 133: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	180, // 134: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	169, // 135: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	170, // 136: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	174, // 137: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	175, // 138: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	176, // 139: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	177, // 140: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	179, // 141: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	181, // 142: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	183, // 143: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	184, // 144: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	191, // 145: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	185, // 146: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	186, // 147: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	145, // 148: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	187, // 149: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	188, // 150: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	189, // 151: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	190, // 152: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	10,  // 153: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	178, // 154: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	155, // 155: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	159, // 156: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	192, // 157: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	193, // 158: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	171, // 159: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	142, // 160: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	144, // 161: choir.v1.Command.act:type_name -> choir.v1.Act
+	142, // 162: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	143, // 163: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	147, // 164: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	22,  // 165: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	231, // 166: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	43,  // 167: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	153, // 168: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	207, // 169: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	152, // 170: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	23,  // 171: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 172: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	155, // 173: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	23,  // 174: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	157, // 175: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	156, // 176: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	23,  // 177: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	23,  // 178: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	161, // 179: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	23,  // 180: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	23,  // 181: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	23,  // 182: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	61,  // 183: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	165, // 184: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	158, // 185: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	210, // 186: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	23,  // 187: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	23,  // 188: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	60,  // 189: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	61,  // 190: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	23,  // 191: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	207, // 192: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	209, // 193: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	182, // 194: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	182, // 195: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	198, // 196: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	199, // 197: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	14,  // 198: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	203, // 199: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	200, // 200: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	208, // 201: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	208, // 202: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	211, // 203: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	213, // 204: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	212, // 205: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	212, // 206: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	214, // 207: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	218, // 208: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	219, // 209: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	220, // 210: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	223, // 211: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	226, // 212: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	62,  // 213: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	62,  // 214: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	224, // 215: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	225, // 216: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	62,  // 217: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	11,  // 218: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	13,  // 219: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	19,  // 220: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	14,  // 221: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	24,  // 222: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	46,  // 223: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	49,  // 224: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	53,  // 225: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	56,  // 226: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	39,  // 227: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	63,  // 228: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	65,  // 229: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	68,  // 230: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	70,  // 231: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	77,  // 232: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	79,  // 233: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	81,  // 234: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	84,  // 235: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	88,  // 236: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	92,  // 237: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	94,  // 238: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	96,  // 239: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	86,  // 240: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	98,  // 241: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	100, // 242: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	109, // 243: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	111, // 244: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	115, // 245: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	115, // 246: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	56,  // 247: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	53,  // 248: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	121, // 249: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	124, // 250: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	102, // 251: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	104, // 252: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	204, // 253: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	108, // 254: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	107, // 255: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	106, // 256: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	125, // 257: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	127, // 258: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	194, // 259: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	196, // 260: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	201, // 261: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	3,   // 262: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	172, // 263: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	205, // 264: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	16,  // 265: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	8,   // 266: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	32,  // 267: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	129, // 268: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	54,  // 269: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	53,  // 270: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	131, // 271: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	137, // 272: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	139, // 273: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	41,  // 274: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	221, // 275: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	12,  // 276: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	12,  // 277: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	20,  // 278: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	15,  // 279: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	31,  // 280: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	48,  // 281: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	50,  // 282: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	54,  // 283: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	57,  // 284: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	40,  // 285: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	64,  // 286: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	66,  // 287: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	69,  // 288: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	71,  // 289: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	78,  // 290: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	80,  // 291: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	82,  // 292: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	85,  // 293: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	89,  // 294: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	93,  // 295: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	95,  // 296: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	97,  // 297: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	87,  // 298: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	99,  // 299: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	101, // 300: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	110, // 301: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	112, // 302: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	116, // 303: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	116, // 304: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	57,  // 305: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	54,  // 306: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	122, // 307: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	54,  // 308: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	103, // 309: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	105, // 310: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	54,  // 311: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	57,  // 312: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	57,  // 313: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	112, // 314: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	126, // 315: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	128, // 316: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	195, // 317: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	197, // 318: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	202, // 319: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	4,   // 320: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	173, // 321: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	206, // 322: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	17,  // 323: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	9,   // 324: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	33,  // 325: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	130, // 326: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	55,  // 327: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	54,  // 328: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	133, // 329: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	138, // 330: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	140, // 331: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	42,  // 332: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	222, // 333: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	276, // [276:334] is the sub-list for method output_type
+	218, // [218:276] is the sub-list for method input_type
+	218, // [218:218] is the sub-list for extension type_name
+	218, // [218:218] is the sub-list for extension extendee
+	0,   // [0:218] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -19434,7 +19542,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   228,
+			NumMessages:   229,
 			NumExtensions: 0,
 			NumServices:   17,
 		},

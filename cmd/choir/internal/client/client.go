@@ -56,6 +56,11 @@ func (f *Federation) Officers() choirv1.OfficersClient {
 	return choirv1.NewOfficersClient(&anyCoordinator{f})
 }
 
+// Monitoring is a client for the overview.
+func (f *Federation) Monitoring() choirv1.MonitoringClient {
+	return choirv1.NewMonitoringClient(&anyCoordinator{f})
+}
+
 // Push submits a job that starts from a model file. It sends both again if a coordinator fails.
 func (f *Federation) Push(
 	ctx context.Context, job *choirv1.SubmitJobRequest, model []byte,

@@ -1,6 +1,7 @@
-package coordinator
+package monitor
 
 import (
+	"cmp"
 	"slices"
 
 	"choir.example/coordinator/state"
@@ -11,8 +12,8 @@ import (
 // Live figures are exact, so they would undo masks and noise. Polls tell nodes when to send none.
 // The overview applies the same rules to the figures that it has, which may be older than a rule.
 
-// whyNoFigures says which decision of an officer forbids all figures about rows, or "".
-func whyNoFigures(s *state.State) string {
+// WhyNoFigures says which decision of an officer forbids all figures about rows, or "".
+func WhyNoFigures(s *state.State) string {
 	switch {
 	case s.Policy.Epsilon != "":
 		return "an officer has capped epsilon"
@@ -47,8 +48,8 @@ func isProtected(s *state.State, model string, held uint64) bool {
 	return !ok || whyProtected(s, r) != ""
 }
 
-// protectedModels lists the protected ones among the models that a node holds or is offered.
-func protectedModels(
+// ProtectedModels lists the protected ones among the models that a node holds or is offered.
+func ProtectedModels(
 	s *state.State, held map[string]uint64, offered []*choirv1.ReleaseRef,
 ) (models []string) {
 	for model, version := range held {
@@ -63,4 +64,25 @@ func protectedModels(
 	}
 	slices.Sort(models)
 	return slices.Compact(models)
+}
+
+// hideForbidden removes from a node's condition what the node would not send today.
+func hideForbidden(s *state.State, n Node) {
+	c := n.Condition
+	if c == nil {
+		return
+	}
+	held := make(map[string]uint64, len(c.Models))
+	for _, m := range n.Report.GetModels() {
+		held[m.Model] = m.Version
+		if m.VerifiedOnly && c.Withheld == "" {
+			c.Withheld = "its rows are protected"
+		}
+	}
+	c.Withheld = cmp.Or(WhyNoFigures(s), c.Withheld)
+	if c.Withheld != "" {
+		c.DiskFreePercent, c.Tables, c.Models = 0, nil, nil
+	}
+	c.Models = slices.DeleteFunc(c.Models,
+		func(m *choirv1.ModelCondition) bool { return isProtected(s, m.Model, held[m.Model]) })
 }

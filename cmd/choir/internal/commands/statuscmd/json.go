@@ -1,0 +1,106 @@
+package statuscmd
+
+import (
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// overviewView is the overview in JSON. Its lists are never null.
+type overviewView struct {
+	Cluster    string        `json:"cluster"`
+	Time       string        `json:"time"`
+	Confirmed  bool          `json:"confirmed"` // by a leader; otherwise it has no nodes or models
+	Nodes      uint32        `json:"nodes"`
+	Present    uint32        `json:"present"`
+	Resting    uint32        `json:"resting"`
+	Models     []modelView   `json:"models"`
+	Concerns   []concernView `json:"concerns"`
+	BlindSpots []string      `json:"blind_spots"`
+}
+
+type modelView struct {
+	Model     string        `json:"model"`
+	Release   uint64        `json:"release"`
+	Released  string        `json:"released,omitempty"`
+	Canary    bool          `json:"canary"`
+	Job       string        `json:"job"`
+	JobState  string        `json:"job_state,omitempty"`
+	LastRun   string        `json:"last_run,omitempty"`
+	NextRun   string        `json:"next_run,omitempty"`
+	Metric    string        `json:"metric,omitempty"`
+	Promised  *float64      `json:"promised"`
+	Live      *float64      `json:"live"`
+	LiveRows  uint64        `json:"live_rows"`
+	LiveNodes uint32        `json:"live_nodes"`
+	Blind     string        `json:"blind,omitempty"`
+	Serving   uint32        `json:"serving"`
+	Due       uint32        `json:"due"`
+	Curve     []pointView   `json:"curve"`
+	Releases  []releaseView `json:"releases"`
+}
+
+type pointView struct {
+	Day   string  `json:"day"`
+	Value float64 `json:"value"`
+	Rows  uint64  `json:"rows"`
+	Nodes uint32  `json:"nodes"`
+}
+
+type releaseView struct {
+	Version  uint64   `json:"version"`
+	Time     string   `json:"time"`
+	Promised *float64 `json:"promised"`
+}
+
+type concernView struct {
+	Kind      string   `json:"kind"`
+	Critical  bool     `json:"critical"`
+	Text      string   `json:"text"`
+	Cure      string   `json:"cure"`
+	Model     string   `json:"model,omitempty"`
+	Job       string   `json:"job,omitempty"`
+	Nodes     []string `json:"nodes"` // the first 20
+	NodeCount uint32   `json:"node_count"`
+}
+
+func newOverviewView(o *choirv1.Overview, confirmed bool) overviewView {
+	v := overviewView{o.Cluster, cli.Timestamp(o.TimeMs), confirmed, o.Nodes, o.Present, o.Resting,
+		[]modelView{}, []concernView{}, append([]string{}, o.BlindSpots...)}
+	for _, m := range o.Models {
+		v.Models = append(v.Models, newModelView(m))
+	}
+	for _, c := range o.Concerns {
+		v.Concerns = append(v.Concerns, concernView{c.Kind, c.Critical, c.Text, c.Cure, c.Model, c.Job,
+			append([]string{}, c.Nodes...), c.NodeCount})
+	}
+	return v
+}
+
+func newModelView(m *choirv1.ModelOverview) modelView {
+	v := modelView{Model: m.Model, Release: m.Release, Released: cli.Timestamp(m.ReleasedMs),
+		Canary: m.Canary, Job: m.Job, JobState: m.JobState, LastRun: cli.Timestamp(m.LastRunMs),
+		NextRun: cli.Timestamp(m.NextRunMs), Metric: m.Promised.GetKey(), Promised: value(m.Promised),
+		Live: value(m.Live), LiveRows: m.LiveRows, LiveNodes: m.LiveNodes, Blind: m.Blind,
+		Serving: m.Serving, Due: m.Due, Curve: []pointView{}, Releases: []releaseView{}}
+	if m.Live != nil {
+		v.Metric = m.Live.Key
+	}
+	for _, p := range m.Curve {
+		day := time.Unix(int64(p.Day)*24*60*60, 0).UTC().Format(time.DateOnly)
+		v.Curve = append(v.Curve, pointView{day, p.Value, p.Rows, p.Nodes})
+	}
+	for _, r := range m.Releases {
+		v.Releases = append(v.Releases,
+			releaseView{r.Version, cli.Timestamp(r.TimeMs), value(r.Promised)})
+	}
+	return v
+}
+
+func value(f *choirv1.Figure) *float64 {
+	if f == nil {
+		return nil
+	}
+	return new(float64(f.Millionths) / 1e6)
+}

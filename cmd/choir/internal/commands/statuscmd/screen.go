@@ -1,0 +1,121 @@
+package statuscmd
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/format"
+	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/overview"
+	"choir.example/internal/quality"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// The most that one screen shows.
+const mostModels, mostConcerns = 10, 8
+
+func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
+	models, concerns := o.Models, o.Concerns
+	if !all {
+		models, concerns = firstModels(o), concerns[:min(len(concerns), mostConcerns)]
+	}
+	var b strings.Builder
+	if confirmed {
+		fmt.Fprintf(&b, "%s has %s\n\n", o.Cluster, overview.Fleet(o))
+		if err := modelTable(models, o.TimeMs).Print(&b, "no models yet"); err != nil {
+			return err
+		}
+		printMore(&b, len(o.Models)-len(models), "model")
+	} else {
+		fmt.Fprintf(&b, "%s has no leader\n", o.Cluster)
+	}
+	if len(concerns) == 0 {
+		b.WriteString("\nNothing needs you.\n")
+	} else {
+		fmt.Fprintf(&b, "\n%s:\n", format.Count(len(o.Concerns), "concern"))
+	}
+	for _, c := range concerns {
+		fmt.Fprintf(&b, "%-9s %s\n%9s cure: %s\n", overview.Severity(c), c.Text, "", c.Cure)
+	}
+	printMore(&b, len(o.Concerns)-len(concerns), "concern")
+	blind := slices.Clone(o.BlindSpots)
+	for _, m := range models {
+		if all && m.Release > 0 && m.Live != nil && m.Blind != "" {
+			blind = append(blind, "live quality of "+m.Model+": "+m.Blind)
+		}
+	}
+	if len(blind) > 0 {
+		fmt.Fprintf(&b, "\nNot seen:\n  %s\n", strings.Join(blind, "\n  "))
+	}
+	_, err := w.Write(plaintext.ShowBidi([]byte(b.String())))
+	return err
+}
+
+func printMore(w io.Writer, n int, noun string) {
+	if n > 0 {
+		fmt.Fprintf(w, "and %s: choir status --all\n", format.Count(n, "more "+noun))
+	}
+}
+
+// firstModels returns a screen of models. If not all fit, those with concerns come first.
+func firstModels(o *choirv1.Overview) []*choirv1.ModelOverview {
+	if len(o.Models) <= mostModels {
+		return o.Models
+	}
+	rank := func(m *choirv1.ModelOverview) int {
+		at := slices.IndexFunc(o.Concerns, func(c *choirv1.Concern) bool { return c.Model == m.Model })
+		if at < 0 {
+			return len(o.Concerns)
+		}
+		return at
+	}
+	return slices.SortedStableFunc(slices.Values(o.Models),
+		func(a, b *choirv1.ModelOverview) int { return rank(a) - rank(b) })[:mostModels]
+}
+
+func modelTable(models []*choirv1.ModelOverview, nowMs int64) *cli.Table {
+	tab := cli.NewTable("MODEL", "RELEASE", "AGE", "LAST RUN", "NEXT RUN", "PROMISED", "LIVE",
+		"SERVED BY")
+	for _, m := range models {
+		release, age, live, served := "", "", figure(m.Live), ""
+		if m.Release > 0 {
+			release, served = fmt.Sprint(m.Release), fmt.Sprintf("%d of %d", m.Serving, m.Due)
+		}
+		if m.Canary {
+			release += " (canary)"
+		}
+		if m.ReleasedMs > 0 {
+			age = overview.Span(time.Duration(nowMs-m.ReleasedMs) * time.Millisecond)
+		}
+		if m.Live != nil {
+			live += " on " + format.Count(m.LiveNodes, "node")
+		}
+		tab.Add(m.Model, release, age, overview.Relative(m.LastRunMs, nowMs), nextRun(m, nowMs),
+			figure(m.Promised), live, served)
+	}
+	return tab
+}
+
+// nextRun is the time of the next run, or else the state of a job that has not finished.
+func nextRun(m *choirv1.ModelOverview, nowMs int64) string {
+	switch {
+	case m.NextRunMs > nowMs:
+		return overview.Relative(m.NextRunMs, nowMs)
+	case m.NextRunMs > 0:
+		return "due"
+	case m.JobState == "finished":
+		return ""
+	}
+	return m.JobState
+}
+
+func figure(f *choirv1.Figure) string {
+	if f == nil {
+		return ""
+	}
+	return f.Title + " " + quality.Format(float64(f.Millionths)/1e6)
+}

@@ -1,0 +1,86 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"choir.example/internal/format"
+	"choir.example/internal/present/overview"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+const (
+	tooFewOutcomes = "too few recent outcomes"
+	noRelease      = "it has no release"
+)
+
+// whyBlind says why a node tells nothing about its rows, or "".
+func whyBlind(n Node) string {
+	switch {
+	case n.Condition != nil:
+		return n.Condition.Withheld
+	case n.LastContactMs == 0:
+		return "not heard yet"
+	}
+	return "its program or its coordinator's is too old"
+}
+
+// tally counts nodes by the reason why they tell nothing.
+type tally map[string]int
+
+// String names the commonest reasons. It is empty without any.
+func (t tally) String() string {
+	const most = 4
+	reasons := slices.SortedFunc(maps.Keys(t),
+		func(a, b string) int { return cmp.Or(cmp.Compare(t[b], t[a]), cmp.Compare(a, b)) })
+	var parts []string
+	others := 0
+	for i, why := range reasons {
+		if i < most {
+			parts = append(parts, fmt.Sprintf("%s (%s)", format.Count(t[why], "node"), why))
+		} else {
+			others += t[why]
+		}
+	}
+	if others > 0 {
+		parts = append(parts, fmt.Sprint(others, " more"))
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return "no figures from " + strings.Join(parts, ", ")
+}
+
+// blindSpots says in a few lines what the coordinators cannot see.
+func (a *assessor) blindSpots(models []*choirv1.ModelOverview) (lines []string) {
+	if down := a.unreachable(); len(down) > 0 {
+		lines = append(lines, "what nodes told only "+overview.Names(down)+" is missing")
+	}
+	if why := WhyNoFigures(a.State); why != "" {
+		return append(lines, "nodes tell nothing of quality, drift or imports: "+why)
+	}
+	untold := tally{}
+	for _, n := range a.Nodes {
+		if why := whyBlind(n); why != "" {
+			untold[why]++
+		}
+	}
+	if len(untold) > 0 {
+		lines = append(lines, "quality, drift and imports: "+untold.String())
+	}
+	byReason := map[string][]string{}
+	for _, m := range models {
+		if m.Live == nil && m.Release > 0 {
+			r, _ := a.State.Release(m.Model, m.Release)
+			why := cmp.Or(whyProtected(a.State, r), "no node tells of 50 recent outcomes")
+			byReason[why] = append(byReason[why], m.Model)
+		}
+	}
+	for _, why := range slices.Sorted(maps.Keys(byReason)) {
+		lines = append(lines, fmt.Sprintf("live quality of %s: %s", overview.Names(byReason[why]), why))
+	}
+	return lines
+}

@@ -1,0 +1,108 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"choir.example/internal/format"
+	"choir.example/internal/present/overview"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// drift collects what nodes say about one column.
+type drift struct {
+	nodes, models []string
+	hows          map[string]int // how often each description was told
+	job           string
+}
+
+// checkColumns makes one concern of each column that has drifted from a release, or is far from a
+// job's statistics.
+func (a *assessor) checkColumns() {
+	byColumn := map[string]*drift{}
+	note := func(n Node, column, model, job, how string) {
+		if byColumn[column] == nil {
+			byColumn[column] = &drift{hows: map[string]int{}, job: job}
+		}
+		d := byColumn[column]
+		d.nodes, d.models = append(d.nodes, n.Name), append(d.models, model)
+		d.hows[how]++
+	}
+	watched := a.watchedJobs()
+	for _, n := range a.Nodes {
+		if a.silence(n) > weekend || n.Condition.GetWithheld() != "" {
+			continue
+		}
+		for _, m := range n.Condition.GetModels() {
+			for _, c := range m.Drifted {
+				if r, _ := a.State.Newest(m.Model); a.isRecent(c.Day) {
+					note(n, c.Column, m.Model, r.Job, howDrifted(c))
+				}
+			}
+		}
+		for _, c := range n.Report.GetOddColumns() {
+			if model, ok := watched[c.Job]; ok {
+				note(n, c.Column, model, c.Job, c.How)
+			}
+		}
+	}
+	a.addDrifts(byColumn)
+}
+
+// watchedJobs returns the model of each plain job that is under way, or has made a newest release.
+func (a *assessor) watchedJobs() map[string]string {
+	models := map[string]string{}
+	for name, j := range a.State.Jobs {
+		model := j.MustSpec().Model
+		r, _ := a.State.Newest(model)
+		if (!j.Ended() || r.Job == name) && !j.Declared().Guarded() && WhyNoFigures(a.State) == "" {
+			models[name] = model
+		}
+	}
+	return models
+}
+
+func howDrifted(c *choirv1.DriftedColumn) string {
+	where := "new rows"
+	if c.Requests {
+		where = "requests"
+	}
+	how := map[string]string{"missing": "more missing values", "unknown": "more unknown values",
+		"higher": "higher values", "lower": "lower values"}[c.How]
+	return where + " have " + cmp.Or(how, "other shares of its values")
+}
+
+func (a *assessor) addDrifts(byColumn map[string]*drift) {
+	for _, d := range byColumn {
+		d.nodes, d.models = sortedSet(d.nodes), sortedSet(d.models)
+	}
+	columns := slices.SortedFunc(maps.Keys(byColumn), func(x, y string) int {
+		return cmp.Or(cmp.Compare(len(byColumn[y].nodes), len(byColumn[x].nodes)), cmp.Compare(x, y))
+	})
+	for _, column := range columns[:min(len(columns), mostAlike)] {
+		d := byColumn[column]
+		how := slices.MinFunc(slices.Collect(maps.Keys(d.hows)),
+			func(x, y string) int { return cmp.Or(cmp.Compare(d.hows[y], d.hows[x]), cmp.Compare(x, y)) })
+		c := &choirv1.Concern{Kind: overview.Drift,
+			Text: fmt.Sprintf("column %s of %s has drifted on %s: %s", column, overview.Names(d.models),
+				overview.Nodes(d.nodes), how),
+			Cure: "if an export or a caller has changed, as to another unit, mend it and import the " +
+				"rows again; if the values are right, " + relearn(a.State.Jobs[d.job])}
+		if len(d.models) == 1 {
+			c.Model, c.Job = d.models[0], d.job
+		}
+		a.add(c, d.nodes...)
+	}
+	if len(columns) > mostAlike {
+		var nodes []string
+		for _, column := range columns[mostAlike:] {
+			nodes = append(nodes, byColumn[column].nodes...)
+		}
+		nodes = sortedSet(nodes)
+		a.add(&choirv1.Concern{Kind: overview.Drift, Cure: askNode,
+			Text: fmt.Sprintf("drift in %s (%s) on %s", format.Count(len(columns)-mostAlike,
+				"more column"), overview.Names(columns[mostAlike:]), overview.Nodes(nodes))}, nodes...)
+	}
+}

@@ -1,0 +1,90 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/present/overview"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// leastFailedRuns in a row are a concern. A recurring job gets over fewer by itself.
+const leastFailedRuns = 3
+
+// checkJob adds at most one concern about a job's progress, and one about its update. A job that a
+// person has paused, stopped or halted has none.
+func (a *assessor) checkJob(j *state.Job) {
+	s, spec := a.State, j.MustSpec()
+	add := func(kind, text, cure string) {
+		a.add(&choirv1.Concern{Kind: kind, Model: spec.Model, Job: j.Name,
+			Text: "job " + j.Name + " " + text, Cure: cure})
+	}
+	if j.State == state.JobFailed || j.State == state.JobFinished && spec.EveryMs > 0 {
+		if j.Halted == "" && !a.isSuperseded(j, spec.Model) {
+			add(overview.Job, "has "+j.State+": "+j.Reason, cureOfEnd(j))
+		}
+		return
+	}
+	if j.State != state.JobRunning || j.Stopping {
+		return
+	}
+	approve := "an officer runs choir job approve " + j.Name
+	switch unapproved, due := s.WhyUnapproved(j, a.Now), a.dueSince(j); {
+	case s.LacksMasks(j) != "":
+		add(overview.Job, "can open no round: "+s.LacksMasks(j),
+			"choir job stop "+j.Name+", and submit one with masks")
+	case unapproved != "":
+		add(overview.Approval, unapproved, approve)
+	case j.Ending.Failed >= leastFailedRuns:
+		add(overview.Job, fmt.Sprintf("has failed %d runs in a row", j.Ending.Failed)+a.because(j),
+			"remove the cause, which choir job show "+j.Name+" explains; the job tries again by itself")
+	case due > 0 && a.since(due) > weekend:
+		add(overview.Overdue, "has been overdue for "+overview.Span(a.since(due))+a.because(j),
+			fmt.Sprintf("give it what it waits for, which choir job show %s explains, or run "+
+				"choir job stop %[1]s", j.Name))
+	}
+	if s.UpdateAwaitsApproval(j) {
+		add(overview.Approval, "has an update that waits for an officer's approval", approve)
+	}
+}
+
+func (a *assessor) because(j *state.Job) string {
+	if why := a.WhyWaits(j); why != "" {
+		return ": " + why
+	}
+	return ""
+}
+
+// dueSince returns from when a job owes a judged model, or in its first run the next round. A
+// person who lets it go on starts that time anew. It is 0 if that is unknown.
+func (a *assessor) dueSince(j *state.Job) int64 {
+	moved := a.Dates.moved[j.Name]
+	if moved > 0 { // the round may have closed at the end of its day
+		moved += day.Milliseconds() - moved%day.Milliseconds()
+	}
+	return max(cmp.Or(a.State.Owed(j), moved), a.Dates.touched[j.Name])
+}
+
+// isSuperseded reports whether another job has taken over an ended job's model.
+func (a *assessor) isSuperseded(j *state.Job, model string) bool {
+	began := a.Dates.touched[j.Name]
+	for name, other := range a.State.Jobs {
+		if name != j.Name && a.Dates.touched[name] > began && model != "" &&
+			other.MustSpec().Model == model {
+			return true
+		}
+	}
+	return slices.ContainsFunc(a.State.Releases[model], func(r state.Release) bool {
+		return r.Job != j.Name && r.From == 0 && a.Dates.touched[r.Job] > began
+	})
+}
+
+func cureOfEnd(j *state.Job) string {
+	giveUp := "submit a new job for its model, or give it up: choir job delete " + j.Name
+	if j.Final != "" || j.State != state.JobFailed {
+		return giveUp
+	}
+	return "remove the cause and run choir job continue " + j.Name + "; or " + giveUp
+}

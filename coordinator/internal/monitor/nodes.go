@@ -1,0 +1,179 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/format"
+	"choir.example/internal/present/overview"
+	"choir.example/internal/present/rollout"
+	"choir.example/internal/quality"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+const (
+	// blockedPatience is how long a node may fail to take a release.
+	blockedPatience = day
+	// A node renews its certificate 3.5 days before the end, or when it is switched on.
+	certificateNotice = day
+	// mostAlike bounds the concerns of one kind, whose causes nodes word freely.
+	mostAlike = 8
+
+	askNode = "choir node status on the node says more"
+)
+
+// trouble is what is wrong with a node. Nodes with equal troubles share a concern.
+type trouble struct {
+	kind, model string
+	text, cure  string // text follows the nodes and a colon
+}
+
+// troubles has the nodes of each trouble, sorted.
+type troubles map[trouble][]string
+
+func (t troubles) note(n Node, one trouble) {
+	if nodes := t[one]; len(nodes) == 0 || nodes[len(nodes)-1] != n.Name {
+		t[one] = append(nodes, n.Name)
+	}
+}
+
+func (a *assessor) checkNodes() {
+	found := troubles{}
+	var silent []string
+	var longest time.Duration
+	for _, n := range a.Nodes {
+		a.checkFiles(n, found)
+		if d := a.silence(n); d > weekend { // what follows may have ended long ago
+			silent, longest = append(silent, n.Name), max(longest, d)
+			continue
+		}
+		a.checkImports(n, found)
+		a.checkUptake(n, found)
+		if (n.Present || n.Resting) && n.CertificateExpiresMs > 0 &&
+			-a.since(n.CertificateExpiresMs) < certificateNotice {
+			found.note(n, trouble{kind: overview.Certificate,
+				text: "the certificate ends within a day, and was not renewed",
+				cure: "check the node's clock and disk; its log says why the renewal fails"})
+		}
+	}
+	a.addSilent(silent, longest)
+	a.addTroubles(found)
+}
+
+// silence returns how long a node has not called, apart from a rest that it has announced. A node
+// that no coordinator remembers may have enrolled until its token's end.
+func (a *assessor) silence(n Node) time.Duration {
+	if n.LastContactMs == 0 {
+		return a.since(max(a.Started.UnixMilli(), a.State.Tokens[n.Token].Expires))
+	}
+	wakes := min(n.Condition.GetRestsUntilMs(), n.LastContactMs+(7*day).Milliseconds())
+	if a.since(wakes) < day/2 {
+		return 0
+	}
+	return a.since(n.LastContactMs)
+}
+
+func (a *assessor) addSilent(nodes []string, longest time.Duration) {
+	if len(nodes) == 0 {
+		return
+	}
+	span, node := "up to "+overview.Span(longest), "NODE"
+	if len(nodes) == 1 {
+		span, node = overview.Span(longest), nodes[0]
+	}
+	c := &choirv1.Concern{Kind: overview.Silent, Critical: 2*len(nodes) > len(a.Nodes),
+		Text: overview.Nodes(nodes) + ": silent for " + span,
+		Cure: "check the machine and its line; if it is gone for good: choir cluster revoke " + node}
+	if down := a.unreachable(); len(down) > 0 {
+		c.Text += ", unless " + overview.Names(down) + " has heard more"
+	}
+	a.add(c, nodes...)
+}
+
+func (a *assessor) checkFiles(n Node, found troubles) {
+	if n.Report.GetTrouble() == rollout.SawFork {
+		found.note(n, trouble{kind: overview.Fork, text: rollout.SawFork,
+			cure: "run choir node head FILE on the node, and choir audit verify BUNDLE --since FILE; " +
+				"see docs/how-to/backup.md"})
+	}
+	if damage := n.Report.GetDamage(); damage != "" {
+		found.note(n, trouble{kind: overview.Damage, text: damage,
+			cure: "choir node status on the node names the cure; for damaged rows it is choir data repair"})
+	}
+	if n.Condition.GetDiskLow() {
+		found.note(n, trouble{kind: overview.Disk, text: "less than a tenth of the disk is free",
+			cure: "make room on the machine; choir data list there shows the imports"})
+	}
+}
+
+// checkImports judges as of the node's last call: one that is off cannot tell of its imports.
+func (a *assessor) checkImports(n Node, found troubles) {
+	for _, t := range n.Condition.GetTables() {
+		switch {
+		case t.StillRefused:
+			found.note(n, trouble{kind: overview.Import,
+				text: fmt.Sprintf("the last import into %s was refused (%s)", t.Table, t.Refusal),
+				cure: "mend the export and run choir data import on the node again; it says what is wrong"})
+		case quality.IsOverdue(t, time.UnixMilli(n.LastContactMs)):
+			found.note(n, trouble{kind: overview.Import, text: "imports into " + t.Table + " have stopped",
+				cure: "check the export, and the timer that runs choir data import on the node"})
+		}
+	}
+}
+
+func (a *assessor) checkUptake(n Node, found troubles) {
+	why := n.Report.GetTrouble()
+	if why != "" && (why == rollout.SawFork || why == n.Report.Damage) { // it has that concern
+		return
+	}
+	for _, u := range n.Uptake {
+		if u.State != rollout.Blocked {
+			continue
+		}
+		meant := func(r state.Release) bool { return r.Version <= u.Due && r.Gets(n.Name) }
+		one := trouble{kind: overview.Blocked, model: u.Model,
+			text: fmt.Sprintf("release %d of %s is not taken: %s", u.Due, u.Model, u.Reason),
+			cure: "remove the cause; " + askNode}
+		missed := a.firstAfter(u.Model, u.Version, meant)
+		if u.Reason == rollout.DoesWorse { // that happens by chance, so it takes a second release
+			missed = a.firstAfter(u.Model, missed.Version, meant)
+			one.cure = "check the node's rows and labels; if they are right, give it a model of its own"
+			if missed.Version == 0 {
+				continue
+			}
+		}
+		if missed.Version == 0 || a.since(a.Dates.of(missed)) > blockedPatience {
+			found.note(n, one)
+		}
+	}
+}
+
+// addTroubles makes concerns of the commonest troubles of each kind, and one of the others.
+func (a *assessor) addTroubles(found troubles) {
+	byCount := slices.SortedFunc(maps.Keys(found), func(x, y trouble) int {
+		return cmp.Or(cmp.Compare(len(found[y]), len(found[x])), cmp.Compare(x.text, y.text))
+	})
+	told, others := map[string]int{}, map[string][]string{}
+	for _, t := range byCount {
+		told[t.kind]++
+		if told[t.kind] > mostAlike {
+			others[t.kind] = append(others[t.kind], found[t]...)
+			continue
+		}
+		a.add(&choirv1.Concern{Kind: t.kind, Critical: t.kind == overview.Fork, Model: t.model,
+			Text: overview.Nodes(found[t]) + ": " + t.text, Cure: t.cure}, found[t]...)
+	}
+	for kind, nodes := range others {
+		nodes = sortedSet(nodes)
+		a.add(&choirv1.Concern{Kind: kind, Cure: askNode, Text: overview.Nodes(nodes) + ": " +
+			format.Count(told[kind]-mostAlike, "more concern") + " of this kind"}, nodes...)
+	}
+}
+
+func sortedSet(names []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(names)))
+}

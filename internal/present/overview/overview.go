@@ -1,0 +1,115 @@
+// Package overview has the kinds of concerns, and the words with which choir status, the console
+// and metrics show an overview. The coordinator decides what is a concern.
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"choir.example/internal/format"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// The kinds of concerns.
+const (
+	Coordinator = "coordinator" // one is down or in trouble, or none leads
+	Fork        = "fork"        // nodes have seen two histories of the audit log
+	Quality     = "quality"     // a model has become worse
+	Drift       = "drift"       // a column is unlike what the model has learnt from
+	Job         = "job"         // it has failed, or its runs fail
+	Overdue     = "overdue"     // a job makes no progress
+	Damage      = "damage"      // of a node's files
+	Silent      = "silent"      // nodes have not called for days
+	Import      = "import"      // nodes have stopped importing, or refused their last import
+	Disk        = "disk"        // of nodes
+	Blocked     = "blocked"     // nodes cannot take a release, or refuse it
+	Certificate = "certificate" // one ends soon
+	Approval    = "approval"    // a job, an update or a new coordinator waits for one
+	Canary      = "canary"      // it has waited long for a decision
+)
+
+// Kinds returns all kinds, worst first.
+func Kinds() []string {
+	return []string{Coordinator, Fork, Quality, Drift, Job, Overdue, Damage, Silent, Import, Disk,
+		Blocked, Certificate, Approval, Canary}
+}
+
+// Compare orders concerns worst first: critical ones, then by kind, then those of more nodes.
+func Compare(a, b *choirv1.Concern) int {
+	if a.Critical != b.Critical {
+		if a.Critical {
+			return -1
+		}
+		return 1
+	}
+	kinds := Kinds()
+	return cmp.Or(cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind)),
+		cmp.Compare(b.NodeCount, a.NodeCount), cmp.Compare(a.Text, b.Text))
+}
+
+// Severity returns critical or warning.
+func Severity(c *choirv1.Concern) string {
+	if c.Critical {
+		return "critical"
+	}
+	return "warning"
+}
+
+// Fleet counts the nodes by state, such as "50 nodes: 41 present, 7 resting, 2 away".
+func Fleet(o *choirv1.Overview) string {
+	text := format.Count(o.Nodes, "node")
+	if o.Nodes > 0 {
+		text += fmt.Sprintf(": %d present", o.Present)
+	}
+	if o.Resting > 0 {
+		text += fmt.Sprintf(", %d resting", o.Resting)
+	}
+	if away := o.Nodes - o.Present - o.Resting; away > 0 {
+		text += fmt.Sprintf(", %d away", away)
+	}
+	return text
+}
+
+// Names lists the first few of some names, and counts the others.
+func Names(names []string) string {
+	const most = 3
+	if len(names) <= most+1 {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+}
+
+// Nodes names nodes within a sentence: "node a", or "7 nodes (a, b, c and 4 more)".
+func Nodes(names []string) string {
+	if len(names) == 1 {
+		return "node " + names[0]
+	}
+	return fmt.Sprintf("%d nodes (%s)", len(names), Names(names))
+}
+
+// Span writes a duration in one unit, rounded down: 5 minutes, 30 hours, 4 days.
+func Span(d time.Duration) string {
+	switch d = max(d, 0); {
+	case d < 2*time.Hour:
+		return format.Count(int64(d/time.Minute), "minute")
+	case d < 48*time.Hour:
+		return format.Count(int64(d/time.Hour), "hour")
+	}
+	return format.Count(int64(d/(24*time.Hour)), "day")
+}
+
+// Relative writes a Unix time in milliseconds as seen from another: "3 days ago", "in 5 hours". It
+// is empty for 0.
+func Relative(ms, nowMs int64) string {
+	d := time.Duration(ms-nowMs) * time.Millisecond
+	switch {
+	case ms == 0:
+		return ""
+	case d > 0:
+		return "in " + Span(d)
+	}
+	return Span(-d) + " ago"
+}
