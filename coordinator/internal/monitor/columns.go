@@ -37,7 +37,8 @@ func (a *assessor) checkColumns() {
 		}
 		for _, m := range n.Condition.GetModels() {
 			for _, c := range m.Drifted {
-				if r, _ := a.State.Newest(m.Model); a.isRecent(c.Day) {
+				if a.isRecent(c.Day) {
+					r, _ := a.State.Newest(m.Model)
 					note(n, c.Column, m.Model, r.Job, howDrifted(c))
 				}
 			}
