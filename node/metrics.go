@@ -88,6 +88,7 @@ func (m *metrics) observe(n *Node) {
 		gauge("choir_node_rows", "Rows in the store, by part.", prometheus.Labels{"part": string(part)},
 			func() float64 { return float64(rowsOf(n.tables.List())[part]) })
 	}
+	m.registry.MustRegister(liveMetrics{n.live})
 	m.registry.MustRegister(tableRows{n.tables, prometheus.NewDesc("choir_node_table_rows",
 		"Rows in the store, by table and part.", []string{"table", "part"}, nil)})
 }

@@ -70,11 +70,12 @@ type Node struct {
 	worker   *worker.Worker
 
 	// predictions
-	server    *inference.Server // nil without HTTP and InProcess
-	evaluator *compare.Evaluator
-	releases  *releases.Follower
-	adapter   *adapt.Adapter
-	live      *live.Watch
+	server     *inference.Server // nil without HTTP and InProcess
+	evaluator  *compare.Evaluator
+	releases   *releases.Follower
+	adapter    *adapt.Adapter
+	permission atomic.Pointer[permission]
+	live       *live.Watch
 
 	metrics *metrics
 	health  *health        // nil without Health

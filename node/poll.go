@@ -29,7 +29,7 @@ func (n *Node) requestDuringTask(finished []*choirv1.RoundKey) *choirv1.PollRequ
 	req := &choirv1.PollRequest{
 		Finished: finished, WaitMs: uint64(n.cfg.Poll.Milliseconds()), Versions: n.releases.Versions(),
 		Resting: n.schedule.Rests() != "", Protocol: protocol.Current,
-		Serving: n.releases.CanarySums(), Report: n.report(),
+		Serving: n.releases.CanarySums(), Report: n.report(), Condition: n.condition(),
 		Declined: n.sessions.Declines(), LastOrder: n.orders.LastHeard(),
 	}
 	req.Roster = n.member.KnownRoster()
@@ -89,6 +89,7 @@ func (n *Node) beforePoll(ctx context.Context) (context.Context, context.CancelF
 // hear takes what a reply says apart from tasks.
 func (n *Node) hear(ctx context.Context, req *choirv1.PollRequest, reply *choirv1.PollReply) {
 	n.sessions.Heard(req.Declined)
+	n.hearPermission(req, reply)
 	for _, e := range reply.Ended {
 		outcome := OutcomeUncounted
 		if e.Closed {

@@ -71,11 +71,12 @@ type environment struct {
 	sayGoodbye                func(n *Node, ctx context.Context, finished []*choirv1.RoundKey)
 
 	// settings of other parts
-	durable       bool // the spool is on disk, and the journal and the masks' records are synced
-	keepTransfers bool // transfers resume after a restart
-	keepAllBlobs  bool // keep fetched blobs even where no differences need them
-	probeSilence  bool // leave a coordinator that falls silent
-	reportUnfit   bool // polls name the jobs that the node's data do not suit
+	durable         bool // the spool is on disk, and the journal and the masks' records are synced
+	keepTransfers   bool // transfers resume after a restart
+	keepAllBlobs    bool // keep fetched blobs even where no differences need them
+	probeSilence    bool // leave a coordinator that falls silent
+	reportCondition bool // polls tell live quality, imports and disk
+	reportUnfit     bool // polls name the jobs that the node's data do not suit
 }
 
 // deployed returns the environment of a node on its own machine.
@@ -89,6 +90,7 @@ func deployed(now func() time.Time) environment {
 		sayGoodbye:      (*Node).sayGoodbye,
 
 		durable: true, keepTransfers: true, keepAllBlobs: true, probeSilence: true, reportUnfit: true,
+		reportCondition: true,
 	}
 }
 

@@ -68,6 +68,10 @@ type Status struct {
 	Masking []MaskedRound `json:"masking,omitempty"`
 	// how the federation's models do on this node's rows; stays on this machine
 	Worth []LocalEvaluation `json:"worth,omitempty"`
+	// how the models have done on new rows, by day, and how far columns have drifted
+	Live []LiveQuality `json:"live,omitempty"`
+	// what a running node tells coordinators of that, and of its imports and disk, in words
+	Told []string `json:"told,omitempty"`
 	// whether personal models answer for the releases that are to be adapted
 	Personal []PersonalModel `json:"personal,omitempty"`
 	// what the node tells coordinators about its predictions, while they try out a release on some
@@ -111,6 +115,7 @@ func (n *Node) Status() (*Status, error) {
 		Resting: n.schedule.Rests(), Sent: n.outbox.Journal.All(),
 		Worth: n.localEvaluations(), Personal: n.adapter.Statuses(),
 	}
+	s.Live, s.Told = n.live.Qualities(), n.told()
 	if only, err := n.tables.Find(""); err == nil {
 		s.Schema = only.Schema().Name
 	}

@@ -34,8 +34,8 @@ type Fall struct {
 
 const (
 	curveDays = 90
-	// recentDays is how long a node's last figure stands for it. It spans a weekly import.
-	recentDays = 9
+	// RecentDays is how long a node's last figure stands for it. It spans a weekly import.
+	RecentDays = 9
 	liveDays   = 3
 )
 
@@ -46,7 +46,7 @@ func Assess(metric *choirv1.Figure, promised bool, today uint32, nodes []Series)
 	for _, n := range nodes {
 		if s := read(n, metric.GetKey(), today); len(s.figures) > 0 {
 			all = append(all, s)
-			if s.last().day+recentDays > today {
+			if s.last().day+RecentDays > today {
 				recent = append(recent, s)
 			}
 		}
@@ -134,9 +134,9 @@ func curve(key string, all []series, today uint32) (points []*choirv1.LivePoint)
 	return points
 }
 
-// belowPromise words it if most nodes' newest figures are far from the release's own. That also finds
-// a model that was never good. The margin is wide, since an AUC over all nodes gains from their
-// different base rates, and one within each node does not.
+// belowPromise words it if most nodes' newest figures are far from the release's own. That also
+// finds a model that was never good. The margin is wide, since an AUC over all nodes gains from
+// their different base rates, and one within each node does not.
 func belowPromise(metric *choirv1.Figure, recent []series) string {
 	key, promise := metric.Key, float64(metric.Millionths)/1e6
 	limit := .7 * promise

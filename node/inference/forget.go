@@ -82,6 +82,7 @@ func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 		}
 		if found && erase {
 			r.orphans = uint16(min(o.OwnerlessPredictions-before, math.MaxUint16))
+			r.erased = true
 			delete(m.order, r.id)
 			clear(m.values(r))
 			clear(m.sentBy(r))

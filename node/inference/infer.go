@@ -205,6 +205,9 @@ func (s *Server) answer(m *release, req *inferRequest) (_ *inferReply, err error
 	req.warnOfParameters(&odd)
 	answer.warnings = odd.String()
 	s.recent.remember(&p)
+	if rows != nil {
+		m.odd.add(p.at, n, &odd)
+	}
 	return answer, nil
 }
 

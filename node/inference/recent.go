@@ -77,6 +77,7 @@ type remembered struct {
 	sent   int32 // further values behind its rows
 
 	zoneless bool   // as in prediction
+	erased   bool   // its inputs are overwritten
 	orphans  uint16 // rows without an owner that went with an erased owner's; see search
 }
 

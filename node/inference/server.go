@@ -72,6 +72,7 @@ type release struct {
 	histories *histories
 	known     []task.Tensor      // its outputs, without data
 	alerts    prometheus.Counter // rows whose answer was an alert
+	odd       *oddValues         // of its model
 	wider     widerSchema        // for feedback
 
 	toStore, widerToStore lastTerms // for feedback
@@ -305,6 +306,10 @@ func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next := maps.Clone(s.models())
+	release.odd = new(oddValues)
+	if before := next[m.Name]; before != nil && before.model.Schema.Digest() == m.Schema.Digest() {
+		release.odd = before.odd
+	}
 	next[m.Name] = release
 	// start at 0, so that the first prediction is a change
 	s.deps.Metrics.predictions.WithLabelValues(m.Name)

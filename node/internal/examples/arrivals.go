@@ -49,12 +49,7 @@ func (r *Reader) Arrivals(
 ) error {
 	f := filter{part: both, from: earliest, first: after.Arrived, firstPlace: after.Place + 1,
 		until: before.Unix() - 1}
-	s, err := r.count(f)
-	if err == nil && s.n > most {
-		if f.from, err = s.nth(most); err == nil {
-			s, err = r.count(f)
-		}
-	}
+	s, err := r.newest(f, most)
 	if err != nil || s.n == 0 {
 		return err
 	}
@@ -82,4 +77,53 @@ func (p *Pool) Follow(table *store.Store, schema *data.Schema, l *Layout) (*Read
 	}
 	*l = Layout{table, r.snapshot, r.order}
 	return r, nil
+}
+
+// Stored is some training and validation rows as the table has them, whatever the reader's schema.
+type Stored struct{ s *rows }
+
+// StoredAfter returns the rows that came after a mark: all, or the newest if there are more than
+// most.
+func (r *Reader) StoredAfter(after Mark, most int) (Stored, error) {
+	s, err := r.newest(filter{part: both, from: earliest, first: after.Arrived,
+		firstPlace: after.Place + 1, until: always, raw: true}, most)
+	return Stored{s}, err
+}
+
+// StoredUntil returns the rows of the training window that had come by the second of a mark.
+func (r *Reader) StoredUntil(last Mark) (Stored, error) {
+	from, err := r.startOf(r.train)
+	if err != nil {
+		return Stored{}, err
+	}
+	s, err := r.count(filter{part: both, from: from, until: last.Arrived, raw: true})
+	return Stored{s}, err
+}
+
+// Len returns the number of rows.
+func (s Stored) Len() int { return s.s.n }
+
+// Each calls do with each row, which is valid during the call. It calls pause before each block.
+func (s Stored) Each(pause func() error, do func(data.Row)) error {
+	for block, n := range s.s.counts {
+		if n == 0 {
+			continue
+		}
+		err := cmp.Or(pause(), s.s.read(block, func(row data.Row, _ bool) { do(row) }))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// newest is count for at most so many of the newest rows.
+func (r *Reader) newest(f filter, most int) (*rows, error) {
+	s, err := r.count(f)
+	if err == nil && s.n > most {
+		if f.from, err = s.nth(most); err == nil {
+			s, err = r.count(f)
+		}
+	}
+	return s, err
 }

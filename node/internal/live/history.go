@@ -18,21 +18,40 @@ type history struct {
 	// the days of the table's recent imports, by id
 	Imports map[string]days `json:"imports,omitempty"`
 	// a mark that lay in the future. It holds again if the clock was only put back for a while.
-	Ahead examples.Mark `json:"ahead,omitzero"`
+	Ahead   examples.Mark `json:"ahead,omitzero"`
+	First   examples.Mark `json:"first"`   // the mark when the first release came
+	Learnt  examples.Mark `json:"learnt"`  // and when the one in use came
+	Release uint64        `json:"release"` // that one's version
+	Columns []Columns     `json:"columns,omitempty"`
+	Figures []figure      `json:"figures,omitempty"` // oldest first
+	Pending figure        `json:"pending,omitzero"`  // the closed periods that no figure has
 
 	// Today's rows after the mark, up to openEnd. They are measured anew at each change.
 	open    *Period
 	openEnd examples.Mark
 }
 
+// outline changes a few times a day, whenever something is to be saved that cannot be measured
+// again.
+func (h *history) outline() (o struct {
+	mark                      examples.Mark
+	release                   uint64
+	periods, figures, columns int
+}) {
+	o.mark, o.release, o.periods, o.figures = h.Mark, h.Release, len(h.Periods), len(h.Figures)
+	o.columns = len(h.Columns)
+	return o
+}
+
 // days are those from one to another.
 type days struct{ First, Last time.Time }
 
-func (d days) has(p Period) bool { return !p.Day.Before(d.First) && !p.Day.After(d.Last) }
+func (d days) has(t time.Time) bool { return !t.Before(d.First) && !t.After(d.Last) }
 
 func (h *history) setMetric(f task.Figure) {
 	if h.Metric != f.Key {
 		h.Metric, h.Title, h.Periods, h.open = f.Key, f.Title, nil, nil
+		h.Figures, h.Pending = nil, figure{}
 	}
 }
 
@@ -54,7 +73,7 @@ func (h *history) closeOpen() {
 	if p.Shared.Rows == 0 {
 		return
 	}
-	h.Periods = slices.Clone(h.Periods)
+	h.Periods, h.Pending = slices.Clone(h.Periods), figure{p.Day, h.Pending.Score.Plus(p.Shared)}
 	if i := slices.IndexFunc(h.Periods, p.isLike); i >= 0 {
 		h.Periods[i] = h.Periods[i].plus(p)
 	} else {
@@ -68,9 +87,16 @@ func (h history) all() []Period {
 	return h.Periods
 }
 
-func (h *history) drop(drops func(Period) bool) {
-	h.Periods = slices.DeleteFunc(slices.Clone(h.Periods), drops)
-	if h.open != nil && drops(*h.open) {
+// drop drops what is known of the rows of some days.
+func (h *history) drop(drops func(day time.Time) bool) {
+	h.Periods = slices.DeleteFunc(slices.Clone(h.Periods), func(p Period) bool { return drops(p.Day) })
+	h.Figures = slices.DeleteFunc(slices.Clone(h.Figures), func(f figure) bool { return drops(f.Day) })
+	h.Columns = slices.DeleteFunc(slices.Clone(h.Columns),
+		func(c Columns) bool { return !c.Requests && drops(c.Day) })
+	if drops(h.Pending.Day) {
+		h.Pending = figure{}
+	}
+	if h.open != nil && drops(h.open.Day) {
 		h.open = nil
 	}
 }
@@ -86,7 +112,11 @@ func (h *history) followClock(now time.Time, last examples.Mark) {
 		h.Mark, h.Ahead = last, slices.MaxFunc([]examples.Mark{h.Mark, h.Ahead}, examples.Mark.Compare)
 	}
 	h.moveMark(examples.EndOf(oldest))
-	h.drop(func(p Period) bool { return p.Day.Before(oldest) })
+	h.drop(oldest.After)
+	h.Columns = slices.DeleteFunc(h.Columns,
+		func(c Columns) bool { return now.Sub(c.Day) > columnDays*day })
+	h.Figures = slices.DeleteFunc(h.Figures, // they would block all further ones
+		func(f figure) bool { return f.Day.Unix() > horizon })
 }
 
 // keepImports drops the days of imports that are gone: they were probably wrong.

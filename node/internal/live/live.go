@@ -1,17 +1,19 @@
 // Package live measures the models that a node serves, by day, on the rows that came after them:
-// feedback and imports. No model has learnt from such a row, or was chosen by it.
+// feedback and imports. No model has learnt from such a row, or was chosen by it. It also compares
+// the columns of those rows, and of requests, with the rows that the release has learnt from.
 //
 //	w := live.Open(dir, box, deps)
 //	go w.Run(ctx)
 //	w.Settle(release) // before a model replaces the one in use
 //
-// It saves sums of whole days, and no values.
+// It saves sums and shares, and no values.
 package live
 
 import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -31,10 +33,12 @@ import (
 )
 
 const (
-	file     = "live"
-	look     = 5 * time.Second // how often to look for new rows
-	day      = 24 * time.Hour
-	keptDays = 90
+	file = "live"
+	look = 5 * time.Second // how often to look for new rows
+	// lookAtRequests is the same for requests, which wait while the server gives a sample of them.
+	lookAtRequests = 30 * time.Second
+	day            = 24 * time.Hour
+	keptDays       = 90
 	// mostSettling is how long a change of models waits for rows to be measured.
 	mostSettling = 10 * time.Second
 )
@@ -56,8 +60,9 @@ type Watch struct {
 	measuring sync.Mutex // held while rows are read, before mu; guards the field below
 	looks     map[string]*lookAt
 
-	mu      sync.Mutex // guards the field below
+	mu      sync.Mutex // guards the fields below
 	byModel map[string]history
+	unsaved bool
 }
 
 // lookAt is what a model's rows were when they were last measured.
@@ -66,6 +71,9 @@ type lookAt struct {
 	rows   compare.Rows
 	day    time.Time
 	rest   time.Time // until when new rows are no reason to measure again
+
+	reference reference
+	asked     time.Time // when requests were last compared
 }
 
 // Open reads what was measured before.
@@ -82,8 +90,8 @@ func Open(dir string, box *seal.Box, deps Deps) *Watch {
 	return w
 }
 
-// Run measures new rows until ctx ends. It takes about a hundredth of the time at most, and does not
-// wait for the node's hours.
+// Run measures new rows until ctx ends. It takes about a hundredth of the time at most, and does
+// not wait for the node's hours.
 func (w *Watch) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		w.Refresh(ctx)
@@ -93,6 +101,11 @@ func (w *Watch) Run(ctx context.Context) {
 	defer w.measuring.Unlock()
 	for name := range w.looks { // for the status of the stopped node
 		w.change(name, (*history).closeOpen)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.unsaved {
+		w.save()
 	}
 }
 
@@ -106,15 +119,39 @@ func (w *Watch) Refresh(ctx context.Context) {
 	defer cancel()
 	w.interrupt.Store(&cancel)
 	for _, used := range w.Server.InUse() {
-		l, rows, now := w.lookOf(used.Name), w.Evaluator.RowsOf(used.Name), time.Now()
-		if today := dayOf(w.Now()); (l.rows != rows || !l.day.Equal(today)) && !now.Before(l.rest) {
-			lowpriority.Run(func() { w.update(ctx, used.Name) })
-			if ctx.Err() != nil {
-				return
-			}
-			l.rows, l.day = rows, today
-			l.rest = time.Now().Add(compare.RestFactor * max(time.Since(now)-quick, 0))
+		w.refresh(ctx, used.Name)
+	}
+	maps.DeleteFunc(w.looks, func(name string, _ *lookAt) bool { return w.served(name) == nil })
+}
+
+func (w *Watch) refresh(ctx context.Context, name string) {
+	l, rows, start, today := w.lookOf(name), w.Evaluator.RowsOf(name), time.Now(), dayOf(w.Now())
+	if from := l.reference.from; from != nil && from.Err() != nil {
+		l.reference = reference{} // it has values of rows that are gone
+	}
+	changed := l.rows != rows || !l.day.Equal(today)
+	asked := start.Sub(l.asked) >= lookAtRequests && w.Server.WasAsked(name)
+	if !changed && !asked || start.Before(l.rest) {
+		return
+	}
+	lowpriority.Run(func() {
+		if changed {
+			w.update(ctx, name)
 		}
+		if asked {
+			l.asked = start
+			w.logFailure(ctx, name, w.compareRequests(ctx, name))
+		}
+	})
+	if ctx.Err() == nil {
+		l.rows, l.day = rows, today
+		l.rest = time.Now().Add(compare.RestFactor * max(time.Since(start)-quick, 0))
+	}
+}
+
+func (w *Watch) logFailure(ctx context.Context, name string, err error) {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, store.ErrErased) {
+		w.Log.Warn("live quality not measured", "model", name, "error", err)
 	}
 }
 
@@ -185,12 +222,14 @@ func (w *Watch) update(ctx context.Context, name string) {
 			break
 		}
 	}
-	switch {
-	case errors.Is(err, errNoTable):
-		w.change(name, func(h *history) { h.keepImports(nil) })
-	case err != nil && ctx.Err() == nil:
-		w.Log.Warn("live quality not measured", "model", name, "error", err)
+	if errors.Is(err, errNoTable) {
+		err = nil
+		w.change(name, func(h *history) {
+			h.keepImports(nil)
+			h.followClock(w.Now(), h.Mark)
+		})
 	}
+	w.logFailure(ctx, name, err)
 }
 
 // measureNew measures day by day. Each past day moves the mark.
@@ -217,6 +256,12 @@ func (w *Watch) measureNew(ctx context.Context, name string) error {
 	if !known {
 		h.Mark = last
 	}
+	if h.Release == 0 {
+		h.First = h.Mark
+	}
+	if h.Release != version {
+		h.Release, h.Learnt = version, h.Mark
+	}
 	h.setMetric(g.judge.Figures()[0])
 	h.keepImports(imports)
 	if h.open != nil && h.open.models() != g.models() { // an erasure has taken some
@@ -240,12 +285,14 @@ func (w *Watch) measureNew(ctx context.Context, name string) error {
 		if d.Before(today) {
 			h.closeOpen()
 		}
+		h.addFigure()
 		if d.Before(today) && p.Shared.Rows > 0 { // the next day may be interrupted
 			w.change(name, func(old *history) { *old = h })
 		}
 	}
+	err = w.compareRows(ctx, m, rows, &h, last)
 	w.change(name, func(old *history) { *old = h })
-	return nil
+	return err
 }
 
 func (w *Watch) of(name string) (h history, known bool) {
@@ -255,7 +302,7 @@ func (w *Watch) of(name string) (h history, known bool) {
 	return h, known
 }
 
-// change changes a model's history, and saves it if its closed periods may differ. If that fails,
+// change changes a model's history, and saves it if its outline differs. If that fails,
 // the next start measures from the mark before.
 func (w *Watch) change(name string, how func(*history)) {
 	w.mu.Lock()
@@ -263,14 +310,17 @@ func (w *Watch) change(name string, how func(*history)) {
 	before, known := w.byModel[name]
 	h := before
 	how(&h)
-	if h.Mark == before.Mark && !known && h.Metric == "" {
-		return
-	}
 	w.byModel[name] = h
-	if known && h.Mark == before.Mark && len(h.Periods) == len(before.Periods) {
-		return
+	w.unsaved = true
+	if !known || h.outline() != before.outline() {
+		w.save()
 	}
+}
+
+// save writes the file. The caller holds mu.
+func (w *Watch) save() {
+	w.unsaved = false
 	if err := w.file.WriteJSON(w.byModel); err != nil {
-		w.Log.Warn("live quality not saved", "model", name, "error", err)
+		w.Log.Warn("live quality not saved", "error", err)
 	}
 }

@@ -52,6 +52,20 @@ func (h hours) contains(t time.Time) bool {
 	return t.Hour() >= h.from || t.Hour() < h.to
 }
 
+// NextHours returns when the hours begin again; zero within them.
+func (s *Schedule) NextHours() time.Time {
+	h, _ := parseHours(s.Hours)
+	t := s.Now()
+	if h.contains(t) {
+		return time.Time{}
+	}
+	const step = 15 * time.Minute // of which all zones' offsets are multiples
+	for t = t.Truncate(step); !h.contains(t); {
+		t = t.Add(step)
+	}
+	return t
+}
+
 // CheckHours refuses a text that is no range of hours.
 func CheckHours(text string) error {
 	_, err := parseHours(text)

@@ -38,10 +38,10 @@ type Client struct {
 	reachability  reachability
 	OnPollFailure PollFailure // set before the first poll
 	// when the last task ended; only for the goroutine that polls, like the next three fields
-	worked   time.Time
-	polled   string // the last polled address
-	reported sentReport
-	polls    route
+	worked                  time.Time
+	polled                  string // the last polled address
+	reported, conditionSent carried
+	polls                   route
 
 	mu        sync.Mutex // guards the fields below
 	chain     [][]byte   // the node's certificate

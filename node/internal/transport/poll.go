@@ -29,7 +29,7 @@ const EagerTime = 30 * time.Second
 func (c *Client) Poll(
 	ctx context.Context, req *choirv1.PollRequest,
 ) (reply *choirv1.PollReply, err error) {
-	wait, report := req.WaitMs, req.Report
+	wait, report, condition := req.WaitMs, req.Report, req.Condition
 	c.polls.failed = func(err error, all bool) {
 		if c.OnPollFailure.Recover != nil {
 			c.OnPollFailure.Recover(ctx)
@@ -39,24 +39,33 @@ func (c *Client) Poll(
 		}
 	}
 	err = c.try(ctx, &c.polls, func(ctx context.Context, l *link) (err error) {
-		req.WaitMs, req.Report = wait, report
+		req.WaitMs, req.Report, req.Condition = wait, report, condition
 		reply, err = c.pollAt(ctx, l, req)
 		return err
 	})
 	return reply, err
 }
 
-// sentReport is the report that a connection has carried last.
-type sentReport struct {
-	link   *link
-	dial   int64
-	report *choirv1.NodeReport
-	at     time.Time
+// carried is a part of a poll as a connection has carried it last.
+type carried struct {
+	link    *link
+	dial    int64
+	message proto.Message
+	at      time.Time
 }
 
-// reportAgain is when an unchanged report is repeated. An older poll may have reached the
-// coordinator after it, over a connection that the node has given up.
-const reportAgain = 3 * time.Minute
+// An unchanged report is repeated after a while. An older poll may have reached the coordinator
+// after it, over a connection that the node has given up. A condition is larger, and less urgent.
+const (
+	reportAgain    = 3 * time.Minute
+	conditionAgain = time.Hour
+)
+
+// has reports whether a link's connection has carried a message within a time.
+func (c carried) has(l *link, m proto.Message, within time.Duration) bool {
+	return c.link == l && c.dial == l.dials.Load() && proto.Equal(c.message, m) &&
+		time.Since(c.at) < within
+}
 
 // pollAt polls one coordinator. It changes the request.
 func (c *Client) pollAt(
@@ -69,12 +78,16 @@ func (c *Client) pollAt(
 	if req.WaitMs == 0 || req.Working != nil {
 		attended = always
 	}
-	if sent.link == l && sent.dial == l.dials.Load() && proto.Equal(sent.report, req.Report) &&
-		time.Since(sent.at) < reportAgain {
+	if sent.has(l, req.Report, reportAgain) {
 		req.Report = nil
 	}
+	if c.conditionSent.has(l, req.Condition, conditionAgain) {
+		req.Condition = nil
+	} else if req.Condition != nil { // the call may fail after it has arrived
+		c.conditionSent = carried{}
+	}
 	roundTrip, _ := c.line.state()
-	c.polled, c.reported, req.RoundTripMs = l.address, sentReport{}, uint32(roundTrip.Milliseconds())
+	c.polled, c.reported, req.RoundTripMs = l.address, carried{}, uint32(roundTrip.Milliseconds())
 	within := time.Duration(req.WaitMs)*time.Millisecond + CallTimeout
 	err = l.call(ctx, within, attended, func(ctx context.Context, _ *watchdog) error {
 		reply, err = l.Poll(ctx, req)
@@ -85,7 +98,10 @@ func (c *Client) pollAt(
 	}
 	c.reported = sent
 	if req.Report != nil {
-		c.reported = sentReport{l, l.dials.Load(), req.Report, time.Now()}
+		c.reported = carried{l, l.dials.Load(), req.Report, time.Now()}
+	}
+	if req.Condition != nil {
+		c.conditionSent = carried{l, l.dials.Load(), req.Condition, time.Now()}
 	}
 	c.line.noteBusy(time.Duration(reply.BusyMs) * time.Millisecond)
 	c.reachability.noteAnswer()

@@ -23,7 +23,7 @@ import (
 type statusCommand struct {
 	localnode.Flag
 	cli.OutputFlag
-	All bool `help:"List all recorded updates and declined tasks, not only the last 10."`
+	All bool `help:"List all recorded updates, declined tasks, days and columns, not only the last."`
 }
 
 // recentLines is the length of a list without --all, so that what needs a person stays in sight.
@@ -34,7 +34,8 @@ func (statusCommand) Help() string {
 	return `Shows what the node holds, what it does, and the last updates that left this machine: job,
 round, size, time, digest, privacy policy, and whether the update counted. The node records 1,000.
 It also compares shared and personal models with ones trained alone, on the node's validation rows
-and on the rows that came after these models.
+and on the rows that came after these models. It shows live quality by day, drifted columns, and
+what coordinators hear of them.
 If the node does not run, the command reads its directory.
 
 Example: choir node status --config n1.yaml`
@@ -125,6 +126,12 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 		fmt.Fprintln(t.Out, why)
 	}
 	printLocalEvaluations(t, s.Worth)
+	for _, q := range s.Live {
+		for _, line := range q.Lines(c.All) {
+			fmt.Fprintln(t.Out, line)
+		}
+	}
+	c.printTold(t.Out, s.Told)
 	for _, x := range s.Serving {
 		fmt.Fprintf(t.Out,
 			"tells coordinators about model %s, release %d: %d requests, %d failed; %d outcomes, %d "+
@@ -132,6 +139,20 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 			x.Model, x.Version, x.Requests, x.Failed, x.Examples, x.Correct)
 	}
 	return c.printSent(t, s)
+}
+
+// printTold lists what leaves with the node's polls. Without --all it shortens lists of figures.
+func (c *statusCommand) printTold(out io.Writer, lines []string) {
+	const shown = 3
+	if len(lines) > 0 {
+		fmt.Fprintln(out, "tells coordinators (report: false stops all that is about rows):")
+	}
+	for _, line := range lines {
+		if parts := strings.Split(line, "; "); !c.All && len(parts) > shown {
+			line = fmt.Sprintf("%s; and %d more", strings.Join(parts[:shown], "; "), len(parts)-shown)
+		}
+		fmt.Fprintln(out, " ", line)
+	}
 }
 
 // printMasks says what the owner demands of secure aggregation, and which masked rounds are under

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/internal/testutil/slow"
+	"choir.example/node"
+	"choir.example/node/store"
+)
+
+// liveStory runs a story in which the first shop has rows enough to know its columns. A job with
+// some keys has been released.
+func liveStory(t *testing.T, keys string, story func(l *life, s *lifeShop)) {
+	slow.Test(t)
+	t.Parallel()
+	recallStory(t, func(l *life) {
+		l.importRows(l.shops[0], store.Train, 400, false)
+		l.releaseDefault("j", "personalise: false\n"+keys)
+		story(l, l.shops[0])
+	})
+}
+
+// live returns a shop's live quality, and what it tells of it.
+func (l *life) live(s *lifeShop) (q node.LiveQuality, told string) {
+	time.Sleep(90 * time.Second)
+	status, err := s.node.Status()
+	l.must(err)
+	if len(status.Live) > 0 {
+		q = status.Live[0]
+	}
+	return q, strings.Join(status.Told, "\n")
+}
+
+func (l *life) expectNo(got, unwanted string) {
+	if strings.Contains(got, unwanted) {
+		l.failf(rulePrinted, "got %q, want no %q", got, unwanted)
+	}
+}
+
+func TestANodeMeasuresWhatItServes(t *testing.T) {
+	liveStory(t, "", func(l *life, s *lifeShop) {
+		l.importRows(s, store.Train, 48, false)
+		q, told := l.live(s)
+		if len(q.Days) != 1 || q.Days[0].Rows != 48 || q.Days[0].Shared == nil {
+			l.failf(rulePrinted, "after an import: %+v", q)
+		}
+		l.expectNo(told, "model m")
+
+		l.importRows(s, store.Train, 108, false)
+		q, told = l.live(s)
+		l.expect(told, fmt.Sprintf("model m, shared AUC: %s0 on 150 rows up to",
+			fmt.Sprintf("%.2f", math.Round(*q.Days[0].Shared*100)/100)[1:]))
+		l.expect(strings.Join(q.Lines(false), "\n"), "156 new rows up to 2040-01-01: no column has drifted")
+		l.importRows(s, store.Train, 60, true)
+		if _, again := l.live(s); !strings.HasSuffix(again, told[strings.Index(told, "model m"):]) {
+			l.failf(rulePrinted, "a second figure on one day: %s", again)
+		}
+
+		l.reconfigure(s, "") // it forgets the requests so far
+		rows, _ := l.drawRows(200, 0, false)
+		for i, r := range rows {
+			r.x *= 100
+			if i%10 == 0 {
+				r.way = "a name"
+			}
+		}
+		l.ask(s, rows, false)
+		q, told = l.live(s)
+		l.expect(told, "column x of requests has drifted by 100 % (higher)")
+		l.expectNo(told, "column way")
+		l.expectNo(told, "of new rows")
+		lines := strings.Join(q.Lines(false), "\n")
+		l.expect(lines, "% out of range")
+		l.expect(lines, "%, 10 % unknown")
+		l.expectNo(fmt.Sprint(q, told), "a name")
+
+		l.reconfigure(s, "")
+		_, restarted := l.live(s)
+		l.expect(restarted, told[strings.Index(told, "model m"):])
+		rows, _ = l.drawRows(200, 0, false)
+		l.ask(s, rows, false)
+		_, told = l.live(s)
+		l.expectNo(told, "drifted")
+	})
+}
+
+// The owner sees the figures in each case.
+func TestProtectionStopsLiveFigures(t *testing.T) {
+	for name, c := range map[string]struct {
+		protect func(l *life, s *lifeShop)
+		told    string
+	}{
+		"the owner": {func(l *life, s *lifeShop) { l.reconfigure(s, "report: false") }, "report: false"},
+		"a masked round": {func(l *life, _ *lifeShop) {
+			l.write("job.yaml", "name: k\nmodel: other\nschema: schema-0.yaml\nrounds: 1\n"+
+				"architecture: {name: linear}\nprivacy: {updates: masked}\n")
+			l.choir("job submit ./job.yaml")
+			l.jobs["k"] = lifeJob{}
+			time.Sleep(time.Minute)
+		}, "its rows are protected"},
+		"a cap": {func(l *life, _ *lifeShop) { l.choir("cluster policy --epsilon 9 --context ./olga") },
+			"policy allows no figures"},
+		"required masks": {func(l *life, _ *lifeShop) {
+			l.choir("cluster policy --masks required --context ./olga")
+		}, "policy allows no figures"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			liveStory(t, "", func(l *life, s *lifeShop) {
+				l.importRows(s, store.Train, 100, false)
+				_, told := l.live(s)
+				l.expect(told, "model m, shared AUC")
+				c.protect(l, s)
+				q, told := l.live(s)
+				l.expect(told, c.told)
+				l.expectNo(told, "model m")
+				l.expectNo(told, "table")
+				if len(q.Days) != 1 {
+					l.failf(rulePrinted, "the owner sees %+v", q)
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,80 @@
+package node
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"choir.example/internal/platform/diskspace"
+	"choir.example/internal/quality"
+	"choir.example/node/internal/live"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// LiveQuality is how a model has done on the node, by day. Its method Lines words that.
+type LiveQuality = live.Quality
+
+// permission is what a coordinator has last said about figures.
+type permission struct {
+	figures   bool
+	asked     map[string]uint64 // the releases that the poll named
+	protected []string
+	at        time.Time
+}
+
+// permissionLasts is how long a permission holds. A node that was cut off asks again first, because
+// an officer may have set a cap meanwhile.
+const permissionLasts = 3 * time.Minute
+
+func (n *Node) hearPermission(req *choirv1.PollRequest, reply *choirv1.PollReply) {
+	n.permission.Store(&permission{reply.Figures, req.Versions, reply.ProtectedModels, time.Now()})
+}
+
+// whyWithheld says why the node itself lets no figure about its rows leave; empty if it does.
+func (n *Node) whyWithheld() string {
+	switch {
+	case n.trainer.HidesRows():
+		return "its rows are protected"
+	case n.cfg.Report != nil && !*n.cfg.Report:
+		return "its owner has set report: false"
+	}
+	return ""
+}
+
+// condition returns what a poll tells of the node. It is nil while the node does not know what it
+// may tell, so coordinators keep what they have.
+func (n *Node) condition() *choirv1.Condition {
+	c, p := &choirv1.Condition{Withheld: n.whyWithheld()}, n.permission.Load()
+	switch {
+	case !n.env.reportCondition:
+		return nil
+	case c.Withheld != "":
+	case p == nil || time.Since(p.at) > permissionLasts:
+		return nil
+	case !p.figures:
+		c.Withheld = "the coordinators' policy allows no figures"
+	}
+	if begin := n.schedule.NextHours(); !begin.IsZero() {
+		c.RestsUntilMs = begin.UnixMilli()
+	}
+	size, free, err := diskspace.Of(n.cfg.Dir)
+	known := err == nil && size > 0
+	c.DiskLow = known && free < size/10
+	if c.Withheld != "" {
+		return c
+	}
+	if known {
+		c.DiskFreePercent = 5 * uint32(max(math.Ceil(20*float64(free)/float64(size)), 1))
+	}
+	c.Tables = n.tableConditions()
+	if n.server == nil {
+		return c
+	}
+	for _, used := range n.server.InUse() {
+		if p.asked[used.Name] > 0 && !slices.Contains(p.protected, used.Name) &&
+			len(c.Models) < quality.MostModels {
+			c.Models = append(c.Models, n.live.Condition(used.Name))
+		}
+	}
+	return c
+}

@@ -1,0 +1,156 @@
+package drift
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"choir.example/model/data"
+)
+
+// Prices follow the season, and the weather is the same for a whole day. So the rows that a release
+// has learnt from are cut into runs of neighbours, and new rows must differ from the whole by far
+// more than most runs do.
+const (
+	runRows  = 64
+	mostRuns = 64
+	// leastRows is the number of own rows that make a reference. With fewer, the federation's
+	// statistics do.
+	leastRows = 4 * runRows
+	// margin is how much more than nine runs in ten a column must drift.
+	margin = .3
+	// foreignLimit is the drift from the federation that needs a person. Shops differ by less.
+	foreignLimit = .85
+
+	mostEdges  = 16
+	mostGroups = 12 // of categories; the rarer ones share one
+)
+
+// Builder makes a reference.
+type Builder struct {
+	stats   *data.Statistics
+	watched []int
+	stride  int // it keeps one run of so many
+	rows    int // that were added
+	values  []float64
+}
+
+// NewBuilder returns a builder for a release's statistics, which will get so many rows.
+func NewBuilder(stats *data.Statistics, rows int) *Builder {
+	return &Builder{stats: stats, watched: Watched(stats.Schema()),
+		stride: rows/(runRows*mostRuns) + 1}
+}
+
+// Wants reports whether the next row is needed. If so, call Add.
+func (b *Builder) Wants() bool {
+	b.rows++
+	return (b.rows-1)/runRows%b.stride == 0
+}
+
+// Add takes a row's values of the watched columns.
+func (b *Builder) Add(values []float64) { b.values = append(b.values, values...) }
+
+// Reference ends the builder.
+func (b *Builder) Reference() *Reference {
+	schema, width := b.stats.Schema(), len(b.watched)
+	r := &Reference{label: schema.Label}
+	for i, at := range b.watched {
+		c := &schema.Columns[at]
+		ref := reference{name: c.Name, numeric: c.Kind == data.Numeric}
+		if len(b.values) >= leastRows*width {
+			ref.learn(c, b.values[i:], width)
+		} else {
+			ref.adopt(c, b.stats.Seen(at), b.stats.Rows())
+		}
+		r.columns = append(r.columns, ref)
+	}
+	return r
+}
+
+// learn takes every so many values.
+func (r *reference) learn(c *data.Column, values []float64, stride int) {
+	var present []float64
+	for i := 0; i < len(values); i += stride {
+		if !math.IsNaN(values[i]) {
+			present = append(present, values[i])
+		}
+	}
+	slices.Sort(present)
+	switch {
+	case r.numeric && len(present) > 0:
+		for k := range mostEdges + 1 {
+			r.edges = append(r.edges, present[k*(len(present)-1)/mostEdges])
+		}
+		r.edges = slices.Compact(r.edges)
+	case c.Kind == data.Boolean || c.Kind == data.Category:
+		counts := make([]float64, max(len(c.Categories), 2))
+		for _, x := range present {
+			counts[int(x)]++
+		}
+		r.group(counts)
+	}
+	r.shares = r.count(values, stride)
+	var runs []float64
+	for from, size := 0, runRows*stride; from+size-stride < len(values); from += size {
+		drift, _ := r.distance(r.count(values[from:min(from+size, len(values))], stride))
+		runs = append(runs, drift)
+	}
+	slices.Sort(runs)
+	r.limit = runs[len(runs)*9/10] + margin
+}
+
+// group gives the commonest categories a bin each. Bin 1 has the others, and the last bin those
+// that have never occurred.
+func (r *reference) group(counts []float64) {
+	order := make([]int, len(counts))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(counts[b], counts[a]) })
+	r.groups = make([]uint8, len(counts))
+	for rank, category := range order {
+		switch {
+		case counts[category] <= 0:
+			r.groups[category] = mostGroups + 1
+		case rank+2 <= mostGroups:
+			r.groups[category] = uint8(rank + 2)
+		default:
+			r.groups[category] = 1
+		}
+	}
+}
+
+// adopt takes the federation's statistics of so many rows. Without quantiles, numbers are told
+// apart only beyond three deviations.
+func (r *reference) adopt(c *data.Column, seen data.Seen, rows int64) {
+	r.limit = foreignLimit
+	if rows <= 0 || seen.Values <= 0 || !r.numeric && seen.Shares == nil {
+		return
+	}
+	var shares []float64 // from bin 1 on, among the values that are not missing
+	switch {
+	case !r.numeric:
+		r.group(seen.Shares)
+		shares = make([]float64, mostGroups+1)
+		for category, share := range seen.Shares {
+			shares[r.groups[category]-1] += share
+		}
+	case seen.Quantiles != nil:
+		shares = []float64{0}
+		for _, q := range seen.Quantiles {
+			r.edges, shares = append(r.edges, q.Value), append(shares, q.At, q.Above)
+		}
+	default:
+		reach := 3 * math.Sqrt(seen.Variance+seen.Blur)
+		r.edges, shares = []float64{seen.Mean - reach, seen.Mean + reach}, []float64{0, 0, 1}
+		if c.LongTail {
+			r.edges = []float64{math.Expm1(r.edges[0]), math.Expm1(r.edges[1])}
+		}
+	}
+	present := min(float64(seen.Values)/float64(rows), 1)
+	r.shares = make([]float64, r.bins())
+	r.shares[0] = 1 - present
+	for k, share := range shares {
+		r.shares[k+1] = present * share
+	}
+}

@@ -1,0 +1,164 @@
+// Package drift compares the columns of new rows and requests with the rows that a release has
+// learnt from.
+//
+//	b := drift.NewBuilder(release.Statistics, rows)
+//	if b.Wants() { // for each row that the release has learnt from, oldest first
+//		b.Add(values)
+//	}
+//	columns := b.Reference().Compare(&sample, false)
+//
+// Drift is the share of values that would have to move for both to be alike: the Kolmogorov-Smirnov
+// distance of numbers, and the total variation distance of categories. Missing is a value like any
+// other. Shops differ, so a node compares with its own rows where it has enough.
+package drift
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/internal/quality"
+	"choir.example/model/data"
+)
+
+// Column is how the values of one column compare. It holds none of them.
+type Column struct {
+	Name       string  `json:"name"`
+	Missing    float64 `json:"missing,omitempty"`      // share of the rows
+	Unknown    float64 `json:"unknown,omitempty"`      // categories and ids that the release lacks
+	OutOfRange float64 `json:"out_of_range,omitempty"` // numbers beyond the release's schema
+	Drift      float64 `json:"drift,omitempty"`        // from 0 to 1
+	// if the drift needs a person: missing, unknown, higher, lower or shares
+	How string `json:"how,omitempty"`
+}
+
+// Sample has the values of the watched columns in some rows, in terms of the release's schema.
+type Sample struct {
+	Values []float64 // row after row
+	// for each column, the share of values that were unknown or out of range. The former are missing
+	// in Values, and the latter at an end of the range.
+	Odd []float64
+}
+
+// mostColumns is the number of a schema's first columns that are watched.
+const mostColumns = 128
+
+// Watched returns the indexes of the columns that are compared. Texts, lists and images have no
+// such distribution, and the next month is no news.
+func Watched(s *data.Schema) (all []int) {
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		plain := slices.Contains([]data.Kind{data.Numeric, data.Boolean, data.Category, data.ID}, c.Kind)
+		if plain && c.Feature() && c.Part == "" && s.Image == nil && len(all) < mostColumns {
+			all = append(all, i)
+		}
+	}
+	return all
+}
+
+// Reference is how the watched columns were distributed. It holds quantiles of rows.
+type Reference struct {
+	label   string
+	columns []reference
+}
+
+type reference struct {
+	name    string
+	numeric bool
+	edges   []float64 // of a number's bins, ascending; a value at an edge has a bin of its own
+	groups  []uint8   // the bin of each category
+	shares  []float64 // by bin; nil if they are unknown. Bin 0 has the missing values.
+	limit   float64   // the drift from which it needs a person
+}
+
+// rounding is how far the edges of statistics may lie from the values that are at them.
+const rounding = 0x1p-18
+
+func (r *reference) bin(x float64) int {
+	switch {
+	case math.IsNaN(x):
+		return 0
+	case r.numeric:
+		slack := rounding * math.Abs(x)
+		at, _ := slices.BinarySearch(r.edges, x-slack)
+		if at < len(r.edges) && r.edges[at] <= x+slack {
+			return 2*at + 2
+		}
+		return 2*at + 1
+	case x >= 0 && int(x) < len(r.groups):
+		return int(r.groups[int(x)])
+	}
+	return 1
+}
+
+func (r *reference) bins() int { return max(2*len(r.edges), mostGroups) + 2 }
+
+// count returns the shares of the bins among every so many values.
+func (r *reference) count(values []float64, stride int) []float64 {
+	shares, n := make([]float64, r.bins()), (len(values)+stride-1)/stride
+	for i := 0; i < len(values); i += stride {
+		shares[r.bin(values[i])] += 1 / float64(n)
+	}
+	return shares
+}
+
+// distance returns the drift of shares, and what describes it best.
+func (r *reference) distance(shares []float64) (drift float64, how string) {
+	missing := shares[0] - r.shares[0]
+	how = "shares"
+	below, above := 0., -missing // how many more values than usual lie up to a bin, and after it
+	for k := 1; k < len(shares); k++ {
+		more := shares[k] - r.shares[k]
+		below, above = below+more, above-more
+		switch {
+		case !r.numeric:
+			drift += max(more, 0)
+		case below > drift && below >= above:
+			drift, how = below, "lower"
+		case above > drift:
+			drift, how = above, "higher"
+		}
+	}
+	if !r.numeric {
+		drift += max(missing, 0)
+	}
+	switch {
+	case missing >= drift/2 && missing > 0:
+		how = "missing"
+	case -missing >= drift/2: // values have come where there were none
+		how = "shares"
+	}
+	return max(drift, missing), how
+}
+
+// Compare compares a sample, which must have rows. Requests have no label.
+func (r *Reference) Compare(s *Sample, requests bool) (all []Column) {
+	width := len(r.columns)
+	for i := range r.columns {
+		ref := &r.columns[i]
+		if requests && ref.name == r.label {
+			continue
+		}
+		shares := ref.count(s.Values[i:], width)
+		c, how := Column{Name: ref.name, Missing: shares[0]}, ""
+		if ref.numeric {
+			c.OutOfRange = s.Odd[i]
+		} else {
+			c.Unknown = min(s.Odd[i], shares[0])
+			c.Missing -= c.Unknown
+		}
+		if ref.shares != nil {
+			c.Drift, how = ref.distance(shares)
+		}
+		if how == "missing" && c.Unknown > c.Missing {
+			how = "unknown"
+		}
+		if c.Drift >= ref.limit && len(s.Values)/width >= quality.LeastRows {
+			c.How = how
+		}
+		for _, share := range []*float64{&c.Missing, &c.Unknown, &c.OutOfRange, &c.Drift} {
+			*share = math.Round(*share*1000) / 1000
+		}
+		all = append(all, c)
+	}
+	return all
+}

@@ -1,0 +1,54 @@
+package live
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"choir.example/internal/quality"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// figure is a score that may leave the node. No two have a row in common, so their differences tell
+// nothing.
+type figure struct {
+	Day   time.Time     `json:"day"` // on which its last row came
+	Score quality.Score `json:"score"`
+}
+
+// addFigure makes a figure of the rows that none has, if they are enough, and their day has none.
+func (h *history) addFigure() {
+	next := h.Pending
+	if h.open != nil && h.open.Shared.Rows > 0 {
+		next = figure{h.open.Day, next.Score.Plus(h.open.Shared)}
+	}
+	if n := len(h.Figures); !next.Score.Tells() || n > 0 && !next.Day.After(h.Figures[n-1].Day) {
+		return
+	}
+	h.closeOpen()
+	kept := h.Figures[max(len(h.Figures)-quality.MostFigures+1, 0):]
+	h.Figures, h.Pending = append(slices.Clip(kept), next), figure{}
+}
+
+// Condition returns what coordinators may hear of a model, if anything of the node's rows may
+// leave.
+func (w *Watch) Condition(name string) *choirv1.ModelCondition {
+	h, _ := w.of(name)
+	m := &choirv1.ModelCondition{Model: name, Metric: h.Metric}
+	for _, f := range h.Figures {
+		quality.AddFigure(m, quality.DayOf(f.Day), f.Score)
+	}
+	for _, of := range h.newestColumns(w.Now()) {
+		for _, c := range of.Columns {
+			if c.How != "" {
+				m.Drifted = append(m.Drifted, &choirv1.DriftedColumn{Column: c.Name, Requests: of.Requests,
+					How: c.How, Percent: 10 * uint32(math.Round(10*c.Drift)), Day: quality.DayOf(of.Day)})
+			}
+		}
+	}
+	slices.SortStableFunc(m.Drifted,
+		func(a, b *choirv1.DriftedColumn) int { return cmp.Compare(b.Percent, a.Percent) })
+	m.Drifted = m.Drifted[:min(len(m.Drifted), quality.MostDrifted)]
+	return m
+}
