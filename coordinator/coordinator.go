@@ -96,6 +96,7 @@ type Coordinator struct {
 	canaries      canary.Reports
 	confirmations confirmations
 	chronicle     monitor.Chronicle
+	assessments   *monitor.Assessments
 	started       time.Time
 
 	// Calls and background work.
@@ -164,8 +165,8 @@ func open(cfg Config, deps Deps) (*Coordinator, error) {
 	}
 	c := &Coordinator{
 		cfg: cfg, deps: deps, box: box, founder: founder, started: deps.Now(),
-		replica: cluster.NewReplica(),
-		gate:    &disk.Gate{}, limits: newLimits(), usage: usage{dir: cfg.Dir},
+		replica: cluster.NewReplica(), assessments: monitor.NewAssessments(),
+		gate: &disk.Gate{}, limits: newLimits(), usage: usage{dir: cfg.Dir},
 		damage:     damage{of: "blobs"},
 		logDamage:  damage{of: "parts of its log"},
 		metrics:    newMetrics(),

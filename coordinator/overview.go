@@ -43,7 +43,7 @@ func (c *Coordinator) overview(ctx context.Context, s *state.State) *choirv1.Ove
 // assess asks all coordinators what they know. Its report has the overview, and each node's
 // condition and concerns.
 func (c *Coordinator) assess(ctx context.Context, s *state.State) *monitor.Report {
-	facts := monitor.Facts{State: s, Started: c.started,
+	facts := monitor.Facts{State: s, Started: c.started, Assessments: c.assessments,
 		WhyWaits: func(j *state.Job) string { return c.statuses(ctx, s, j)[0].Reason }}
 	var wg sync.WaitGroup
 	wg.Go(func() { facts.Replicas = c.replicaStatuses(ctx, s) })

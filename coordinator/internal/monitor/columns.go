@@ -53,12 +53,15 @@ func (a *assessor) checkColumns() {
 }
 
 // watchedJobs returns the model of each plain job that is under way, or has made a newest release.
+// It leaves out protected models.
 func (a *assessor) watchedJobs() map[string]string {
 	models := map[string]string{}
 	for name, j := range a.State.Jobs {
 		model := j.MustSpec().Model
-		r, _ := a.State.Newest(model)
-		if (!j.Ended() || r.Job == name) && !j.Declared().Guarded() && WhyNoFigures(a.State) == "" {
+		r, released := a.State.Newest(model)
+		hidden := j.Declared().Guarded() || WhyNoFigures(a.State) != "" ||
+			released && whyProtected(a.State, r) != ""
+		if !hidden && (!j.Ended() || r.Job == name) {
 			models[name] = model
 		}
 	}

@@ -67,7 +67,7 @@ func ProtectedModels(
 }
 
 // hideForbidden removes from a node's condition what the node would not send today.
-func hideForbidden(s *state.State, n Node) {
+func (a *assessor) hideForbidden(n Node) {
 	c := n.Condition
 	if c == nil {
 		return
@@ -79,10 +79,20 @@ func hideForbidden(s *state.State, n Node) {
 			c.Withheld = "its rows are protected"
 		}
 	}
-	c.Withheld = cmp.Or(WhyNoFigures(s), c.Withheld)
+	c.Withheld = cmp.Or(WhyNoFigures(a.State), c.Withheld)
 	if c.Withheld != "" {
 		c.DiskFreePercent, c.Tables, c.Models = 0, nil, nil
 	}
 	c.Models = slices.DeleteFunc(c.Models,
-		func(m *choirv1.ModelCondition) bool { return isProtected(s, m.Model, held[m.Model]) })
+		func(m *choirv1.ModelCondition) bool { return a.isProtected(m.Model, held[m.Model]) })
+}
+
+// isProtected answers each question once. Most nodes hold the same releases.
+func (a *assessor) isProtected(model string, held uint64) bool {
+	protected, known := a.protected[release{model, held}]
+	if !known {
+		protected = isProtected(a.State, model, held)
+		a.protected[release{model, held}] = protected
+	}
+	return protected
 }

@@ -144,7 +144,7 @@ func (a *assessor) count(n Node, views map[string]*modelView) {
 		case why != "":
 			v.untold[why]++
 		case at >= 0 && len(told[at].Days) > 0 && a.isRecent(slices.Max(told[at].Days)):
-		case u.Version != v.Release && isProtected(a.State, u.Model, u.Version):
+		case u.Version != v.Release && a.isProtected(u.Model, u.Version):
 			v.untold["it holds a protected release"]++
 		case at < 0 && len(told) == quality.MostModels:
 			v.untold[fmt.Sprintf("it tells of %d models at most", quality.MostModels)]++
@@ -167,7 +167,7 @@ func (a *assessor) measure(v *modelView) {
 		return
 	}
 	metric := cmp.Or(v.Promised, metricOf(v.release))
-	found := quality.Assess(metric, v.Promised != nil, quality.DayOf(a.Now), v.series)
+	found := a.Assessments.of(v.Model, metric, v.Promised != nil, quality.DayOf(a.Now), v.series)
 	v.Live, v.LiveRows, v.LiveNodes = found.Live, found.Rows, found.Nodes
 	v.Curve, v.falls, v.Blind = found.Curve, found.Falls, v.untold.String()
 	if v.Live == nil && v.Blind == "" {

@@ -29,12 +29,13 @@ const (
 
 // Facts are what an overview follows from.
 type Facts struct {
-	State    *state.State
-	Dates    Dates
-	Now      time.Time
-	Started  time.Time // of this coordinator
-	Replicas []*choirv1.ReplicaStatus
-	Nodes    []Node // that are not revoked, by name
+	State       *state.State
+	Dates       Dates
+	Now         time.Time
+	Started     time.Time // of this coordinator
+	Replicas    []*choirv1.ReplicaStatus
+	Nodes       []Node       // that are not revoked, by name
+	Assessments *Assessments // of earlier overviews
 	// WhyWaits says what a running job waits for. It may ask other coordinators.
 	WhyWaits func(*state.Job) string
 }
@@ -61,15 +62,16 @@ type finding struct {
 // assessor holds the facts, and the findings so far.
 type assessor struct {
 	Facts
-	findings []finding
+	findings  []finding
+	protected map[release]bool // what isProtected has said
 }
 
 // Assess makes the overview. It removes from the nodes' conditions what may not be shown.
 func Assess(facts Facts) *Report {
-	a := &assessor{Facts: facts}
+	a := &assessor{Facts: facts, protected: map[release]bool{}}
 	out := &choirv1.Overview{Cluster: a.State.Cluster, TimeMs: a.Now.UnixMilli()}
 	for _, n := range a.Nodes {
-		hideForbidden(a.State, n)
+		a.hideForbidden(n)
 		out.Nodes++
 		if n.Present {
 			out.Present++

@@ -40,9 +40,12 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	o, confirmed, err := fetch(ctx, f)
+	o, confirmed, err := fetch(ctx, f.Monitoring(), f.Operators())
 	if err != nil {
 		return err
+	}
+	if confirmed {
+		f.LearnAddresses(ctx)
 	}
 	if c.JSON() {
 		err = cli.PrintJSON(t.Out, newOverviewView(o, confirmed))
@@ -57,24 +60,21 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 
 // fetch returns the overview, or one of the coordinators alone if no leader confirms any.
 func fetch(
-	ctx context.Context, f *client.Federation,
+	ctx context.Context, monitoring choirv1.MonitoringClient, operators choirv1.OperatorsClient,
 ) (o *choirv1.Overview, confirmed bool, err error) {
-	o, err = f.Monitoring().GetOverview(ctx, &choirv1.OverviewRequest{})
+	o, err = monitoring.GetOverview(ctx, &choirv1.OverviewRequest{})
 	switch status.Code(err) {
-	case codes.OK:
-		f.LearnAddresses(ctx)
-		return o, true, nil
 	case codes.Unimplemented:
 		return nil, false, cli.WithHint(errors.New("the coordinator is too old for choir status"),
 			"upgrade the coordinators; until then see choir cluster status, choir cluster nodes and "+
 				"choir job list")
 	case codes.Unavailable:
-		s, failed := f.Operators().GetStatus(ctx, &choirv1.StatusRequest{Unconfirmed: true})
+		s, failed := operators.GetStatus(ctx, &choirv1.StatusRequest{Unconfirmed: true})
 		if failed == nil && s.Unconfirmed != "" {
 			return withoutLeader(s), false, nil
 		}
 		if failed == nil { // an election has just ended
-			o, err = f.Monitoring().GetOverview(ctx, &choirv1.OverviewRequest{})
+			o, err = monitoring.GetOverview(ctx, &choirv1.OverviewRequest{})
 		}
 	}
 	return o, err == nil, client.Explain(err)

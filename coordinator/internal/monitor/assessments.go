@@ -1,0 +1,54 @@
+package monitor
+
+import (
+	"hash/maphash"
+	"math"
+	"sync"
+
+	"choir.example/internal/quality"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Assessments keeps each model's last assessment. Making one is most of an overview's work, and a
+// node has a new figure once a day at most. It is safe for concurrent use.
+type Assessments struct {
+	seed    maphash.Seed
+	byModel sync.Map // of assessed
+}
+
+type assessed struct {
+	inputs uint64 // their hash
+	quality.Assessment
+}
+
+// NewAssessments returns an empty cache.
+func NewAssessments() *Assessments { return &Assessments{seed: maphash.MakeSeed()} }
+
+// of is quality.Assess. Callers share the result, and must not change it.
+func (c *Assessments) of(
+	model string, metric *choirv1.Figure, promised bool, today uint32, nodes []quality.Series,
+) quality.Assessment {
+	var h maphash.Hash
+	h.SetSeed(c.seed)
+	maphash.WriteComparable(&h, [...]any{metric.Key, metric.Millionths, promised, today})
+	for _, n := range nodes {
+		var figures struct {
+			days, rows, weights, values [quality.MostFigures]uint32
+		}
+		copy(figures.days[:], n.Told.Days)
+		copy(figures.rows[:], n.Told.Rows)
+		copy(figures.weights[:], n.Told.Weights)
+		for i, value := range n.Told.Values {
+			figures.values[i] = math.Float32bits(value)
+		}
+		maphash.WriteComparable(&h, [...]string{n.Node, n.Told.Metric})
+		maphash.WriteComparable(&h, figures)
+	}
+	last, _ := c.byModel.Load(model)
+	if last, ok := last.(assessed); ok && last.inputs == h.Sum64() {
+		return last.Assessment
+	}
+	found := quality.Assess(metric, promised, today, nodes)
+	c.byModel.Store(model, assessed{h.Sum64(), found})
+	return found
+}

@@ -1,0 +1,418 @@
+package monitor
+
+import (
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/coordinator/internal/fixture"
+	"choir.example/coordinator/state"
+	"choir.example/internal/present/overview"
+	"choir.example/internal/present/rollout"
+	"choir.example/internal/quality"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+const (
+	masked  = `{"privacy": {"updates": "masked"}}`
+	private = `{"privacy": {"protect": "example"}}`
+)
+
+// world is a steady federation. Job daily has released buy 60 and 30 days ago, and six nodes serve
+// release 2 with an AUC of .8.
+type world struct {
+	Facts
+	job *state.Job
+}
+
+func newWorld() *world {
+	w := &world{Facts: Facts{State: state.New(), Now: time.Date(2030, 1, 7, 9, 0, 0, 0, time.UTC),
+		Replicas:    []*choirv1.ReplicaStatus{{Name: "c1", State: "alive"}},
+		Assessments: NewAssessments(),
+		WhyWaits:    func(*state.Job) string { return "it waits for nodes" }}}
+	w.Started = w.Now.Add(-90 * day)
+	w.job = w.submit("daily", 90*day, &choirv1.JobSpec{Model: "buy", EveryMs: 86_400_000})
+	w.job.Wakes = w.ago(-5 * time.Hour)
+	w.job.Ending = state.Ending{Outcome: state.RunLost, Time: w.ago(19 * time.Hour), Owed: w.job.Wakes}
+	w.release("daily", 60*day)
+	w.release("daily", 30*day)
+	for i := range 6 {
+		w.enrol(fmt.Sprint("n", i))
+	}
+	return w
+}
+
+func (w *world) ago(d time.Duration) int64 { return w.Now.Add(-d).UnixMilli() }
+
+func (w *world) log(ago time.Duration, r audit.Record) {
+	w.State.Log = w.State.Log.Append(audit.Encode(&audit.Dated{TimeMS: w.ago(ago)})).
+		Append(audit.Encode(r))
+}
+
+func (w *world) submit(name string, ago time.Duration, spec *choirv1.JobSpec) *state.Job {
+	encoded, _ := proto.Marshal(spec)
+	w.State.Jobs[name] = &state.Job{Name: name, Spec: encoded, State: state.JobRunning}
+	w.log(ago, &audit.JobSubmitted{Job: name})
+	return w.State.Jobs[name]
+}
+
+// protect gives a job other privacy settings.
+func protect(j *state.Job, algorithm string) {
+	spec := j.MustSpec()
+	spec.Algorithm = []byte(algorithm)
+	j.Spec, _ = proto.Marshal(spec)
+}
+
+func (w *world) release(job string, ago time.Duration) *state.Release {
+	version := len(w.State.Releases["buy"]) + 1
+	w.State.Releases["buy"] = append(w.State.Releases["buy"], state.Release{Model: "buy",
+		Version: uint64(version), Job: job, Variants: []state.Variant{{Published: true,
+			Blob: state.Digest{byte(version)}, Evaluation: state.Evaluation{Examples: 900,
+				Values: []int64{810_000}}}}})
+	w.log(ago, &audit.Released{Model: "buy", Version: uint64(version), Job: job})
+	return &w.State.Releases["buy"][version-1]
+}
+
+func (w *world) enrol(name string) {
+	m := &choirv1.ModelCondition{Model: "buy", Metric: "auc"}
+	for i := range uint32(20) {
+		quality.AddFigure(m, quality.DayOf(w.Now)-20+i, quality.NewScore("auc", .8, 500, 100))
+	}
+	w.Nodes = append(w.Nodes, Node{&choirv1.NodeStatus{Name: name, Present: true,
+		LastContactMs: w.ago(0), CertificateExpiresMs: w.ago(-4 * day),
+		Report: &choirv1.NodeReport{Models: []*choirv1.ModelReport{{Model: "buy", Version: 2}}},
+		Uptake: []*choirv1.Uptake{{Model: "buy", Version: 2, Due: 2, State: rollout.Current}}},
+		&choirv1.Condition{Models: []*choirv1.ModelCondition{m}, Tables: []*choirv1.TableCondition{
+			{Table: "orders", ImportedMs: w.ago(7 * time.Hour), UsualGapHours: 24}}}})
+}
+
+// switchOff lets a node have been off for a time.
+func (w *world) switchOff(n Node, d time.Duration) {
+	n.Present, n.LastContactMs, n.CertificateExpiresMs = false, w.ago(d), w.ago(d-weekend)
+	n.Condition.Tables[0].ImportedMs = w.ago(d + 16*time.Hour)
+}
+
+func fall(nodes ...Node) {
+	for _, n := range nodes {
+		copy(n.Condition.Models[0].Values[17:], []float32{.55, .55, .55})
+	}
+}
+
+func (w *world) drift(n Node, column string, ago time.Duration) {
+	m := n.Condition.Models[0]
+	m.Drifted = append(m.Drifted, &choirv1.DriftedColumn{Column: column, How: "higher",
+		Day: quality.DayOf(w.Now.Add(-ago))})
+}
+
+// block lets n0 refuse new releases of the given ages.
+func (w *world) block(reason string, ages ...time.Duration) {
+	u := w.Nodes[0].Uptake[0]
+	for _, ago := range ages {
+		u.Due, u.State, u.Reason = w.release("daily", ago).Version, rollout.Blocked, reason
+	}
+}
+
+func (w *world) failed(name string) *state.Job {
+	j := w.submit(name, 9*day, &choirv1.JobSpec{Model: "churn"})
+	j.State, j.Reason = state.JobFailed, "round 3 failed"
+	return j
+}
+
+func (w *world) assess() *Report {
+	w.Dates = new(Chronicle).Dates(w.State)
+	return Assess(w.Facts)
+}
+
+func lines(concerns []*choirv1.Concern) (all []string) {
+	for _, c := range concerns {
+		all = append(all, fmt.Sprintf("%s %s: %s → %s", overview.Severity(c), c.Kind, c.Text, c.Cure))
+	}
+	return all
+}
+
+func TestOrdinaryLifeRaisesNoConcern(t *testing.T) {
+	for name, change := range map[string]func(*world){
+		"a steady world keeps its release": func(*world) {},
+		"a weekend": func(w *world) {
+			for _, n := range w.Nodes {
+				w.switchOff(n, 83*time.Hour)
+			}
+			w.job.Ending.Owed = w.ago(80 * time.Hour)
+		},
+		"an announced rest": func(w *world) {
+			w.switchOff(w.Nodes[0], 5*day)
+			w.Nodes[0].Condition.RestsUntilMs = w.ago(-day)
+		},
+		"a new node": func(w *world) {
+			w.State.Tokens["t"] = state.Token{Expires: w.ago(-time.Hour)}
+			w.Nodes = append(w.Nodes, Node{NodeStatus: &choirv1.NodeStatus{Name: "x", Token: "t"}})
+		},
+		"a new coordinator": func(w *world) { w.Started, w.Nodes[0].LastContactMs = w.Now, 0 },
+		"two failed runs":   func(w *world) { w.job.Ending.Failed = 2 },
+		"a paused job": func(w *world) {
+			w.job.State, w.job.Ending.Owed = state.JobPaused, w.ago(20*day)
+		},
+		"a resumed job": func(w *world) {
+			w.job.Ending.Owed = w.ago(20 * day)
+			w.log(time.Hour, &audit.JobControlled{Job: "daily", Action: state.ActionResume})
+		},
+		"a long first run": func(w *world) {
+			w.submit("once", 9*day, &choirv1.JobSpec{Model: "churn"})
+			w.log(4*day, &audit.RoundClosed{Job: "once"}) // the day's date, and perhaps its last minute
+		},
+		"a failed job has a successor": func(w *world) {
+			w.failed("once")
+			w.submit("again", day, &choirv1.JobSpec{Model: "churn"})
+		},
+		"a young canary": func(w *world) {
+			w.release("daily", 6*day).Canary = state.Canary{Percent: 10, After: 2}
+		},
+		"a fresh obstacle":    func(w *world) { w.block("its disk is full", time.Hour) },
+		"one refused release": func(w *world) { w.block(rollout.DoesWorse, 20*day) },
+		"an old drift":        func(w *world) { w.drift(w.Nodes[0], "price", 10*day) },
+		"a mended import":     func(w *world) { w.Nodes[0].Condition.Tables[0].RefusedMs = w.ago(day) },
+	} {
+		w := newWorld()
+		change(w)
+		if got := lines(w.assess().Overview.Concerns); got != nil {
+			t.Errorf("%s: %q", name, got)
+		}
+	}
+}
+
+// Each change raises one concern. A star stands for any text.
+func TestConcerns(t *testing.T) {
+	root, _ := fixture.Credentials(t)
+	for want, change := range map[string]func(*world){
+		"critical quality: *AUC has fallen from .800 to .550*rollback buy --to 1": func(w *world) {
+			fall(w.Nodes...)
+		},
+		"warning quality: model buy: AUC has fallen * on node n3": func(w *world) { fall(w.Nodes[3]) },
+		"warning drift: column price of buy *2 nodes (n0, n1): new rows have higher": func(w *world) {
+			w.drift(w.Nodes[0], "price", day)
+			w.drift(w.Nodes[1], "price", day)
+			w.Nodes[0].Report.OddColumns = []*choirv1.OddColumn{{Job: "daily", Column: "price"}}
+		},
+		"warning drift: column age * node n0: 100 times larger": func(w *world) {
+			w.Nodes[0].Report.OddColumns = []*choirv1.OddColumn{{Job: "gone", Column: "size"},
+				{Job: "daily", Column: "age", How: "100 times larger"}}
+		},
+		"warning overdue: job daily has been overdue for 4 days: it waits for nodes": func(w *world) {
+			w.job.Ending.Owed = w.ago(4 * day)
+		},
+		"warning overdue: job once has been overdue for 5 days": func(w *world) {
+			w.submit("once", 5*day, &choirv1.JobSpec{Model: "churn"})
+		},
+		"warning job: job daily has failed 3 runs in a row": func(w *world) {
+			w.job.Ending.Failed, w.job.Ending.Owed = 3, w.ago(4*day)
+		},
+		"warning job: job once has failed: round 3 failed → *continue once*delete once": func(w *world) {
+			w.failed("once")
+		},
+		"warning job: job once has failed: round 3 failed → submit a new": func(w *world) {
+			w.failed("once").Final = "a bad sum"
+		},
+		"warning job: job daily has finished: its budget is spent": func(w *world) {
+			w.job.State, w.job.Reason = state.JobFinished, "its budget is spent"
+		},
+		"warning job: job daily can open no round: an officer requires masks": func(w *world) {
+			w.State.Policy.Masks.HideAmong = 3
+		},
+		"warning silent: node n2: silent for 3 days → *revoke n2": func(w *world) {
+			w.switchOff(w.Nodes[2], 85*time.Hour)
+			w.drift(w.Nodes[2], "price", 4*day)
+		},
+		"warning silent: node n0: silent for 90 days": func(w *world) { w.Nodes[0].LastContactMs = 0 },
+		"critical silent: 6 nodes (n0, n1, n2 and 3 more): silent for up to 9 days": func(w *world) {
+			for i, n := range w.Nodes {
+				w.switchOff(n, time.Duration(4+i)*day)
+			}
+		},
+		"warning import: node n0: imports into orders have stopped": func(w *world) {
+			w.Nodes[0].Condition.Tables[0].ImportedMs = w.ago(4 * day)
+		},
+		"warning import: node n0: the last import into orders was refused (doubted)": func(w *world) {
+			table := w.Nodes[0].Condition.Tables[0]
+			table.ImportedMs, table.StillRefused, table.Refusal = w.ago(4*day), true, "doubted"
+		},
+		"warning damage: node n0: its keys are damaged": func(w *world) {
+			w.block("its keys are damaged", 2*day)
+			w.Nodes[0].Report.Damage, w.Nodes[0].Report.Trouble = "its keys are damaged",
+				"its keys are damaged"
+		},
+		"warning disk: node n0": func(w *world) {
+			w.Nodes[0].Condition = &choirv1.Condition{Withheld: "its rows are protected", DiskLow: true}
+		},
+		"critical fork: node n0": func(w *world) {
+			w.block(rollout.SawFork, 2*day)
+			w.Nodes[0].Report.Trouble = rollout.SawFork
+		},
+		"warning blocked: node n0: release 4 of buy is not taken: no room": func(w *world) {
+			w.block("no room", 2*day, time.Hour)
+		},
+		"warning blocked: node n0: release 4 of buy is not taken: it does worse": func(w *world) {
+			w.block(rollout.DoesWorse, 9*day, 2*day)
+		},
+		"warning approval: job daily has no officer's approval → *approve daily": func(w *world) {
+			w.State.Policy.Required, w.job.Ending.Owed = true, w.ago(9*day)
+		},
+		"warning approval: job daily has an update": func(w *world) {
+			w.State.Policy.Required, w.job.Approved = true, "olga"
+			w.job.Update = &state.Update{Spec: w.job.Spec, Beyond: true}
+		},
+		"warning approval: coordinator c2 at there asks to join → *token revoke t": func(w *world) {
+			w.State.Joins = map[string]state.Join{"c2": {Address: "there", Token: "t"}}
+		},
+		"warning canary: release 4 of buy *8 days → *promote buy*rollback buy --to 2": func(w *world) {
+			w.release("daily", 8*day).Canary = state.Canary{Percent: 10, After: 2}
+			w.release("daily", day).Canary = state.Canary{Percent: 10, After: 2}
+		},
+		"warning certificate: node n0": func(w *world) {
+			w.Nodes[0].CertificateExpiresMs = w.ago(-time.Hour)
+		},
+		"warning certificate: *c1 ends in 59 days → choir cluster renew c1": func(w *world) {
+			w.Replicas[0].ExpiresMs = w.ago(-59 * day)
+		},
+		"critical certificate: the root ends in 2 days → choir cluster rotate-root": func(w *world) {
+			w.State, w.Nodes = &state.State{Root: root.Certificate().Raw}, nil
+			parsed, _ := x509.ParseCertificate(w.State.Root)
+			w.Now = parsed.NotAfter.Add(-2 * day)
+		},
+		"critical coordinator: coordinator c1 * does not answer": func(w *world) {
+			w.Replicas[0].State = overview.Unreachable
+		},
+		"warning coordinator: coordinator c1: not ready": func(w *world) {
+			w.Replicas[0].Trouble = "not ready"
+		},
+	} {
+		w := newWorld()
+		w.assess() // what is cached must not hide the change
+		change(w)
+		if got := lines(w.assess().Overview.Concerns); len(got) != 1 || !matches(got[0], want) {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+func matches(text, pattern string) (found bool) {
+	for part := range strings.SplitSeq(pattern, "*") {
+		if _, text, found = strings.Cut(text, part); !found {
+			return false
+		}
+	}
+	return true
+}
+
+func TestOverviewOfAModel(t *testing.T) {
+	w := newWorld()
+	w.release("daily", 3*day).Canary = state.Canary{Percent: 10, After: 2}
+	w.Nodes[0].Uptake[0].State = rollout.Behind
+	w.Nodes[1].Condition, w.Nodes[2].Condition.Models = nil, nil
+	w.Nodes[3].Condition = &choirv1.Condition{Withheld: "its owner has stopped them"}
+	w.Nodes[3].Present, w.Nodes[3].Resting = false, true
+	o := w.assess().Overview
+	m := o.Models[0]
+	if m.Release != 3 || !m.Canary || m.ReleasedMs != w.ago(3*day) || m.JobState != "resting" ||
+		m.LastRunMs != w.ago(19*time.Hour) || m.NextRunMs != w.ago(-5*time.Hour) ||
+		m.Promised.Millionths != 810_000 || m.Live.Millionths != 800_000 || m.LiveNodes != 3 ||
+		m.Serving != 5 || m.Due != 6 || len(m.Curve) != 20 || len(m.Releases) != 1 {
+		t.Error(m)
+	}
+	blind := "1 node (its owner has stopped them), 1 node (its program or its coordinator's is too old)"
+	if m.Blind != "no figures from "+blind+", 1 node (too few recent outcomes)" ||
+		len(o.BlindSpots) != 1 || !strings.HasSuffix(o.BlindSpots[0], blind) {
+		t.Errorf("blind: %q, and %q", m.Blind, o.BlindSpots)
+	}
+	if got := overview.Fleet(o); got != "6 nodes: 5 present, 1 resting" {
+		t.Error(got)
+	}
+}
+
+// Figures that came before a rule applied are not shown, and the overview says why.
+func TestForbiddenFiguresAreHidden(t *testing.T) {
+	for _, c := range []struct {
+		why             string
+		change          func(*world)
+		figures, listed bool // what a poll says
+	}{
+		{"capped epsilon", func(w *world) { w.State.Policy.Epsilon = "3" }, false, false},
+		{"requires masks", func(w *world) { w.State.Policy.Masks.HideAmong = 3 }, false, false},
+		{"is masked or private", func(w *world) { protect(w.job, masked) }, true, true},
+		{"is masked or private", func(w *world) { protect(w.job, private) }, true, true},
+		{"is deleted", func(w *world) { delete(w.State.Jobs, "daily") }, true, true},
+		{"is masked or private", func(w *world) {
+			protect(w.submit("next", day, &choirv1.JobSpec{Model: "buy"}), masked)
+			w.release("next", day)
+		}, true, true},
+		{"holds a protected release", func(w *world) {
+			protect(w.job, masked)
+			w.submit("next", day, &choirv1.JobSpec{Model: "buy"})
+			w.release("next", day)
+		}, true, true},
+		{"its rows are protected", func(w *world) {
+			for _, n := range w.Nodes {
+				n.Report.Models[0].VerifiedOnly = true
+			}
+		}, true, false},
+	} {
+		w := newWorld()
+		fall(w.Nodes...)
+		w.drift(w.Nodes[0], "price", day)
+		w.Nodes[0].Report.OddColumns = []*choirv1.OddColumn{{Job: "daily", Column: "age"}}
+		c.change(w)
+		report := w.assess()
+		told, _ := report.Node("n0")
+		o := report.Overview
+		text := strings.Join(lines(o.Concerns), "\n")
+		if m := o.Models[0]; m.Live != nil || m.Curve != nil || len(told.Models) > 0 ||
+			!strings.Contains(m.Blind, c.why) || len(o.BlindSpots) == 0 ||
+			strings.Contains(text, "quality:") || strings.Contains(text, "drift:") {
+			t.Errorf("%s: %v, and n0 tells %v", c.why, o, told)
+		}
+		listed := ProtectedModels(w.State, map[string]uint64{"buy": 2}, nil)
+		if (WhyNoFigures(w.State) == "") != c.figures || (listed != nil) != c.listed {
+			t.Errorf("%s: polls say %q and %q", c.why, WhyNoFigures(w.State), listed)
+		}
+	}
+}
+
+func TestModelsThatCannotBeToldAreProtected(t *testing.T) {
+	w := newWorld()
+	got := ProtectedModels(w.State, map[string]uint64{"buy": 7, "other": 1}, nil)
+	if !slices.Equal(got, []string{"buy", "other"}) {
+		t.Errorf("unknown releases: %q", got)
+	}
+	protect(w.job, masked)
+	got = ProtectedModels(w.State, nil, []*choirv1.ReleaseRef{{Model: "buy", Version: 2}})
+	if len(got) != 1 {
+		t.Errorf("an offered release: %q", got)
+	}
+}
+
+// Nodes word their troubles freely, but cannot make the overview long.
+func TestConcernsAreBoundedAndSorted(t *testing.T) {
+	w := newWorld()
+	w.Nodes = nil
+	for i := range 500 {
+		w.enrol(fmt.Sprintf("n%03d", i))
+		n := w.Nodes[i]
+		n.Report.Damage, n.Condition.DiskLow = fmt.Sprint("damage ", i), true
+		w.drift(n, fmt.Sprint("column", i), day)
+	}
+	w.Replicas[0].ExpiresMs = w.ago(-day)
+	report := w.assess()
+	all := report.Overview.Concerns
+	if disk := all[len(all)-1]; len(all) != 2*(mostAlike+1)+2 || !all[0].Critical ||
+		disk.NodeCount != 500 || len(disk.Nodes) != mostNamed {
+		t.Errorf("%q", lines(all))
+	}
+	if _, own := report.Node("n499"); len(own) != 3 {
+		t.Errorf("n499 has %q", lines(own))
+	}
+}

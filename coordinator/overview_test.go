@@ -1,0 +1,126 @@
+package coordinator
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/present/overview"
+	"choir.example/internal/protocol"
+	"choir.example/internal/quality"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// What a node tells one coordinator shows at another, also after a restart, until it is revoked.
+func TestConditionsReachTheOverview(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 3)
+		node := f.enrol("a")[0]
+		reply, err := node.at("c1").Poll(f.ctx(), &choirv1.PollRequest{Roster: 1, WaitMs: 1,
+			Protocol: protocol.Current, Versions: map[string]uint64{"unknown": 1},
+			Report: &choirv1.NodeReport{}, Condition: &choirv1.Condition{DiskLow: true}})
+		if err != nil || !reply.Figures || !slices.Equal(reply.ProtectedModels, []string{"unknown"}) {
+			t.Fatal(reply, err)
+		}
+		shows := func(at, want string) {
+			t.Helper()
+			client := choirv1.NewMonitoringClient(f.connect(at, f.operator))
+			f.eventually(at+" shows "+want, func() bool {
+				o, err := client.GetOverview(f.ctx(), &choirv1.OverviewRequest{})
+				var kinds []string
+				for _, c := range o.GetConcerns() {
+					if c.Kind != overview.Certificate { // those of tests are short-lived
+						kinds = append(kinds, c.Kind)
+					}
+				}
+				return err == nil && strings.Join(kinds, " ") == want
+			})
+		}
+		shows("c2", "disk")
+		time.Sleep(time.Minute) // c1 saves
+		c1 := f.kill("c1")
+		shows("c3", "coordinator")
+		f.restart(c1)
+		shows("c3", "disk")
+		_, err = f.operators().RevokeNode(f.ctx(), &choirv1.RevokeNodeRequest{Name: "a"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		shows("c2", "")
+	})
+}
+
+// BenchmarkOverview has 5,000 nodes with 56 figures of each model, on three coordinators with real
+// connections. Before each overview all conditions have changed, or none.
+func BenchmarkOverview(b *testing.B) {
+	for _, models := range []int{1, 5, 30} {
+		f := newFederation(b, loopback{b}).found(3)
+		c1, s := f.member("c1"), withModels(b, f.member("c1").replica.State(), models)
+		random := rand.New(rand.NewPCG(1, 2))
+		tell := func() {
+			for i := range 5000 {
+				name, p := fmt.Sprint("n", i), f.member(fmt.Sprint("c", 1+i%3)).presence
+				s.Nodes[name] = state.Node{}
+				req := pollWithFigures(models, random)
+				p.BeginCall(name)()
+				p.NotePoll(name, req)
+				p.NoteCondition(b.Context(), name, req)
+				p.NoteReport(b.Context(), name, req.Report, time.Now().Add(100*time.Hour))
+			}
+		}
+		for _, changed := range []bool{true, false} {
+			b.Run(fmt.Sprintf("models=%d/changed=%v", models, changed), func(b *testing.B) {
+				for b.Loop() {
+					if changed {
+						b.StopTimer()
+						tell()
+						b.StartTimer()
+					}
+					o := c1.overview(b.Context(), s)
+					if m := o.Models[0]; m.LiveNodes != 5000 || m.Serving != 5000 {
+						b.Fatal(m.LiveNodes, m.Serving, o.Concerns)
+					}
+					b.ReportMetric(float64(proto.Size(o)), "B/overview")
+				}
+			})
+		}
+		f.stop()
+	}
+}
+
+// withModels returns a copy of a state without nodes, and with one release of each model.
+func withModels(t testing.TB, base *state.State, models int) *state.State {
+	s := state.New()
+	s.Cluster, s.Coordinators = base.Cluster, base.Coordinators
+	spec, _ := proto.Marshal(testJob(t, 1))
+	s.Jobs["job"] = &state.Job{Name: "job", Spec: spec, State: state.JobFinished}
+	for i := range models {
+		name := fmt.Sprintf("m%02d", i)
+		s.Releases[name] = []state.Release{{Model: name, Version: 1, Job: "job",
+			Variants: []state.Variant{{Published: true}}}}
+	}
+	return s
+}
+
+func pollWithFigures(models int, random *rand.Rand) *choirv1.PollRequest {
+	req := &choirv1.PollRequest{Protocol: protocol.Current, Condition: &choirv1.Condition{},
+		Report: &choirv1.NodeReport{Predicts: true}}
+	for i := range models {
+		m := &choirv1.ModelCondition{Model: fmt.Sprintf("m%02d", i), Metric: "auc"}
+		for ago := uint32(quality.MostFigures); ago > 0; ago-- {
+			quality.AddFigure(m, quality.DayOf(time.Now())-ago,
+				quality.NewScore("auc", .8+.02*random.NormFloat64(), 500, 100))
+		}
+		req.Condition.Models = append(req.Condition.Models, m)
+		req.Report.Models = append(req.Report.Models, &choirv1.ModelReport{Model: m.Model, Version: 1})
+	}
+	return req
+}
