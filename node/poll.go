@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/mend"
 	"choir.example/internal/pause"
+	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/transport"
@@ -136,7 +137,7 @@ func (n *Node) report() *choirv1.NodeReport {
 		r.Trouble = why.Public
 	}
 	if n.witness.Fork() != "" {
-		r.Trouble = "it has seen a fork of the audit log"
+		r.Trouble = rollout.SawFork
 	}
 	if r.Predicts {
 		r.OnlyModels = n.cfg.models()

@@ -25,7 +25,7 @@ func whyBlind(n Node) string {
 	case n.LastContactMs == 0:
 		return "not heard yet"
 	}
-	return "its program or its coordinator's is too old"
+	return "just started, or too old a version"
 }
 
 // tally counts nodes by the reason why they tell nothing.

@@ -324,7 +324,7 @@ func TestOverviewOfAModel(t *testing.T) {
 		m.Serving != 5 || m.Due != 6 || len(m.Curve) != 20 || len(m.Releases) != 1 {
 		t.Error(m)
 	}
-	blind := "1 node (its owner has stopped them), 1 node (its program or its coordinator's is too old)"
+	blind := "1 node (its owner has stopped them), 1 node (just started, or too old a version)"
 	if m.Blind != "no figures from "+blind+", 1 node (too few recent outcomes)" ||
 		len(o.BlindSpots) != 1 || !strings.HasSuffix(o.BlindSpots[0], blind) {
 		t.Errorf("blind: %q, and %q", m.Blind, o.BlindSpots)

@@ -97,7 +97,7 @@ func (a *assessor) addSilent(nodes []string, longest time.Duration) {
 func (a *assessor) checkFiles(n Node, found troubles) {
 	if n.Report.GetTrouble() == rollout.SawFork {
 		found.note(n, trouble{kind: overview.Fork, text: rollout.SawFork,
-			cure: "run choir node head FILE on the node, and choir audit verify BUNDLE --since FILE; " +
+			cure: "run choir node head FILE on the node, and choir audit verify with --since FILE; " +
 				"see docs/how-to/backup.md"})
 	}
 	if damage := n.Report.GetDamage(); damage != "" {

@@ -23,6 +23,8 @@ import (
 const (
 	conditionPageBytes = 1 << 20 // an answer to a peer ends after so many
 	conditionPageNodes = 2048    // the most that one request names
+	// conditionPatience is how long a node may poll before it tells its first condition.
+	conditionPatience = 4 * MaxPoll
 )
 
 // Condition is a node's clean condition, encoded. It never changes. The zero value is none.
@@ -57,8 +59,9 @@ func (h heardCondition) isNewer(than heardCondition) bool {
 }
 
 // NoteCondition records the condition in a poll. Call it before NoteReport; like that, it ignores a
-// poll that the node has given up. A node leaves out only a condition that the same connection has
-// carried, so one that begins anew without any has been downgraded.
+// poll that the node has given up. A node leaves out a condition that the same connection has
+// carried, and tells none before its first reply. One that begins anew and still tells none after
+// that has been downgraded.
 func (p *Tracker) NoteCondition(poll context.Context, node string, req *choirv1.PollRequest) {
 	var told Condition
 	if req.Condition != nil {
@@ -72,13 +75,22 @@ func (p *Tracker) NoteCondition(poll context.Context, node string, req *choirv1.
 		return
 	}
 	r := p.of(node)
-	anew := req.Report != nil &&
-		(r.reconnected || printable(req.Report.Version) != r.report.GetVersion())
-	if req.Condition != nil || anew || protocol.Of(req.Protocol) < protocol.V4 {
-		p.unsaved = p.unsaved || told.digest != r.condition.digest
-		r.condition, r.reconnected = told, false
+	if req.Condition == nil && protocol.Of(req.Protocol) >= protocol.V4 {
+		anew := req.Report != nil &&
+			(r.reconnected || printable(req.Report.Version) != r.report.GetVersion())
+		if anew && r.awaited.IsZero() {
+			r.awaited = now
+		}
+		if r.awaited.IsZero() {
+			r.confirmed = now
+			return
+		}
+		if now.Sub(r.awaited) < conditionPatience {
+			return
+		}
 	}
-	r.confirmed = now
+	p.unsaved = p.unsaved || told.digest != r.condition.digest
+	r.condition, r.confirmed, r.reconnected, r.awaited = told, now, false, time.Time{}
 }
 
 // OwnConditions returns what a peer asks for: the conditions of the first nodes, about a page.

@@ -96,11 +96,15 @@ func TestTheNewestConditionWins(t *testing.T) {
 	goodbye.Leaving = true
 	step("a goodbye elsewhere", ctx, ts.c1, goodbye, "second")
 	ts.c1.NoteConnection("a", true)
-	step("a new connection without any", ctx, ts.c1, telling(""), "")
+	step("a start, before it knows what it may tell", ctx, ts.c1, telling(""), "second")
+	ts.now = ts.now.Add(conditionPatience)
+	step("minutes on a new connection without any", ctx, ts.c1, telling(""), "")
 	step("an upgrade", ctx, ts.c2, telling("third"), "third")
 	older := telling("")
 	older.Report.Version = "1"
-	step("another program without any", ctx, ts.c2, older, "")
+	step("the start of another program", ctx, ts.c2, older, "third")
+	ts.now = ts.now.Add(conditionPatience)
+	step("minutes of that program without any", ctx, ts.c2, older, "")
 	step("an upgrade", ctx, ts.c2, telling("fourth"), "fourth")
 	step("an old protocol", ctx, ts.c2, &choirv1.PollRequest{Protocol: protocol.V2}, "")
 	ts.state.Nodes["a"] = state.Node{Revoked: true}

@@ -98,6 +98,7 @@ type record struct {
 	condition   Condition
 	confirmed   time.Time // of the last poll that brought it, or left it as it is
 	reconnected bool      // all its connections have ended since it told that
+	awaited     time.Time // since when it has polled anew without any; zero if it has not
 }
 
 // of returns a node's record. p.mu must be held.

@@ -117,3 +117,12 @@ func TestARunAnewThatLacksWholeSetsNamesTheRegrouping(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitReasonCountsRestingNodes(t *testing.T) {
+	s := &state.State{Nodes: map[string]state.Node{"a": {}, "b": {}}}
+	a := attend(s, "job", &choirv1.JobSpec{}, choirv1.RoundKind_ROUND_KIND_TRAIN,
+		presence.Statuses{"a": {Left: true, Resting: true}, "b": {Left: true}})
+	if got := a.working(); got != ", resting: 1" {
+		t.Errorf("%q", got)
+	}
+}

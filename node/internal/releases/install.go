@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/platform/shred"
+	"choir.example/internal/present/rollout"
 	"choir.example/model"
 	"choir.example/node/internal/compare"
 	"choir.example/node/internal/partial"
@@ -257,7 +258,7 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 }
 
 // worseReason tells coordinators why a node keeps an older release.
-const worseReason = "it does worse on the node's validation rows than the release in use"
+const worseReason = rollout.DoesWorse
 
 // verify refuses a model that fails its self-test, or does worse than the one in use. Each test
 // makes a predictor, in the memory of the file or of the predictor before.
