@@ -97,10 +97,16 @@ func TestMetrics(t *testing.T) {
 		return nil
 	})
 	all["choir_node_alerts_total"] = 1
-	if byRelease := "choir_coordinator_nodes_by_release"; s.metrics("c1").has(byRelease, "") {
-		all[byRelease] = 1 // by model, too
+	for _, by := range []string{"release", "uptake"} { // by model, too
+		if name := "choir_coordinator_nodes_by_" + by; s.metrics("c1").has(name, "") {
+			all[name] = 1
+		}
 	}
-	for _, expr := range expressions(t) {
+	// Package coordinator checks the series of live quality, which need outcomes.
+	for _, name := range []string{"live", "promised", "live_rows", "live_nodes"} {
+		all["choir_coordinator_model_"+name] = 1
+	}
+	for _, expr := range append(expressions(t, ""), expressions(t, "node-")...) {
 		for _, m := range selector.FindAllStringSubmatch(expr, -1) {
 			if !all.has(m[1], m[2]) {
 				t.Errorf("nobody exposes %s, which is asked for in\n%s", m[0], expr)
@@ -170,11 +176,12 @@ func (s *site) addUp() {
 	}
 }
 
-// expressions returns the Prometheus expressions in deploy/monitoring.
-func expressions(t testing.TB) (out []string) {
+// expressions returns the Prometheus expressions of the alerts and the dashboard in
+// deploy/monitoring whose files have a prefix.
+func expressions(t testing.TB, prefix string) (out []string) {
 	t.Helper()
 	dir := filepath.Join("..", "deploy", "monitoring")
-	alerts := read(t, filepath.Join(dir, "alerts.yaml"))
+	alerts := read(t, filepath.Join(dir, prefix+"alerts.yaml"))
 	for _, m := range regexp.MustCompile(`(?m)^        expr: (?:>-\n((?:          .*\n)+)|(.*)\n)`).FindAllStringSubmatch(alerts, -1) {
 		out = append(out, m[1]+m[2])
 	}
@@ -187,7 +194,7 @@ func expressions(t testing.TB) (out []string) {
 			Targets []struct{ Expr string }
 		}
 	}
-	b, err := os.ReadFile(filepath.Join(dir, "dashboard.json"))
+	b, err := os.ReadFile(filepath.Join(dir, prefix+"dashboard.json"))
 	if err == nil {
 		err = json.NewDecoder(bytes.NewReader(b)).Decode(&dashboard)
 	}

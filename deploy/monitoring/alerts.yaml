@@ -1,5 +1,6 @@
 # Prometheus alerts for a federation: name this file under rule_files. docs/how-to/monitor.md says how to scrape.
-# All coordinators count the same rounds and jobs, so one of them is enough: max, not sum.
+# They need only the coordinators' metrics. All coordinators count the same rounds, jobs, nodes and concerns, so one of
+# them is enough: max, not sum. A rule without a severity has that of its concern.
 groups:
   - name: choir-coordinators
     rules:
@@ -86,13 +87,83 @@ groups:
           summary: The federation's root certificate ends in {{ $value | humanizeDuration }}
           description: choir cluster rotate-root makes a new one.
 
-      - alert: ChoirNodesTakeNoRelease
-        expr: max(choir_coordinator_nodes_blocked) > 0
+      - alert: ChoirDiskNearlyFull
+        expr: choir_coordinator_disk_free_bytes < 0.1 * choir_coordinator_disk_bytes
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of coordinator {{ $labels.instance }} has {{ $value | humanize1024 }}B left
+          description: A coordinator without room does not lead.
+
+  - name: choir-models
+    rules:
+      - alert: ChoirQualityFalls
+        expr: max by (severity) (choir_coordinator_concerns{kind="quality"}) > 0
+        for: 15m
+        annotations:
+          summary: A model has become worse on new rows
+          description: choir status names the model, the nodes and the cure. It is critical if the whole fleet sees it.
+
+      - alert: ChoirColumnDrifts
+        expr: max by (severity) (choir_coordinator_concerns{kind="drift"}) > 0
+        for: 15m
+        annotations:
+          summary: A column is unlike what its model has learnt from
+          description: choir status names the column and the nodes. Often an export has changed its unit or its words.
+
+      - alert: ChoirApprovalWaits
+        expr: max by (severity) (choir_coordinator_concerns{kind="approval"}) > 0
+        for: 1h
+        annotations:
+          summary: A job, an update or a new coordinator waits for an approval
+          description: choir status says who must approve what.
+
+      - alert: ChoirCanaryWaits
+        expr: max by (severity) (choir_coordinator_concerns{kind="canary"}) > 0
+        for: 15m
+        annotations:
+          summary: A canary has waited long for a decision
+          description: choir status names it. Promote it, or roll it back.
+
+  - name: choir-fleet
+    rules:
+      - alert: ChoirImportsFail
+        expr: max by (severity) (choir_coordinator_concerns{kind="import"}) > 0
+        for: 1h
+        annotations:
+          summary: Nodes have stopped importing, or refused their last file
+          description: choir status names the nodes, their tables and the kind of refusal.
+
+      - alert: ChoirNodesSilent
+        expr: max by (severity) (choir_coordinator_concerns{kind="silent"}) > 0
+        for: 15m
+        annotations:
+          summary: Nodes have not called for more than a weekend
+          description: choir status names them. Start them, or revoke those that are gone for good.
+
+      - alert: ChoirNodesNotReady
+        expr: max(choir_coordinator_nodes_by_state{state="not_ready"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} nodes are connected, but not ready"
+          description: choir cluster nodes names them and says why.
+
+      # Each coordinator counts the nodes that poll it.
+      - alert: ChoirNodesTakeNoPart
+        expr: sum(choir_coordinator_nodes_declining) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} nodes cannot take a release, or refuse it"
-          description: choir cluster nodes names them and says why.
+          summary: "{{ $value }} nodes take part in none of their jobs"
+          description: choir cluster nodes and choir job show name them; choir node status on their machines says why.
+
+      - alert: ChoirNodesTakeNoRelease
+        expr: max by (severity) (choir_coordinator_concerns{kind="blocked"}) > 0
+        for: 30m
+        annotations:
+          summary: Nodes cannot take a release, or refuse it
+          description: choir status names them and says why.
 
       - alert: ChoirNodesDoNotRenew
         expr: max(choir_coordinator_nodes_expiring) > 0
@@ -102,67 +173,24 @@ groups:
           summary: The certificates of {{ $value }} nodes end within two days, or have ended
           description: choir cluster nodes shows their last contact. Start them, or revoke those that are gone for good.
 
-  - name: choir-nodes
-    rules:
-      - alert: ChoirNodeNotReady
-        expr: choir_node_ready == 0
-        for: 15m
+      - alert: ChoirNodesDamaged
+        expr: max(choir_coordinator_nodes_by_state{state="damaged"}) > 0
         labels: {severity: warning}
         annotations:
-          summary: Node {{ $labels.instance }} is not ready
-          description: Its /readyz and choir node status say why.
+          summary: Files of {{ $value }} nodes are damaged
+          description: choir status names the nodes; choir node status on their machines names the cure.
 
-      - alert: ChoirNodeTakesNoPart
-        expr: >-
-          sum by (instance) (increase(choir_node_tasks_total{result="not_done"}[1h])) > 2
-          unless sum by (instance) (increase(choir_node_tasks_total{result="done"}[1h])) > 0
-        labels: {severity: warning}
-        annotations:
-          summary: Node {{ $labels.instance }} does none of its tasks
-          description: choir node status on that machine says why.
-
-      - alert: ChoirNodeCertificateEnds
-        expr: choir_node_certificate_expiry_timestamp_seconds - time() < 2 * 86400
-        labels: {severity: warning}
-        annotations:
-          summary: The certificate of node {{ $labels.instance }} ends in {{ $value | humanizeDuration }}
-          description: A node renews it by itself days before. Its log says why it could not.
-
-      - alert: ChoirDamagedRows
-        expr: choir_node_damaged_rows > 0 or choir_node_store_damaged > 0 or choir_node_damaged > 0
-        labels: {severity: warning}
-        annotations:
-          summary: Files of node {{ $labels.instance }} are damaged
-          description: choir node status on that machine names the damage and the cure.
-
-      - alert: ChoirAuditFork
-        expr: choir_node_audit_fork > 0
+      - alert: ChoirNodesSawFork
+        expr: max(choir_coordinator_nodes_by_state{state="saw_fork"}) > 0
         labels: {severity: critical}
         annotations:
-          summary: Node {{ $labels.instance }} has seen a fork of the audit log
-          description: It has stopped training. Save the evidence with choir node head, and tell the privacy officer.
+          summary: "{{ $value }} nodes have seen a fork of the audit log"
+          description: They have stopped training. choir status names them. Save the evidence with choir node head, and tell the privacy officer.
 
-      # The usual rate is that of the hours in which the node ran. The model must be a day old.
-      - alert: ChoirManyAlerts
-        expr: >-
-          sum by (instance, model) (increase(choir_node_alerts_total[1h])) > 20
-          and sum by (instance, model) (increase(choir_node_alerts_total[1h]))
-          > 3 * sum by (instance, model) (avg_over_time(rate(choir_node_alerts_total[10m])[1d:10m] offset 1h)) * 3600
-          and sum by (instance, model) (count_over_time(choir_node_alerts_total[1d] offset 1d))
-        labels: {severity: warning}
-        annotations:
-          summary: Model {{ $labels.model }} raises three times its usual alerts on {{ $labels.instance }}
-          description: The risk has grown, or the model no longer fits. Look at some of the predictions.
-
-  - name: choir-both
-    rules:
-      - alert: ChoirDiskNearlyFull
-        expr: >-
-          choir_coordinator_disk_free_bytes < 0.1 * choir_coordinator_disk_bytes
-          or choir_node_disk_free_bytes < 0.1 * choir_node_disk_bytes
+      - alert: ChoirNodeDisksNearlyFull
+        expr: max(choir_coordinator_nodes_by_state{state="disk_low"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left
-          description: A coordinator without room does not lead, a node without room takes no part.
-
+          summary: "{{ $value }} nodes have less than a tenth of their disk free"
+          description: choir status names them. A node without room takes no rows and no part.

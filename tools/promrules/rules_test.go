@@ -15,7 +15,13 @@ const dir = "../../deploy/monitoring/"
 
 // Prometheus takes the alert rules as they are.
 func TestAlerts(t *testing.T) {
-	groups, errs := rulefmt.ParseFile(dir+"alerts.yaml", false, model.UTF8Validation)
+	for _, file := range []string{"alerts.yaml", "node-alerts.yaml"} {
+		t.Run(file, func(t *testing.T) { checkAlerts(t, file) })
+	}
+}
+
+func checkAlerts(t *testing.T, file string) {
+	groups, errs := rulefmt.ParseFile(dir+file, false, model.UTF8Validation)
 	if len(errs) > 0 {
 		t.Fatal(errs)
 	}
@@ -30,7 +36,13 @@ func TestAlerts(t *testing.T) {
 
 // Each expression of the dashboard is one of Prometheus'.
 func TestDashboard(t *testing.T) {
-	b, err := os.ReadFile(dir + "dashboard.json")
+	for _, file := range []string{"dashboard.json", "node-dashboard.json"} {
+		t.Run(file, func(t *testing.T) { checkDashboard(t, file) })
+	}
+}
+
+func checkDashboard(t *testing.T, file string) {
+	b, err := os.ReadFile(dir + file)
 	if err != nil {
 		t.Fatal(err)
 	}

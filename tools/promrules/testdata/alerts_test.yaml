@@ -1,5 +1,5 @@
 # When alerts fire: promtool test rules alerts_test.yaml
-rule_files: [../../../deploy/monitoring/alerts.yaml]
+rule_files: [../../../deploy/monitoring/alerts.yaml, ../../../deploy/monitoring/node-alerts.yaml]
 tests:
   - name: a new model is steady, and raises five times as many alerts on its second day
     interval: 1m
@@ -87,4 +87,51 @@ tests:
         exp_samples: [{value: 1}]
       - expr: count(ALERTS{alertname="ChoirRunsFail",alertstate="firing"})
         eval_time: 127m
+        exp_samples: []
+  - name: two coordinators see the same troubles, which begin after ten minutes and last for two hours
+    interval: 1m
+    input_series:
+      - {series: 'choir_coordinator_concerns{instance="c1",kind="quality",severity="critical"}', values: 0x9 2x119 0x5}
+      - {series: 'choir_coordinator_concerns{instance="c2",kind="quality",severity="critical"}', values: 0x9 2x119 0x5}
+      - {series: 'choir_coordinator_concerns{instance="c1",kind="drift",severity="warning"}', values: 0x9 2x119 0x5}
+      - {series: 'choir_coordinator_concerns{instance="c1",kind="approval",severity="warning"}', values: 0x9 2x119 0x5}
+      - {series: 'choir_coordinator_concerns{instance="c1",kind="canary",severity="warning"}', values: 0x9 2x119 0x5}
+      - {series: 'choir_coordinator_concerns{instance="c1",kind="import",severity="warning"}', values: 0x9 2x119 0x5}
+      - {series: 'choir_coordinator_concerns{instance="c1",kind="silent",severity="warning"}', values: 0x9 2x119 0x5}
+      - {series: 'choir_coordinator_concerns{instance="c1",kind="blocked",severity="warning"}', values: 0x9 2x119 0x5}
+      - {series: 'choir_coordinator_nodes_by_state{instance="c1",state="not_ready"}', values: 0x9 2x119 0x5}
+      - {series: 'choir_coordinator_nodes_by_state{instance="c1",state="damaged"}', values: 0x9 2x119 0x5}
+      - {series: 'choir_coordinator_nodes_by_state{instance="c1",state="saw_fork"}', values: 0x9 2x119 0x5}
+      - {series: 'choir_coordinator_nodes_by_state{instance="c1",state="disk_low"}', values: 0x9 2x119 0x5}
+      - {series: 'choir_coordinator_nodes_declining{instance="c2"}', values: 0x9 2x119 0x5}
+      - {series: 'choir_coordinator_nodes_by_state{instance="c1",state="blind"}', values: 9x135}
+      - {series: 'choir_coordinator_nodes_by_state{instance="c1",state="resting"}', values: 9x135}
+      - {series: 'choir_coordinator_nodes_by_state{instance="c1",state="away"}', values: 9x135}
+      - {series: 'choir_coordinator_leader{instance="c1"}', values: 1x135}
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 9m
+        exp_samples: []
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="ChoirNodesSawFork",severity="critical"}', value: 1}
+          - {labels: '{alertname="ChoirNodesDamaged",severity="warning"}', value: 1}
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 2h
+        exp_samples:
+          - {labels: '{alertname="ChoirNodesSawFork",severity="critical"}', value: 1}
+          - {labels: '{alertname="ChoirQualityFalls",severity="critical"}', value: 1}
+          - {labels: '{alertname="ChoirColumnDrifts",severity="warning"}', value: 1}
+          - {labels: '{alertname="ChoirApprovalWaits",severity="warning"}', value: 1}
+          - {labels: '{alertname="ChoirCanaryWaits",severity="warning"}', value: 1}
+          - {labels: '{alertname="ChoirImportsFail",severity="warning"}', value: 1}
+          - {labels: '{alertname="ChoirNodesSilent",severity="warning"}', value: 1}
+          - {labels: '{alertname="ChoirNodesNotReady",severity="warning"}', value: 1}
+          - {labels: '{alertname="ChoirNodesTakeNoPart",severity="warning"}', value: 1}
+          - {labels: '{alertname="ChoirNodesTakeNoRelease",severity="warning"}', value: 1}
+          - {labels: '{alertname="ChoirNodesDamaged",severity="warning"}', value: 1}
+          - {labels: '{alertname="ChoirNodeDisksNearlyFull",severity="warning"}', value: 1}
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 132m
         exp_samples: []
