@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/coordinator/internal/monitor"
 	"choir.example/coordinator/state"
 	"choir.example/internal/present/rollout"
 	choirv1 "choir.example/proto/choir/v1"
@@ -22,18 +23,20 @@ const (
 	expiresSoon = 48 * time.Hour
 )
 
-// fleetMetrics counts the nodes that are not revoked. No label names a node, so the number of
-// series does not grow with the fleet.
+// fleetMetrics gives the overview, and counts the nodes that are not revoked. No label names a
+// node, so the number of series does not grow with the fleet.
 type fleetMetrics struct {
-	look func() (*state.State, []*choirv1.NodeStatus)
-	now  func() time.Time
+	look func() (*state.State, *monitor.Report)
 }
 
 func (c *Coordinator) fleetMetrics() fleetMetrics {
-	return fleetMetrics{func() (*state.State, []*choirv1.NodeStatus) {
-		s := c.replica.State() // asking the others takes a second at most
-		return s, c.nodeStatuses(context.Background(), s, s.NodeNames(), modelNames(s))
-	}, c.deps.Now}
+	return fleetMetrics{func() (*state.State, *monitor.Report) {
+		s := c.replica.State()
+		facts := c.facts(context.Background(), s) // asking the others takes a second at most
+		// No series has a text, and this one would ask them again for each job.
+		facts.WhyWaits = func(*state.Job) string { return "" }
+		return s, monitor.Assess(facts)
+	}}
 }
 
 // Describe names no metrics in advance, which Prometheus allows.
@@ -41,9 +44,14 @@ func (fleetMetrics) Describe(chan<- *prometheus.Desc) {}
 
 // Collect asks the other coordinators once for all series.
 func (m fleetMetrics) Collect(out chan<- prometheus.Metric) {
-	s, nodes := m.look()
-	nodes = slices.DeleteFunc(nodes, (*choirv1.NodeStatus).GetRevoked)
-	gauges(out).ofNodes(nodes, m.now())
+	s, report := m.look()
+	var nodes []*choirv1.NodeStatus
+	for _, n := range report.Nodes() {
+		nodes = append(nodes, n.NodeStatus)
+	}
+	gauges(out).ofOverview(report.Overview)
+	gauges(out).ofStates(report.Nodes())
+	gauges(out).ofNodes(nodes, time.UnixMilli(report.Overview.TimeMs))
 	models := modelNames(s)
 	for _, model := range models[:min(len(models), mostModels)] {
 		gauges(out).ofModel(s, model, rollout.Groups(nodes, model))

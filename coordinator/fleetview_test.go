@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/coordinator/internal/monitor"
 	"choir.example/coordinator/state"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
@@ -117,9 +118,14 @@ func motleyFleet(s *state.State, now time.Time) (nodes []*choirv1.NodeStatus) {
 
 func TestFleetMetricsAreBounded(t *testing.T) {
 	s, now, registry := toyReleases(), time.Now(), prometheus.NewRegistry()
-	registry.MustRegister(fleetMetrics{func() (*state.State, []*choirv1.NodeStatus) {
-		return s, append(motleyFleet(s, now), &choirv1.NodeStatus{Revoked: true})
-	}, func() time.Time { return now }})
+	facts, looks := monitor.Facts{State: s, Now: now}, 0
+	for _, n := range motleyFleet(s, now) {
+		facts.Nodes = append(facts.Nodes, monitor.Node{NodeStatus: n})
+	}
+	registry.MustRegister(fleetMetrics{func() (*state.State, *monitor.Report) {
+		looks++
+		return s, monitor.Assess(facts)
+	}})
 	families, err := registry.Gather()
 	if err != nil {
 		t.Fatal(err)
@@ -131,8 +137,8 @@ func TestFleetMetricsAreBounded(t *testing.T) {
 			sums[family.GetName()] += m.Gauge.GetValue()
 		}
 	}
-	if series != 15+16 {
-		t.Errorf("%d series, want 15, and 16 for the model", series)
+	if series != 51+18 || looks != 1 {
+		t.Errorf("%d series from %d looks, want 51, and 18 for a model without figures", series, looks)
 	}
 	for name, want := range map[string]float64{"nodes_blocked": 2500, "nodes_expiring": 48,
 		"nodes_silent": 4999 - 60 + 4999 - 1440, "nodes_by_version": 5000, "nodes_by_release": 5000,

@@ -116,6 +116,8 @@ func (m *metrics) observe(c *Coordinator) {
 		func(s *state.State) int { return len(s.Coordinators) })
 	of("choir_coordinator_nodes", "Nodes that are enrolled and not revoked.",
 		func(s *state.State) int { return int(enrolled(s)) })
+	of("choir_coordinator_nodes_declining",
+		"Nodes that poll this coordinator, and take part in none of their jobs.", c.presence.Declining)
 	of("choir_coordinator_protocol", "Protocol version that the coordinators have agreed on.",
 		func(s *state.State) int { return int(s.Speaks()) })
 	of("choir_coordinator_records", "Records in the audit log.",

@@ -43,6 +43,10 @@ func (c *Coordinator) overview(ctx context.Context, s *state.State) *choirv1.Ove
 // assess asks all coordinators what they know. Its report has the overview, and each node's
 // condition and concerns.
 func (c *Coordinator) assess(ctx context.Context, s *state.State) *monitor.Report {
+	return monitor.Assess(c.facts(ctx, s))
+}
+
+func (c *Coordinator) facts(ctx context.Context, s *state.State) monitor.Facts {
 	facts := monitor.Facts{State: s, Started: c.started, Assessments: c.assessments,
 		WhyWaits: func(j *state.Job) string { return c.statuses(ctx, s, j)[0].Reason }}
 	var wg sync.WaitGroup
@@ -61,5 +65,5 @@ func (c *Coordinator) assess(ctx context.Context, s *state.State) *monitor.Repor
 		facts.Nodes[i].NodeStatus = statuses[i]
 	}
 	facts.Now = c.deps.Now()
-	return monitor.Assess(facts)
+	return facts
 }

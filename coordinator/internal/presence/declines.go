@@ -38,6 +38,7 @@ type decline struct {
 	id     attempt.ID
 	reason string
 	used   bool // the node has helped to unmask the round before
+	inARow int  // tasks of the job that it has declined, with this one
 }
 
 // Note records what a node declined, for jobs that have not ended.
@@ -55,7 +56,8 @@ func (d *Declines) Note(s *state.State, node string, told []*choirv1.Decline) {
 		if d.jobs[key.Job] == nil {
 			d.jobs[key.Job] = map[string]decline{}
 		}
-		d.jobs[key.Job][node] = decline{key, printable(t.Reason), t.Used}
+		inARow := d.jobs[key.Job][node].countWith(s.Jobs[key.Job], node, key)
+		d.jobs[key.Job][node] = decline{key, printable(t.Reason), t.Used, inARow}
 	}
 	close(d.news)
 	d.news = make(chan struct{})
