@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"choir.example/coordinator/internal/monitor"
@@ -21,16 +22,25 @@ const (
 	mostValues = 8  // of a label that nodes choose; rarer ones count as "other"
 	// A node renews its certificate days before its end, so less than this means that it could not.
 	expiresSoon = 48 * time.Hour
+	// The series of a fleet are reused for this multiple of the time that they took, so that scrapes
+	// cost a fiftieth of a core, but for longestReuse at most.
+	reuseFactor  = 50
+	longestReuse = time.Minute
 )
 
 // fleetMetrics gives the overview, and counts the nodes that are not revoked. No label names a
 // node, so the number of series does not grow with the fleet.
 type fleetMetrics struct {
 	look func() (*state.State, *monitor.Report)
+	now  func() time.Time
+
+	mu          sync.Mutex // guards the fields below, and is held while they are renewed
+	series      gauges
+	made, stale time.Time
 }
 
-func (c *Coordinator) fleetMetrics() fleetMetrics {
-	return fleetMetrics{func() (*state.State, *monitor.Report) {
+func (c *Coordinator) fleetMetrics() *fleetMetrics {
+	return &fleetMetrics{now: c.deps.Now, look: func() (*state.State, *monitor.Report) {
 		s := c.replica.State()
 		facts := c.facts(context.Background(), s) // asking the others takes a second at most
 		// No series has a text, and this one would ask them again for each job.
@@ -40,33 +50,47 @@ func (c *Coordinator) fleetMetrics() fleetMetrics {
 }
 
 // Describe names no metrics in advance, which Prometheus allows.
-func (fleetMetrics) Describe(chan<- *prometheus.Desc) {}
+func (*fleetMetrics) Describe(chan<- *prometheus.Desc) {}
 
-// Collect asks the other coordinators once for all series.
-func (m fleetMetrics) Collect(out chan<- prometheus.Metric) {
+// Collect gives the last series again while they are fresh.
+func (m *fleetMetrics) Collect(out chan<- prometheus.Metric) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if began := m.now(); began.Before(m.made) || !began.Before(m.stale) {
+		m.series, m.made = m.measure(), began
+		m.stale = began.Add(min(reuseFactor*m.now().Sub(began), longestReuse))
+	}
+	for _, one := range m.series {
+		out <- one
+	}
+}
+
+// measure asks the other coordinators once for all series.
+func (m *fleetMetrics) measure() (g gauges) {
 	s, report := m.look()
 	var nodes []*choirv1.NodeStatus
 	for _, n := range report.Nodes() {
 		nodes = append(nodes, n.NodeStatus)
 	}
-	gauges(out).ofOverview(report.Overview)
-	gauges(out).ofStates(report.Nodes())
-	gauges(out).ofNodes(nodes, time.UnixMilli(report.Overview.TimeMs))
+	g.ofOverview(report.Overview)
+	g.ofStates(report.Nodes())
+	g.ofNodes(nodes, time.UnixMilli(report.Overview.TimeMs))
 	models := modelNames(s)
 	for _, model := range models[:min(len(models), mostModels)] {
-		gauges(out).ofModel(s, model, rollout.Groups(nodes, model))
+		g.ofModel(s, model, rollout.Groups(nodes, model))
 	}
+	return g
 }
 
 // gauges takes the series of one scrape.
-type gauges chan<- prometheus.Metric
+type gauges []prometheus.Metric
 
-func (g gauges) set(name, help string, value float64, labels prometheus.Labels) {
-	g <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, labels),
-		prometheus.GaugeValue, value)
+func (g *gauges) set(name, help string, value float64, labels prometheus.Labels) {
+	*g = append(*g, prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, labels),
+		prometheus.GaugeValue, value))
 }
 
-func (g gauges) ofNodes(nodes []*choirv1.NodeStatus, now time.Time) {
+func (g *gauges) ofNodes(nodes []*choirv1.NodeStatus, now time.Time) {
 	var present, blocked, expiring float64
 	silent, versions := map[string]float64{}, map[string]float64{}
 	spans := map[string]time.Duration{"1h": time.Hour, "1d": 24 * time.Hour, "7d": 168 * time.Hour}
@@ -97,7 +121,7 @@ func (g gauges) ofNodes(nodes []*choirv1.NodeStatus, now time.Time) {
 	}
 }
 
-func (g gauges) ofModel(s *state.State, model string, groups []*choirv1.UptakeGroup) {
+func (g *gauges) ofModel(s *state.State, model string, groups []*choirv1.UptakeGroup) {
 	states := map[string]float64{rollout.Current: 0, rollout.Behind: 0, rollout.Blocked: 0,
 		rollout.Withdrawn: 0, rollout.Unused: 0, rollout.Unknown: 0}
 	releases := map[string]float64{}

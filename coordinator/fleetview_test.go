@@ -118,12 +118,11 @@ func motleyFleet(s *state.State, now time.Time) (nodes []*choirv1.NodeStatus) {
 
 func TestFleetMetricsAreBounded(t *testing.T) {
 	s, now, registry := toyReleases(), time.Now(), prometheus.NewRegistry()
-	facts, looks := monitor.Facts{State: s, Now: now}, 0
+	facts := monitor.Facts{State: s, Now: now}
 	for _, n := range motleyFleet(s, now) {
 		facts.Nodes = append(facts.Nodes, monitor.Node{NodeStatus: n})
 	}
-	registry.MustRegister(fleetMetrics{func() (*state.State, *monitor.Report) {
-		looks++
+	registry.MustRegister(&fleetMetrics{now: time.Now, look: func() (*state.State, *monitor.Report) {
 		return s, monitor.Assess(facts)
 	}})
 	families, err := registry.Gather()
@@ -137,14 +136,37 @@ func TestFleetMetricsAreBounded(t *testing.T) {
 			sums[family.GetName()] += m.Gauge.GetValue()
 		}
 	}
-	if series != 51+18 || looks != 1 {
-		t.Errorf("%d series from %d looks, want 51, and 18 for a model without figures", series, looks)
+	if series != 51+18 {
+		t.Errorf("%d series, want 51, and 18 for a model without figures", series)
 	}
 	for name, want := range map[string]float64{"nodes_blocked": 2500, "nodes_expiring": 48,
 		"nodes_silent": 4999 - 60 + 4999 - 1440, "nodes_by_version": 5000, "nodes_by_release": 5000,
 		"nodes_by_uptake": 5000, "canary": 1} {
 		if got := sums["choir_coordinator_"+name]; got != want {
 			t.Errorf("%s adds up to %v, want %v", name, got, want)
+		}
+	}
+}
+
+func TestCostlyFleetMetricsAreReused(t *testing.T) {
+	// Prometheus scrapes eight times, every 15 seconds.
+	for cost, want := range map[time.Duration]int{time.Millisecond: 8, 500 * time.Millisecond: 4,
+		5 * time.Second: 2} {
+		start, registry, looks := time.Now(), prometheus.NewRegistry(), 0
+		now := start
+		registry.MustRegister(&fleetMetrics{now: func() time.Time { return now },
+			look: func() (*state.State, *monitor.Report) {
+				looks, now = looks+1, now.Add(cost)
+				return state.New(), monitor.Assess(monitor.Facts{State: state.New()})
+			}})
+		for i := range time.Duration(8) {
+			now = start.Add(i * 15 * time.Second)
+			if families, err := registry.Gather(); err != nil || len(families) == 0 {
+				t.Fatalf("%d metrics, %v", len(families), err)
+			}
+		}
+		if looks != want {
+			t.Errorf("%d looks that take %v each, want %d", looks, cost, want)
 		}
 	}
 }

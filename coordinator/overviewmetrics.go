@@ -1,8 +1,6 @@
 package coordinator
 
 import (
-	"strings"
-
 	"choir.example/coordinator/internal/monitor"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
@@ -12,12 +10,9 @@ import (
 )
 
 // ofOverview gives what choir status shows, without the names of nodes.
-func (g gauges) ofOverview(o *choirv1.Overview) {
+func (g *gauges) ofOverview(o *choirv1.Overview) {
 	for _, kind := range overview.Kinds() {
-		counts := map[string]float64{}
-		for _, critical := range []bool{false, true} {
-			counts[overview.Severity(&choirv1.Concern{Critical: critical})] = 0
-		}
+		counts := map[string]float64{"critical": 0, "warning": 0}
 		for _, c := range o.Concerns {
 			counts[overview.Severity(c)] += oneIf(c.Kind == kind)
 		}
@@ -32,11 +27,11 @@ func (g gauges) ofOverview(o *choirv1.Overview) {
 }
 
 // ofQuality leaves out a figure that is unknown, because 0 would look like a good or a bad one.
-func (g gauges) ofQuality(m *choirv1.ModelOverview) {
+func (g *gauges) ofQuality(m *choirv1.ModelOverview) {
 	figure := func(name, help string, f *choirv1.Figure) {
 		if f != nil {
 			g.set(name, help, float64(f.Millionths)/1e6,
-				prometheus.Labels{"model": m.Model, "metric": strings.ToValidUTF8(f.Key, "?")})
+				prometheus.Labels{"model": m.Model, "metric": f.Key})
 		}
 	}
 	figure("choir_coordinator_model_promised", "The first metric of the newest release.", m.Promised)
@@ -58,14 +53,16 @@ func nodeStates() map[string]func(monitor.Node) bool {
 		"damaged":  func(n monitor.Node) bool { return n.Report.GetDamage() != "" },
 		"saw_fork": func(n monitor.Node) bool { return n.Report.GetTrouble() == rollout.SawFork },
 		"disk_low": func(n monitor.Node) bool { return n.Condition.GetDiskLow() },
-		"blind":    func(n monitor.Node) bool { return n.Condition == nil || n.Condition.Withheld != "" },
+		"blind": func(n monitor.Node) bool {
+			return n.Condition == nil || n.Condition.Withheld != ""
+		},
 		"not_ready": func(n monitor.Node) bool {
 			return (n.Present || n.Resting) && n.Report.GetTrouble() != ""
 		},
 	}
 }
 
-func (g gauges) ofStates(nodes []monitor.Node) {
+func (g *gauges) ofStates(nodes []monitor.Node) {
 	for name, holds := range nodeStates() {
 		count := 0.0
 		for _, n := range nodes {

@@ -17,8 +17,8 @@ import (
 )
 
 // troubledFleetMetrics returns the lines of a scrape. A recurring job has made a release. Node a
-// tells figures, b is in every trouble, c rests and withholds, d has never called, and e is revoked.
-// They poll one coordinator, and the other is scraped.
+// tells figures, b is in every trouble, c rests and withholds, d has never called, and e is
+// revoked. They poll one coordinator, and the other is scraped.
 func troubledFleetMetrics(t *testing.T) (lines []string) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 2)
