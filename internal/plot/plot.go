@@ -341,8 +341,8 @@ func (c Chart) extent() (xLow, xHigh, yLow, yHigh float64, ok bool) {
 	if lacks := c.LeastSpan - (yHigh - yLow); lacks > 0 {
 		yLow, yHigh = yLow-lacks/2, yHigh+lacks/2
 	}
-	if len(c.Ticks.Labels) > 0 { // keep the lines above them
-		yLow -= (yHigh - yLow) / 5
+	if len(c.Ticks.Labels) > 0 { // keep the lines above them, without a negative axis for that
+		yLow = max(yLow-(yHigh-yLow)/4, min(yLow, 0))
 	}
 	return xLow, widen(xLow, xHigh, 1), yLow, widen(yLow, yHigh, 1e-3), true
 }

@@ -39,7 +39,7 @@ func (a *assessor) checkColumns() {
 			for _, c := range m.Drifted {
 				if a.isRecent(c.Day) {
 					r, _ := a.State.Newest(m.Model)
-					note(n, c.Column, m.Model, r.Job, howDrifted(c))
+					note(n, c.Column, m.Model, r.Job, overview.HowDrifted(c))
 				}
 			}
 		}
@@ -66,16 +66,6 @@ func (a *assessor) watchedJobs() map[string]string {
 		}
 	}
 	return models
-}
-
-func howDrifted(c *choirv1.DriftedColumn) string {
-	where := "new rows"
-	if c.Requests {
-		where = "requests"
-	}
-	how := map[string]string{"missing": "more missing values", "unknown": "more unknown values",
-		"higher": "higher values", "lower": "lower values"}[c.How]
-	return where + " have " + cmp.Or(how, "other shares of its values")
 }
 
 func (a *assessor) addDrifts(byColumn map[string]*drift) {

@@ -178,17 +178,17 @@ func (a *assessor) measure(v *modelView) {
 	}
 }
 
-// releasesSince returns the newest published releases from a Unix time on, oldest first.
+// releasesSince returns the newest published releases from a Unix time on, oldest first. They begin
+// with the one that was the newest at that time.
 func (a *assessor) releasesSince(model string, ms int64) (points []*choirv1.ReleasePoint) {
 	const most = 200
 	for _, r := range slices.Backward(a.State.Releases[model]) {
-		at := a.Dates.of(r)
-		if at < ms || len(points) == most {
+		if n := len(points); n == most || n > 0 && points[n-1].TimeMs <= ms {
 			break
 		}
 		if r.Withheld() == "" {
 			points = append(points,
-				&choirv1.ReleasePoint{Version: r.Version, TimeMs: at, Promised: promised(r)})
+				&choirv1.ReleasePoint{Version: r.Version, TimeMs: a.Dates.of(r), Promised: promised(r)})
 		}
 	}
 	slices.Reverse(points)

@@ -321,7 +321,8 @@ func TestOverviewOfAModel(t *testing.T) {
 	if m.Release != 3 || !m.Canary || m.ReleasedMs != w.ago(3*day) || m.JobState != "resting" ||
 		m.LastRunMs != w.ago(19*time.Hour) || m.NextRunMs != w.ago(-5*time.Hour) ||
 		m.Promised.Millionths != 810_000 || m.Live.Millionths != 800_000 || m.LiveNodes != 3 ||
-		m.Serving != 5 || m.Due != 6 || len(m.Curve) != 20 || len(m.Releases) != 1 {
+		m.Serving != 5 || m.Due != 6 || len(m.Curve) != 20 || len(m.Releases) != 2 ||
+		m.Releases[0].Version != 2 { // the newest when the curve begins
 		t.Error(m)
 	}
 	blind := "1 node (its owner has stopped them), 1 node (just started, or too old a version)"

@@ -113,3 +113,27 @@ func Relative(ms, nowMs int64) string {
 	}
 	return Span(-d) + " ago"
 }
+
+// NextRun is the time of the next run, or else the state of a job that has not finished.
+func NextRun(m *choirv1.ModelOverview, nowMs int64) string {
+	switch {
+	case m.NextRunMs > nowMs:
+		return Relative(m.NextRunMs, nowMs)
+	case m.NextRunMs > 0:
+		return "due"
+	case m.JobState == "finished":
+		return ""
+	}
+	return m.JobState
+}
+
+// HowDrifted says how a column differs from what a release has learnt from.
+func HowDrifted(c *choirv1.DriftedColumn) string {
+	where := "new rows"
+	if c.Requests {
+		where = "requests"
+	}
+	how := map[string]string{"missing": "more missing values", "unknown": "more unknown values",
+		"higher": "higher values", "lower": "lower values"}[c.How]
+	return where + " have " + cmp.Or(how, "other shares of its values")
+}

@@ -94,23 +94,10 @@ func modelTable(models []*choirv1.ModelOverview, nowMs int64) *cli.Table {
 		if m.Live != nil {
 			live += " on " + format.Count(m.LiveNodes, "node")
 		}
-		tab.Add(m.Model, release, age, overview.Relative(m.LastRunMs, nowMs), nextRun(m, nowMs),
-			figure(m.Promised), live, served)
+		tab.Add(m.Model, release, age, overview.Relative(m.LastRunMs, nowMs),
+			overview.NextRun(m, nowMs), figure(m.Promised), live, served)
 	}
 	return tab
-}
-
-// nextRun is the time of the next run, or else the state of a job that has not finished.
-func nextRun(m *choirv1.ModelOverview, nowMs int64) string {
-	switch {
-	case m.NextRunMs > nowMs:
-		return overview.Relative(m.NextRunMs, nowMs)
-	case m.NextRunMs > 0:
-		return "due"
-	case m.JobState == "finished":
-		return ""
-	}
-	return m.JobState
 }
 
 func figure(f *choirv1.Figure) string {
