@@ -128,6 +128,20 @@ func (c consoleSource) Nodes(ctx context.Context, s *state.State) []*choirv1.Nod
 	return c.nodeStatuses(ctx, s, s.NodeNames(), modelNames(s))
 }
 
+// Overview returns the same as GetOverview, without the caller's own certificate.
+func (c consoleSource) Overview(ctx context.Context, s *state.State) *choirv1.Overview {
+	return c.overview(ctx, s)
+}
+
+// Condition returns what may be shown of a node's condition, its concerns, and the overview.
+func (c consoleSource) Condition(
+	ctx context.Context, s *state.State, node string,
+) (*choirv1.Condition, []*choirv1.Concern, *choirv1.Overview) {
+	report := c.assess(ctx, s)
+	told, concerns := report.Node(node)
+	return told, concerns, report.Overview
+}
+
 // Present returns the nodes that a coordinator heard lately.
 func (c consoleSource) Present(ctx context.Context) map[string]bool {
 	names := map[string]bool{}

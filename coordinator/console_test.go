@@ -71,7 +71,8 @@ func TestConsolePages(t *testing.T) {
 		for _, role := range []seal.Role{seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor} {
 			c := f.browser("c1", f.certify(role, "ada"))
 			for path, want := range map[string]string{
-				"/": "3 coordinators, 3 in sight", "/nodes": "hostile", "/jobs": ">job</a>",
+				"/": "<h1>Overview", "/cluster": "3 coordinators, 3 in sight", "/nodes": "hostile",
+				"/nodes/hostile": "&lt;script&gt;", "/jobs": ">job</a>",
 				"/jobs/job": "statistics",
 				"/releases": "Nothing has been published yet", "/records": "genesis",
 				"/records/0": f.root.Fingerprint(),

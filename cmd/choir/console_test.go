@@ -257,7 +257,7 @@ func testOneBrowser(t *testing.T, s *consoleSite) {
 		t.Errorf("cookie %+v", c)
 	}
 	if reply, body := browser.read(host(url)+"/", nil); reply.StatusCode != http.StatusOK ||
-		!strings.Contains(body, "<h1>Cluster</h1>") {
+		!strings.Contains(body, "<h1>Overview") {
 		t.Errorf("the browser that opened it: %s, %q", reply.Status, body)
 	}
 	if reply, _ := browser.read(url, nil); reply.StatusCode != http.StatusSeeOther ||
@@ -423,9 +423,11 @@ type tab struct {
 func openTab(t *testing.T) *tab {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(browserPath(t)),
-		// a container has none of them
-		chromedp.NoSandbox, chromedp.DisableGPU, chromedp.Flag("disable-dev-shm-usage", true))
-	limit, cancelTime := context.WithTimeout(t.Context(), time.Minute)
+		chromedp.Flag("no-sandbox", os.Geteuid() == 0), // root cannot start it otherwise
+		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true),
+		// a container has neither
+		chromedp.DisableGPU, chromedp.Flag("disable-dev-shm-usage", true))
+	limit, cancelTime := context.WithTimeout(t.Context(), 3*time.Minute)
 	ctx, cancelBrowser := chromedp.NewExecAllocator(limit, options...)
 	ctx, cancelTab := chromedp.NewContext(ctx)
 	b := &tab{T: t, ctx: ctx}
@@ -562,10 +564,12 @@ func testBrowser(t *testing.T, s *consoleSite) {
 		head  string // the heading that appears
 		texts []string
 	}{
-		{"cluster", ``, "Cluster", []string{"shop", "3 coordinators, 3 in sight", "c1", "c2", "c3",
-			"leader", "alive", s.Fingerprint()}},
+		{"overview", ``, "Overview", []string{"purchase", "3 present"}},
+		{"cluster", `//nav/a[.="Cluster"]`, "Cluster", []string{"shop", "3 coordinators, 3 in sight",
+			"c1", "c2", "c3", "leader", "alive", s.Fingerprint()}},
 		{"nodes", `//nav/a[.="Nodes"]`, "Nodes",
 			[]string{"4 nodes enrolled, 3 present", "node-01", "stranger", "away", "note=" + hostile}},
+		{"node", `//td/a[.="node-01"]`, "node-01", []string{"present", "Live quality", "Disk"}},
 		{"jobs", `//nav/a[.="Jobs"]`, "Jobs",
 			[]string{"1 training task", "purchase", "finished", "4 of 4", "purchase 1"}},
 		{"job", `//td/a[.="purchase"]`, "purchase",

@@ -1,15 +1,11 @@
 package main
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/internal/testutil/slow"
-	"choir.example/privacy/audit"
-	"choir.example/privacy/dp"
 
 	"github.com/chromedp/chromedp"
 )
@@ -45,36 +41,5 @@ func TestPagesInABrowser(t *testing.T) {
 		}
 		b.see("experiment-" + page)
 		b.shape(looks[0])
-	}
-}
-
-// The officer's report fits a telephone, also with long names and the table of a private job.
-func TestReportFitsATelephone(t *testing.T) {
-	slow.Test(t)
-	job, shop := strings.Repeat("churn", 10), strings.Repeat("shop", 10)
-	price, budget := dp.Gaussian(10, 1), dp.Budget(3, 1e-5)
-	page, err := auditreport.New([]audit.Record{
-		&audit.Genesis{Cluster: "shop"}, &audit.Enrolled{Node: shop}, &audit.Dated{TimeMS: 1},
-		&audit.JobSubmitted{Job: job},
-		&audit.JobTerms{Job: job, EntryPrice: price[:], RoundPrice: price[:], Budget: budget[:],
-			Privacy: `{"protect":"example","epsilon":3,"delta":1e-5}`},
-		&audit.RoundOpened{Job: job, Round: 1, Cohort: []string{shop}},
-	}, "", "").HTML()
-	path := filepath.Join(t.TempDir(), "report.html")
-	if err == nil {
-		err = os.WriteFile(path, page, 0o600)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, telephone := openTab(t), look{"360-light", "light", 360}
-	b.do(chromedp.Navigate("file://" + path))
-	b.shape(telephone)
-	if text := b.text(); !strings.Contains(text, "Epsilon so far") {
-		t.Fatalf("the page has no table of rounds: %s", text)
-	}
-	width := get(b, chromedp.Evaluate[int64](`document.documentElement.scrollWidth`))
-	if width > telephone.width {
-		t.Errorf("the page is %d pixels wide", width)
 	}
 }

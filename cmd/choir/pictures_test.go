@@ -10,20 +10,12 @@ import (
 	"image/color"
 	"image/draw"
 	"image/png"
-	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-
-	"choir.example/model/data"
-	"choir.example/privacy/seal"
-	choirv1 "choir.example/proto/choir/v1"
-	"choir.example/simulate/federation"
-	"choir.example/simulate/partition"
-	"github.com/chromedp/chromedp"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the generated files in docs anew")
@@ -45,50 +37,6 @@ func TestPictures(t *testing.T) {
 			}
 		})
 	}
-}
-
-// consolePicture trains the demo's job, and photographs the top of its page.
-func consolePicture(t *testing.T) []byte {
-	const nodes, rounds = 9, 20
-	schema, rows, regions, err := data.Shoppers()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var parts []data.Parts
-	for _, p := range partition.Rows(rows, regions, nodes, 0) {
-		parts = append(parts, data.Split(schema, p, 0))
-	}
-	f, err := federation.Start(t.Context(), federation.FederationConfig{
-		Dir: t.TempDir(), Cluster: "shop", Coordinators: 3, Schema: schema, Parts: parts,
-		Network: federation.NewNetwork(), Log: slog.New(slog.DiscardHandler),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = f.Close() })
-	job := &choirv1.SubmitJobRequest{Spec: federation.PurchaseJob(schema, nodes, rounds, 0)}
-	if _, err := f.Operator().SubmitJob(t.Context(), job); err != nil {
-		t.Fatal(err)
-	}
-	if status, err := f.WaitJob(t.Context(), job.Spec.Name, nil); err != nil ||
-		status.State != "finished" {
-		t.Fatalf("job %v: %v", status, err)
-	}
-
-	site := &consoleSite{Federation: f}
-	b := openTab(t)
-	b.shape(look{scheme: "light", width: 1100})
-	b.do(chromedp.Navigate(openConsole(t, site.context(t, seal.RoleOperator))),
-		chromedp.Click(chromedp.Search(`//nav/a[.="Jobs"]`)),
-		chromedp.Click(chromedp.Search(`//td/a[.="purchase"]`)),
-		chromedp.WaitVisible(chromedp.Search(`//h1[.="purchase"]`)))
-	height := get(b, chromedp.Evaluate[int](
-		`Math.ceil(document.querySelector(".chart").getBoundingClientRect().bottom) + 24`))
-	page, err := png.Decode(bytes.NewReader(get(b, chromedp.FullScreenshot(100))))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return smallPNG(t, page, image.Rect(0, 0, page.Bounds().Dx(), height))
 }
 
 // smallPNG encodes a part of a picture with its 256 most frequent colours.

@@ -8,8 +8,8 @@ import (
 	"choir.example/coordinator/state"
 )
 
-// clusterBody is the first page: the state of the coordinators, and the number of nodes, jobs,
-// releases and records.
+// clusterBody is the state of the coordinators, and the number of nodes, jobs, releases and
+// records.
 type clusterBody struct {
 	Leader        string
 	Term          uint64

@@ -13,6 +13,7 @@ import (
 // nodesBody is the list of nodes, sorted by name.
 type nodesBody struct {
 	Present int // number of present nodes, without revoked ones
+	Resting int
 	Revoked int
 	Lacking int // number of nodes with a problem
 	Note    string
@@ -34,6 +35,8 @@ func (c *console) nodes(r *http.Request, s *state.State) (view, error) {
 			b.Revoked++
 		case n.Present:
 			b.Present++
+		case n.Resting:
+			b.Resting++
 		}
 		if len(rollout.Problems(n)) > 0 {
 			b.Lacking++

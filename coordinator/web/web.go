@@ -95,6 +95,7 @@ type frame struct {
 	Cluster, Self string
 	Tab, Title    string
 	Doubt         string // why the page may be out of date
+	Overview      bool   // the source has one
 	Follow        bool
 	FollowLink    string // the same page with the opposite of Follow
 	Body          any
@@ -117,15 +118,17 @@ func New(self string, source Source, log *slog.Logger) http.Handler {
 	c.style = append(file("style.css"), plot.Style...)
 	layout := template.Must(template.New("layout.html").Funcs(words).ParseFS(files,
 		"files/layout.html"))
-	for _, page := range []string{"cluster", "nodes", "jobs", "job", "releases", "release", "records",
-		"record", "officer", "periods", "missing"} {
+	for _, page := range []string{"overview", "cluster", "nodes", "node", "jobs", "job", "releases",
+		"release", "records", "record", "officer", "periods", "missing"} {
 		c.pages[page] = template.Must(template.Must(layout.Clone()).ParseFS(files, "files/"+page+".html"))
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /style.css", c.static("text/css; charset=utf-8", c.style))
 	mux.HandleFunc("GET /icon.svg", c.static("image/svg+xml", c.icon))
-	mux.HandleFunc("GET /{$}", c.page(c.cluster))
+	mux.HandleFunc("GET /{$}", c.page(c.first))
+	mux.HandleFunc("GET /cluster", c.page(c.cluster))
 	mux.HandleFunc("GET /nodes", c.page(c.nodes))
+	mux.HandleFunc("GET /nodes/{node}", c.page(c.node))
 	mux.HandleFunc("GET /jobs", c.page(jobs))
 	mux.HandleFunc("GET /jobs/{job}", c.page(c.job))
 	mux.HandleFunc("GET /releases", c.page(releases))
@@ -189,6 +192,7 @@ func (c *console) page(make func(r *http.Request, s *state.State) (view, error))
 			return
 		}
 		f := frame{Cluster: s.Cluster, Self: c.self, Tab: v.tab, Title: v.title, Body: v.body}
+		_, f.Overview = c.source.(monitor)
 		if doubt != nil {
 			f.Doubt = doubt.Error()
 			w.Header().Set(Unconfirmed, "1")

@@ -142,6 +142,7 @@ func site(t *testing.T) fixed {
 	}}, map[string]bool{"n1": true, "n3": true}, nil}
 }
 
+// It is also the first page of a source without an overview.
 func TestClusterPage(t *testing.T) {
 	want(t, page(t, site(t), "/"), "shop.example", "2 coordinators, 1 in sight", "<dd>c2</dd>",
 		"<dd>7</dd>", "1\u202f234",
@@ -149,7 +150,7 @@ func TestClusterPage(t *testing.T) {
 		`1 <small>1 running</small>`)
 	s := site(t)
 	s.state.Joins = map[string]state.Join{"c3": {Address: "10.0.0.3:7100"}}
-	want(t, page(t, s, "/"), "Waiting to join", "c3", "10.0.0.3:7100")
+	want(t, page(t, s, "/cluster"), "Waiting to join", "c3", "10.0.0.3:7100")
 }
 
 // A page says when what it shows may be old.
@@ -170,7 +171,8 @@ func TestNodesPage(t *testing.T) {
 	want(t, body, "3 nodes enrolled, 1 present, 1 revoked", "region=1", "and 1 reserved")
 	for node, state := range map[string]string{"n1": "present", "n2": "away", "n3": "revoked"} {
 		// n3 is heard, but may do nothing
-		if found := regexp.MustCompile(`(?s)>` + node + `<small>.*?class="state (\w+)"`).FindStringSubmatch(body); found == nil || found[1] != state {
+		row := regexp.MustCompile(`(?s)>` + node + `</a><small>.*?class="state (\w+)"`)
+		if found := row.FindStringSubmatch(body); found == nil || found[1] != state {
 			t.Errorf("%s: %q, want %s", node, found, state)
 		}
 	}
@@ -194,7 +196,7 @@ func TestJobPage(t *testing.T) {
 	body := page(t, site(t), "/jobs/purchase")
 	want(t, body, "running", "too few updates", "attempt 2", "0.9123", "0.2500", "0.7000", "32 16",
 		"at most 1m30s", "1 or 2",
-		"<td class=\"head wrap\">n2</td>", audit.ReasonShape, "4 refusals of older rounds",
+		`<a href="/nodes/n2">n2</a></td>`, audit.ReasonShape, "4 refusals of older rounds",
 		`aria-label="AUC on the nodes`)
 	if rounds := regexp.MustCompile(`data-name="Round">(\d)`).FindAllStringSubmatch(body,
 		-1); len(rounds) != 4 || rounds[0][1] != "3" || rounds[3][1] != "1" {
@@ -238,7 +240,7 @@ func TestJobPageSaysWhoIsLeftOut(t *testing.T) {
 	f := site(t)
 	never(t, page(t, f, "/jobs/purchase"), "left out")
 	want(t, page(t, attending{f}, "/jobs/purchase"), "waits for nodes",
-		"n4 is left out: it has no data")
+		"n4</a> is left out: it has no data")
 }
 
 // trying is a source whose release goes to some nodes first.
@@ -306,7 +308,7 @@ func TestNothingBecomesMarkup(t *testing.T) {
 func TestNothingThere(t *testing.T) {
 	for _, target := range []string{"/jobs/none", "/releases/shop/0", "/releases/shop/2",
 		"/releases/none/1", "/releases/shop/x", "/records/2",
-		"/records/-1", "/records/x", "/records/18446744073709551616", "/nodes/n1", "/favicon.ico",
+		"/records/-1", "/records/x", "/records/18446744073709551616", "/nodes/n9", "/favicon.ico",
 		"/files/layout.html", "/../go.mod"} {
 		if w, body := get(t, site(t), http.MethodGet, target); w.Code != http.StatusNotFound &&
 			w.Code/100 != 3 || strings.Contains(body, "define") {
@@ -403,7 +405,7 @@ func TestPaging(t *testing.T) {
 	link := "/nodes"
 	for range 3 {
 		body := page(t, s, link)
-		for _, name := range regexp.MustCompile(`node-\d{3}`).FindAllString(body, -1) {
+		for _, name := range regexp.MustCompile(`>node-\d{3}`).FindAllString(body, -1) {
 			seen[name]++
 		}
 		next := regexp.MustCompile(`href="(\?from=\d+)">on`).FindStringSubmatch(body)

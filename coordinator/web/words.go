@@ -9,10 +9,14 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"choir.example/internal/format"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
+	"choir.example/internal/quality"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -28,11 +32,22 @@ var words = template.FuncMap{
 	"list":   func(xs []string) string { return strings.Join(xs, ", ") },
 	"plural": plural,
 	"minute": minute,
+	"ever":   ever,
+	"day":    day,
+	"metric": metric,
+
+	"fleet":    overview.Fleet,
+	"severity": overview.Severity,
+	"relative": overview.Relative,
+	"nextRun":  overview.NextRun,
+	"drift":    overview.HowDrifted,
+
+	"unnamed": func(all uint32, named []string) int { return max(int(all)-len(named), 0) },
 
 	"epsilon":  oversight.Epsilon,
 	"release":  rollout.Release,
 	"why":      rollout.Why,
-	"names":    rollout.Names,
+	"damage":   rollout.Damage,
 	"serves":   rollout.Serves,
 	"problems": rollout.Remarks,
 }
@@ -56,6 +71,25 @@ func minute(ms int64) string {
 		return "unknown"
 	}
 	return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04")
+}
+
+// ever is minute for a time at which 0 means never.
+func ever(ms int64) string {
+	if ms == 0 {
+		return "never"
+	}
+	return minute(ms)
+}
+
+// day formats a day that counts from 1970.
+func day(n uint32) string { return time.UnixMilli(int64(n) * dayMS).UTC().Format(time.DateOnly) }
+
+// metric formats a figure as choir status does.
+func metric(f *choirv1.Figure) string {
+	if f == nil {
+		return "–"
+	}
+	return f.Title + " " + quality.Format(float64(f.Millionths)/1e6)
 }
 
 // plural formats a number with its noun.
@@ -113,4 +147,13 @@ func span(ms uint64) string {
 	default:
 		return d.String()
 	}
+}
+
+// capital begins a text with a capital letter.
+func capital(text string) string {
+	first, size := utf8.DecodeRuneInString(text)
+	if size == 0 {
+		return ""
+	}
+	return string(unicode.ToUpper(first)) + text[size:]
 }

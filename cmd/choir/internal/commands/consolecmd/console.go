@@ -24,7 +24,8 @@ type Command struct {
 
 // Help is the text of --help.
 func (Command) Help() string {
-	return `Opens read-only pages: the cluster, nodes, jobs with their curves, releases and audit records.
+	return `Opens read-only pages: what choir status shows, with curves of live quality; each node;
+jobs, releases, audit records and the coordinators.
 They come from a coordinator over mutual TLS, with the credential of your context. The printed
 address is on this machine, and only the browser that opens it first can use it. If the
 coordinator dies, another one answers. Ctrl-C ends the console.

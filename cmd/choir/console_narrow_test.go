@@ -1,0 +1,92 @@
+package main
+
+import (
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"choir.example/cmd/choir/internal/auditreport"
+	"choir.example/coordinator/web"
+	"choir.example/internal/testutil/slow"
+
+	"github.com/chromedp/chromedp"
+)
+
+// Neither a page of the console nor the privacy report scrolls sideways on a telephone, as a whole
+// or in a part, with few nodes or many.
+func TestPagesFitATelephone(t *testing.T) {
+	slow.Proof(t)
+	for _, nodes := range []int{3, 500} {
+		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
+			b, f := openTab(t), newTroubledFleet(t, nodes)
+			site, model := f.serve(t), f.overview.Models[0].Model
+			for _, p := range []struct{ name, path, text string }{
+				{"overview", "/", "AUC has fallen"},
+				{"cluster", "/cluster", "1 coordinator"},
+				{"nodes", "/nodes", fmt.Sprint(nodes, " nodes enrolled")},
+				{"node", "/nodes/" + f.names[0], "missing column"},
+				{"resting-node", "/nodes/" + f.names[1], "its rows are protected"},
+				{"jobs", "/jobs", "of release 90"},
+				{"job", "/jobs/" + model, "is left out"},
+				{"releases", "/releases", "94 published versions"},
+				{"release", "/releases/" + model + "/90", "What nodes serve"},
+				{"records", "/records", "round opened"},
+				{"record", fmt.Sprint("/records/", len(f.records)-3), f.names[2]},
+				{"officer", "/officer", "no answer yet"},
+				{"periods", "/officer/" + f.names[0], "Most spent"},
+				{"report", "/report.html", "Epsilon so far"},
+			} {
+				name := fmt.Sprintf("%s-of-%d", p.name, nodes)
+				b.do(chromedp.Navigate(site + p.path))
+				b.do(chromedp.Evaluate[chromedp.Void](openDetails))
+				if text := b.text(); !strings.Contains(text, p.text) {
+					t.Errorf("%s: %q is not on the page: %.500s", name, p.text, text)
+				}
+				b.fitTelephone(name, nodes == 3)
+			}
+		})
+	}
+}
+
+const openDetails = `document.querySelectorAll("details").forEach(d => d.open = true)`
+
+// stickingOut lists the elements that scroll sideways, and the texts that a chart cuts off.
+const stickingOut = `[
+	...[...document.querySelectorAll("html, .card, nav")].filter(e => e.scrollWidth > e.clientWidth),
+	...[...document.querySelectorAll("svg text")].filter(e => {
+		const text = e.getBoundingClientRect(), chart = e.closest("svg").getBoundingClientRect()
+		return text.left < chart.left || text.right > chart.right
+	})].map(e => e.outerHTML.slice(0, 200))`
+
+// fitTelephone checks that nothing sticks out at 360 pixels. Only short pages get pictures.
+func (b *tab) fitTelephone(page string, short bool) {
+	b.Helper()
+	b.shape(look{scheme: "light", width: 360})
+	for _, element := range loaded[[]string](b, stickingOut) {
+		b.Errorf("%s: too wide: %s", page, element)
+	}
+	if short {
+		b.fit(page, looks[0])
+		b.fit(page, looks[len(looks)-1])
+	}
+}
+
+// serve serves the console, and the privacy report as /report.html. It returns their address.
+func (f *troubledFleet) serve(t *testing.T) string {
+	report, err := auditreport.New(f.records, "", "").HTML()
+	if err != nil {
+		t.Fatal(err)
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/", web.New(longest("c"), f, slog.New(slog.DiscardHandler)))
+	mux.HandleFunc("/report.html", func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write(report)
+	})
+	mux.HandleFunc("/favicon.ico", func(http.ResponseWriter, *http.Request) {})
+	server := httptest.NewServer(mux)
+	t.Cleanup(server.Close)
+	return server.URL
+}

@@ -1,0 +1,86 @@
+package web
+
+import (
+	"cmp"
+	"html/template"
+	"math"
+	"strconv"
+
+	"choir.example/internal/plot"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+const dayMS = 24 * 60 * 60 * 1000
+
+// dayAt returns a time's place on a chart's axis, where a day's number stands for its noon.
+func dayAt(ms int64) float64 { return float64(ms)/dayMS - .5 }
+
+// fleetLine returns a model's live metric on all nodes.
+func fleetLine(name string, m *choirv1.ModelOverview) plot.Line {
+	l := plot.Line{Name: name}
+	for _, p := range m.GetCurve() {
+		l.X, l.Y = append(l.X, float64(p.Day)), append(l.Y, p.Value)
+	}
+	return l
+}
+
+// metricOf returns the metric of a model's curve; nil if it is unknown.
+func metricOf(m *choirv1.ModelOverview) *choirv1.Figure {
+	metric := cmp.Or(m.GetLive(), m.GetPromised())
+	for _, r := range m.GetReleases() {
+		metric = cmp.Or(metric, r.Promised)
+	}
+	return metric
+}
+
+// liveChart draws a live metric up to now, with the model's releases and what they promised. It is
+// empty if the line has no points. m may be nil.
+func liveChart(
+	metric string, live plot.Line, m *choirv1.ModelOverview, nowMS int64, others ...plot.Line,
+) template.HTML {
+	if len(live.X) == 0 {
+		return ""
+	}
+	live.End = true
+	from, to := live.X[0]-.5, max(live.X[len(live.X)-1], dayAt(nowMS))
+	c := plot.Chart{Title: capital(metric) + " on new rows", Days: true,
+		Lines: []plot.Line{live, promises(m, from, to)},
+		Ticks: plot.Ticks{Name: "release, with its number"}, LeastSpan: math.Abs(live.Y[0]) / 10}
+	for _, l := range others {
+		if l = since(l, from); len(l.X) > 0 {
+			c.Lines = append(c.Lines, l)
+		}
+	}
+	for _, r := range m.GetReleases() {
+		if at := dayAt(r.TimeMs); at >= from && at <= to {
+			c.Ticks.X = append(c.Ticks.X, at)
+			c.Ticks.Labels = append(c.Ticks.Labels, strconv.FormatUint(r.Version, 10))
+		}
+	}
+	return template.HTML(c.SVG()) // our own markup, with its texts escaped
+}
+
+// promises returns a line of steps: each release's figure, from its time to the next release.
+func promises(m *choirv1.ModelOverview, from, to float64) plot.Line {
+	all, l := m.GetReleases(), plot.Line{Dashed: true}
+	for i, r := range all {
+		begin, end := max(dayAt(r.TimeMs), from), to
+		if i+1 < len(all) {
+			end = min(dayAt(all[i+1].TimeMs), to)
+		}
+		if r.Promised != nil && r.Promised.Key == metricOf(m).Key && begin <= end {
+			value := float64(r.Promised.Millionths) / 1e6
+			l.Name = "promised by the release"
+			l.X, l.Y = append(l.X, begin, end), append(l.Y, value, value)
+		}
+	}
+	return l
+}
+
+// since returns a line without its points before an x.
+func since(l plot.Line, x float64) plot.Line {
+	for len(l.X) > 0 && l.X[0] < x {
+		l.X, l.Y = l.X[1:], l.Y[1:]
+	}
+	return l
+}

@@ -1,0 +1,109 @@
+package web
+
+import (
+	"context"
+	"html/template"
+	"net/http"
+	"slices"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/plot"
+	"choir.example/internal/quality"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// conditions is an optional interface of a Source. It returns what a node has last told of itself,
+// nil if nothing, the concerns that include the node, and the overview that they are part of.
+type conditions interface {
+	Condition(ctx context.Context, s *state.State, node string) (
+		*choirv1.Condition, []*choirv1.Concern, *choirv1.Overview)
+}
+
+// nodeBody is the page of one node.
+type nodeBody struct {
+	nodeRow
+	Condition *choirv1.Condition // nil if it has told none
+	Concerns  []*choirv1.Concern
+	Models    []nodeModel
+	Tables    []tableRow
+	Note      string
+}
+
+// nodeModel says how a model does on one node.
+type nodeModel struct {
+	*choirv1.ModelCondition
+	Newest *newestFigure // nil without any
+	Chart  template.HTML
+}
+
+type newestFigure struct {
+	Title, Value string
+	Day, Rows    uint32
+}
+
+type tableRow struct {
+	*choirv1.TableCondition
+	Overdue bool
+}
+
+func (c *console) node(r *http.Request, s *state.State) (view, error) {
+	ctx, name := r.Context(), r.PathValue("node")
+	member, ok := s.Nodes[name]
+	if !ok {
+		return view{}, errNotFound
+	}
+	all := c.statuses(ctx, s)
+	i := slices.IndexFunc(all, func(n *choirv1.NodeStatus) bool { return n.Name == name })
+	if i < 0 {
+		return view{}, errNotFound
+	}
+	b := nodeBody{nodeRow: nodeRow{all[i], member.Reserved}, Note: verifiedNote(all[i : i+1])}
+	var whole *choirv1.Overview
+	if source, ok := c.source.(conditions); ok && !member.Revoked {
+		b.Condition, b.Concerns, whole = source.Condition(ctx, s, name)
+	}
+	now := c.now(s)
+	for _, t := range b.Condition.GetTables() {
+		b.Tables = append(b.Tables, tableRow{t, quality.IsOverdue(t, now)})
+	}
+	b.Models = nodeModels(b.Condition.GetModels(), whole, now)
+	return view{"node", "nodes", "Node " + name, b}, nil
+}
+
+// nodeModels sets a node's figures beside the fleet's. o may be nil.
+func nodeModels(
+	told []*choirv1.ModelCondition, o *choirv1.Overview, now time.Time,
+) (rows []nodeModel) {
+	models := map[string]*choirv1.ModelOverview{}
+	for _, m := range o.GetModels() {
+		models[m.Model] = m
+	}
+	for _, own := range told {
+		all, title := models[own.Model], own.Metric
+		if metric := metricOf(all); metric.GetKey() == own.Metric {
+			title = metric.GetTitle()
+		} else {
+			all = nil // the node measures another metric, of an older release
+		}
+		row, line := nodeModel{ModelCondition: own}, nodeLine(own, now.UnixMilli())
+		if last := len(line.X) - 1; last >= 0 {
+			row.Newest = &newestFigure{capital(title), quality.Format(line.Y[last]), own.Days[last],
+				own.Rows[last]}
+			row.Chart = liveChart(title, line, all, now.UnixMilli(), fleetLine("all nodes", all))
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// nodeLine returns a model's live metric on one node, without the days of a clock that is ahead.
+func nodeLine(m *choirv1.ModelCondition, nowMS int64) plot.Line {
+	l := plot.Line{Name: "this node"}
+	for i, day := range m.Days {
+		if int64(day) <= nowMS/dayMS+1 {
+			l.X, l.Y = append(l.X, float64(day)), append(l.Y, float64(m.Values[i]))
+		}
+	}
+	return l
+}

@@ -1,0 +1,56 @@
+package web
+
+import (
+	"context"
+	"html/template"
+	"net/http"
+
+	"choir.example/coordinator/state"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// modelRows is the number of models on one page of the overview.
+const modelRows = 20
+
+// monitor is an optional interface of a Source. It returns what choir status shows.
+type monitor interface {
+	Overview(ctx context.Context, s *state.State) *choirv1.Overview
+}
+
+// overviewBody is the first page: how the models do, and what needs a person.
+type overviewBody struct {
+	*choirv1.Overview
+	Critical    int // number of critical concerns
+	ModelRows   []modelRow
+	ConcernRows []*choirv1.Concern
+
+	ModelPager, ConcernPager pager
+}
+
+type modelRow struct {
+	*choirv1.ModelOverview
+	Chart template.HTML
+}
+
+// first is the overview, or the cluster's page if the source has none.
+func (c *console) first(r *http.Request, s *state.State) (view, error) {
+	source, ok := c.source.(monitor)
+	if !ok {
+		return c.cluster(r, s)
+	}
+	o := source.Overview(r.Context(), s)
+	b := overviewBody{Overview: o,
+		ModelPager:   pageBy(r, "models", modelRows, len(o.Models)),
+		ConcernPager: pageBy(r, "concerns", pageRows, len(o.Concerns))}
+	for _, m := range cut(b.ModelPager, o.Models) {
+		b.ModelRows = append(b.ModelRows,
+			modelRow{m, liveChart(metricOf(m).GetTitle(), fleetLine("live", m), m, o.TimeMs)})
+	}
+	b.ConcernRows = cut(b.ConcernPager, o.Concerns)
+	for _, concern := range o.Concerns {
+		if concern.Critical {
+			b.Critical++
+		}
+	}
+	return view{"overview", "overview", "Overview", b}, nil
+}

@@ -1,0 +1,104 @@
+package web
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"choir.example/coordinator/state"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// watched is a source with an overview, in which node n1 tells its condition and n2 rests.
+type watched struct {
+	timed
+	overview *choirv1.Overview
+	told     map[string]*choirv1.Condition
+}
+
+func (w watched) Overview(context.Context, *state.State) *choirv1.Overview { return w.overview }
+
+func (w watched) Condition(
+	_ context.Context, _ *state.State, node string,
+) (*choirv1.Condition, []*choirv1.Concern, *choirv1.Overview) {
+	return w.told[node], slices.DeleteFunc(slices.Clone(w.overview.Concerns),
+		func(c *choirv1.Concern) bool { return !slices.Contains(c.Nodes, node) }), w.overview
+}
+
+func (watched) Nodes(context.Context, *state.State) []*choirv1.NodeStatus {
+	return []*choirv1.NodeStatus{
+		{Name: "n1", Present: true, Report: &choirv1.NodeReport{Version: "4.1", Damage: "rows lost"},
+			Uptake: []*choirv1.Uptake{{Model: "shop", Due: 1, State: "behind"}}},
+		{Name: "n2", Resting: true}, {Name: "n3", Revoked: true, Withdrawn: true}}
+}
+
+func auc(millionths int64) *choirv1.Figure {
+	return &choirv1.Figure{Key: "auc", Title: "AUC", Millionths: millionths}
+}
+
+func watchedSite(t *testing.T) watched {
+	now, today := newYear.UnixMilli(), uint32(newYear.UnixMilli()/dayMS)
+	return watched{timed{site(t), newYear}, &choirv1.Overview{
+		TimeMs: now, Nodes: 2, Present: 1, Resting: 1, BlindSpots: []string{"n2 is protected"},
+		Models: []*choirv1.ModelOverview{{Model: "shop", Release: 1, ReleasedMs: now - 3*dayMS,
+			Job: "purchase", JobState: "running", LastRunMs: now - dayMS, NextRunMs: now + dayMS/4,
+			Promised: auc(812_000), Live: auc(550_000), LiveNodes: 1, Serving: 1, Due: 2,
+			Releases: []*choirv1.ReleasePoint{{Version: 1, Promised: auc(812_000)}},
+			Curve:    []*choirv1.LivePoint{{Day: today, Value: .55}}}},
+		Concerns: []*choirv1.Concern{
+			{Critical: true, Text: "AUC has fallen " + hostile, Cure: "roll back"},
+			{Text: "a column has drifted", Cure: "mend it", Nodes: []string{"n1"}, NodeCount: 31}},
+	}, map[string]*choirv1.Condition{
+		"n1": {DiskLow: true, DiskFreePercent: 5,
+			Tables: []*choirv1.TableCondition{{Table: "orders", ImportedMs: now - 5*dayMS,
+				UsualGapHours: 24, RefusedMs: now, Refusal: hostile, StillRefused: true}},
+			Models: []*choirv1.ModelCondition{{Model: "shop", Metric: "auc", Rows: []uint32{70, 80},
+				Days: []uint32{today, today + 400}, Values: []float32{.6, .9},
+				Drifted: []*choirv1.DriftedColumn{{Column: "price", How: "higher", Day: today}}}}},
+		"n2": {Withheld: "its rows are protected", RestsUntilMs: now + dayMS/2},
+	}}
+}
+
+func TestOverviewComesFirst(t *testing.T) {
+	s := watchedSite(t)
+	body := page(t, s, "/")
+	want(t, body, "2 nodes: 1 present, 1 resting", "2 concerns, 1 critical", "3 days ago",
+		"24 hours ago", "in 6 hours", "AUC .812", "AUC .550", "1 of 2 nodes", "cure: roll back",
+		`<a href="/nodes/n1">n1</a> and 30 more`, "n2 is protected", "promised by the release",
+		"<circle", `href="/releases/shop/1"`, `href="/cluster"`)
+	never(t, body, "<script", "Term", "Nothing needs you")
+	want(t, page(t, s, "/cluster"), "Term")
+
+	s.overview.Concerns = nil
+	s.overview.Models[0] = &choirv1.ModelOverview{Model: "shop", Release: 1, Blind: "it is private"}
+	body = page(t, s, "/")
+	want(t, body, "Nothing needs you", "it is private")
+	never(t, body, "<svg", "/jobs/")
+}
+
+func TestNodePage(t *testing.T) {
+	s := watchedSite(t)
+	body := page(t, s, "/nodes/n1")
+	want(t, body, "state present", "a column has drifted",
+		".600 <small>on 70 rows up to <time>2026-01-01",
+		"price</b>: new rows have higher values", "all nodes", "2025-12-27 12:00", "overdue",
+		"no import since", "has not fetched release 1", "4.1", "less than a tenth", "rows lost")
+	never(t, body, "<script", "AUC has fallen", ".900")
+
+	body = page(t, s, "/nodes/n2")
+	want(t, body, "state resting", "its hours begin at 2026-01-02 00:00", "its rows are protected")
+	never(t, body, "away", "<svg")
+	want(t, page(t, s, "/nodes/n3"), "left at its own request", "no longer a member")
+	want(t, page(t, site(t), "/nodes/n2"), "state away", "told nothing")
+}
+
+func TestEachPromiseLastsUntilTheNextRelease(t *testing.T) {
+	noon := func(day int64) int64 { return day*dayMS + dayMS/2 }
+	l := promises(&choirv1.ModelOverview{Releases: []*choirv1.ReleasePoint{
+		{TimeMs: noon(1), Promised: auc(500_000)}, {TimeMs: noon(12), Promised: auc(750_000)},
+		{TimeMs: noon(15)}}}, 10, 20)
+	if !slices.Equal(l.X, []float64{10, 12, 12, 15}) ||
+		!slices.Equal(l.Y, []float64{.5, .5, .75, .75}) {
+		t.Errorf("%v, %v", l.X, l.Y)
+	}
+}
