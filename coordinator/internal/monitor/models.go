@@ -154,7 +154,8 @@ func (a *assessor) count(n Node, views map[string]*modelView) {
 	}
 }
 
-// isRecent reports whether what a node saw on a day still stands for it. That spans a weekly import.
+// isRecent reports whether what a node saw on a day still stands for it. That spans a weekly
+// import.
 func (a *assessor) isRecent(day uint32) bool { return day+9 > quality.DayOf(a.Now) }
 
 // measure adds the live quality to a view. It changes nothing else.

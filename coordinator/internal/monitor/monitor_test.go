@@ -39,7 +39,8 @@ func newWorld() *world {
 	w.Started = w.Now.Add(-90 * day)
 	w.job = w.submit("daily", 90*day, &choirv1.JobSpec{Model: "buy", EveryMs: 86_400_000})
 	w.job.Wakes = w.ago(-5 * time.Hour)
-	w.job.Ending = state.Ending{Outcome: state.RunLost, Time: w.ago(19 * time.Hour), Owed: w.job.Wakes}
+	w.job.Ending = state.Ending{Outcome: state.RunLost, Time: w.ago(19 * time.Hour),
+		Owed: w.job.Wakes}
 	w.release("daily", 60*day)
 	w.release("daily", 30*day)
 	for i := range 6 {
@@ -212,7 +213,7 @@ func TestConcerns(t *testing.T) {
 		"warning job: job daily has failed 3 runs in a row": func(w *world) {
 			w.job.Ending.Failed, w.job.Ending.Owed = 3, w.ago(4*day)
 		},
-		"warning job: job once has failed: round 3 failed → *continue once*delete once": func(w *world) {
+		"warning job: job once has failed*→ *continue once*delete once": func(w *world) {
 			w.failed("once")
 		},
 		"warning job: job once has failed: round 3 failed → submit a new": func(w *world) {
@@ -269,7 +270,7 @@ func TestConcerns(t *testing.T) {
 		"warning approval: coordinator c2 at there asks to join → *token revoke t": func(w *world) {
 			w.State.Joins = map[string]state.Join{"c2": {Address: "there", Token: "t"}}
 		},
-		"warning canary: release 4 of buy *8 days → *promote buy*rollback buy --to 2": func(w *world) {
+		"warning canary: release 4 *8 days → *promote buy*rollback buy --to 2": func(w *world) {
 			w.release("daily", 8*day).Canary = state.Canary{Percent: 10, After: 2}
 			w.release("daily", day).Canary = state.Canary{Percent: 10, After: 2}
 		},

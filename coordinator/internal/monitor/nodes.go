@@ -102,7 +102,7 @@ func (a *assessor) checkFiles(n Node, found troubles) {
 	}
 	if damage := n.Report.GetDamage(); damage != "" {
 		found.note(n, trouble{kind: overview.Damage, text: damage,
-			cure: "choir node status on the node names the cure; for damaged rows it is choir data repair"})
+			cure: "choir node status on the node names the cure, such as choir data repair"})
 	}
 	if n.Condition.GetDiskLow() {
 		found.note(n, trouble{kind: overview.Disk, text: "less than a tenth of the disk is free",
@@ -119,7 +119,8 @@ func (a *assessor) checkImports(n Node, found troubles) {
 				text: fmt.Sprintf("the last import into %s was refused (%s)", t.Table, t.Refusal),
 				cure: "mend the export and run choir data import on the node again; it says what is wrong"})
 		case quality.IsOverdue(t, time.UnixMilli(n.LastContactMs)):
-			found.note(n, trouble{kind: overview.Import, text: "imports into " + t.Table + " have stopped",
+			found.note(n, trouble{kind: overview.Import,
+				text: "imports into " + t.Table + " have stopped",
 				cure: "check the export, and the timer that runs choir data import on the node"})
 		}
 	}

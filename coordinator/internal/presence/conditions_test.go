@@ -77,7 +77,9 @@ func TestTheNewestConditionWins(t *testing.T) {
 	ts, ctx := newTrackers(t), t.Context()
 	givenUp, giveUp := context.WithCancel(ctx)
 	giveUp()
-	step := func(what string, ctx context.Context, p *Tracker, req *choirv1.PollRequest, want string) {
+	step := func(
+		what string, ctx context.Context, p *Tracker, req *choirv1.PollRequest, want string,
+	) {
 		t.Helper()
 		ts.poll(ctx, p, "a", req)
 		if got := ts.merged()["a"].Decode().GetWithheld(); got != want {

@@ -167,7 +167,8 @@ func TestASlowNodeThatRestsIsNotAway(t *testing.T) {
 	ts := newTrackers(t)
 	ts.poll(t.Context(), ts.c1, "a", &choirv1.PollRequest{Resting: true})
 	ts.poll(t.Context(), ts.c1, "b", &choirv1.PollRequest{Leaving: true})
-	slow, _ := ts.c1.Slow(t.Context(), ts.state, attempt.ID{Job: "j"}, time.Minute, []string{"a", "b"})
+	slow, _ := ts.c1.Slow(t.Context(), ts.state, attempt.ID{Job: "j"}, time.Minute,
+		[]string{"a", "b"})
 	if slow[0].Away || !slow[1].Away {
 		t.Error(slow)
 	}

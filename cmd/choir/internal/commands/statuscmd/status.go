@@ -26,10 +26,10 @@ type Command struct {
 
 // Help is the text of --help.
 func (Command) Help() string {
-	return `Shows each model's release, its runs, the metric that the release promised, the same metric on the
-nodes' newer rows, and how many nodes serve it. Then come the concerns, worst first, each with its
-cure, and what the coordinators cannot see. A concern ends when its cause does. Without a leader it
-shows only the coordinators. JSON has everything, with each model's curve.
+	return `Shows each model's release, its runs, the metric that the release promised, the same metric
+on the nodes' newer rows, and how many nodes serve it. Then come the concerns, worst first, each
+with its cure, and what the coordinators cannot see. A concern ends when its cause does. Without a
+leader it shows only the coordinators. JSON has everything, with each model's curve.
 
 Example: choir status --check`
 }
@@ -85,7 +85,7 @@ func withoutLeader(s *choirv1.StatusReply) *choirv1.Overview {
 	others := overview.OfCoordinators(s.Replicas, now)
 	slices.SortStableFunc(others, overview.Compare)
 	leader := &choirv1.Concern{Kind: overview.Coordinator, Critical: true,
-		Text: "no leader answers, so nothing trains; nodes go on predicting (" + s.Unconfirmed + ")",
+		Text: "no leader answers, so nothing trains; nodes go on predicting",
 		Cure: "a majority of the coordinators must run and reach each other; if it is lost for good, " +
 			"see choir cluster restore --help"}
 	return &choirv1.Overview{Cluster: s.Cluster, TimeMs: now.UnixMilli(),
