@@ -70,7 +70,7 @@ func Assess(metric *choirv1.Figure, promised bool, today uint32, nodes []Series)
 	}
 	a.Live = &choirv1.Figure{Key: metric.Key, Title: metric.Title, Lower: metric.Lower,
 		Millionths: int64(math.Round(min(*live.Value(metric.Key), 1e12) * 1e6))}
-	a.Rows, a.Falls = uint64(live.Rows), falls(metric, recent)
+	a.Rows, a.Falls = uint64(live.Rows), falls(metric, recent, *live.Value(metric.Key))
 	if promised && (len(a.Falls) == 0 || a.Falls[0].Nodes != nil) {
 		if text := belowPromise(metric, recent); text != "" {
 			a.Falls = []Fall{{Text: text}}
@@ -83,6 +83,7 @@ func Assess(metric *choirv1.Figure, promised bool, today uint32, nodes []Series)
 type series struct {
 	node    string
 	figures []figure
+	usual   [len(spans)]float64 // see medians
 }
 
 type figure struct {
@@ -101,7 +102,7 @@ func read(n Series, key string, today uint32) series {
 	if m.GetMetric() != key {
 		return series{}
 	}
-	s := series{n.Node, make([]figure, 0, len(m.GetDays()))}
+	s := series{node: n.Node, figures: make([]figure, 0, len(m.GetDays()))}
 	for i, day := range m.GetDays() {
 		value := float64(m.Values[i])
 		if day <= today+1 {
@@ -109,6 +110,7 @@ func read(n Series, key string, today uint32) series {
 				NewScore(key, value, int64(m.Rows[i]), float64(m.Weights[i])), day, badness(key, value)})
 		}
 	}
+	s.usual = s.medians()
 	return s
 }
 
@@ -146,21 +148,22 @@ func belowPromise(metric *choirv1.Figure, recent []series) string {
 	case key == "auc":
 		limit = .5 + (promise-.5)/3
 	}
-	var values []float64
+	var values, last []float64
 	var weight float64
 	for _, s := range recent {
 		for _, f := range s.newest(3) {
 			values, weight = append(values, f.bad), weight+f.Weight
 		}
+		last = append(last, s.last().bad)
 	}
 	middle, promised := quantile(values, .5), badness(key, promise)
 	chance := fleetErrors * spread(key, promised) / math.Sqrt(weight)
-	if len(values) < 3 || promise <= 0 || middle <= badness(key, limit) ||
+	if len(values) < 3 || promise <= 0 || min(middle, quantile(last, .5)) <= badness(key, limit) ||
 		middle-promised < max(leastFall(key, promised), chance) {
 		return ""
 	}
 	return fmt.Sprintf("%s is %s on new rows, and the release promised %s", metric.Title,
-		Format(valueOf(key, middle)), Format(promise))
+		Format(valueOf(key, quantile(last, .5))), Format(promise))
 }
 
 // Format returns a metric with three digits, such as .812 or 14.1.
@@ -175,20 +178,24 @@ func Format(value float64) string {
 }
 
 // falls tests the whole fleet, and if that has not fallen, each node.
-func falls(metric *choirv1.Figure, recent []series) []Fall {
-	text := func(c change) string {
+func falls(metric *choirv1.Figure, recent []series, live float64) []Fall {
+	text := func(before, now float64) string {
 		verb := "fallen"
 		if metric.Lower {
 			verb = "risen"
 		}
 		return fmt.Sprintf("%s has %s from %s to %s", metric.Title, verb,
-			Format(valueOf(metric.Key, c.before)), Format(valueOf(metric.Key, c.before+c.last)))
+			Format(valueOf(metric.Key, before)), Format(now))
 	}
 	fallen := map[string]change{}
-	for _, span := range spans {
-		t := newTest(metric.Key, recent, span)
+	for i := range spans {
+		t := newTest(metric.Key, recent, i)
 		if c, fell := t.ofFleet(); fell {
-			return []Fall{{Text: text(c)}}
+			now := valueOf(metric.Key, c.before+c.last)
+			if badness(metric.Key, live) > c.before+c.last { // people see that one beside it
+				now = live
+			}
+			return []Fall{{Text: text(c.before, now)}}
 		}
 		t.ofNodes(fallen)
 	}
@@ -201,5 +208,5 @@ func falls(metric *choirv1.Figure, recent []series) []Fall {
 		mean.before += fallen[name].before / float64(len(names))
 		mean.last += fallen[name].last / float64(len(names))
 	}
-	return []Fall{{names, text(mean)}}
+	return []Fall{{names, text(mean.before, valueOf(metric.Key, mean.before+mean.last))}}
 }

@@ -24,7 +24,7 @@ const (
 
 // spans are the numbers of newest figures that are tested against the earlier ones. The long ones
 // find a slow fall, and keep a lasting one from becoming usual for some weeks.
-var spans = []int{1, 2, 3, 6, 12, 24, 40}
+var spans = [...]int{1, 2, 3, 6, 12, 24, 40}
 
 func isError(key string) bool { return key == "rmse" }
 
@@ -100,23 +100,37 @@ type tested struct {
 // sampled is the number of nodes whose scatter stands for all.
 const sampled = 256
 
-func newTest(key string, all []series, span int) *test {
-	t := &test{key: key, span: span}
-	var values []float64
-	for _, s := range all {
-		at := len(s.figures) - span
-		if at < leastEarlier {
-			continue
+// medians returns for each span the median of the figures before it.
+func (s series) medians() (all [len(spans)]float64) {
+	sorted := make([]float64, 0, MostFigures)
+	for i, span := range slices.Backward(spans[:]) {
+		for len(sorted) < len(s.figures)-span {
+			bad := s.figures[len(sorted)].bad
+			at := len(sorted)
+			for sorted = append(sorted, bad); at > 0 && sorted[at-1] > bad; at-- {
+				sorted[at] = sorted[at-1]
+			}
+			sorted[at] = bad
 		}
-		values = values[:0]
-		for _, f := range s.figures[:at] {
-			values = append(values, f.bad)
+		if n := len(sorted); n > 0 {
+			all[i] = (sorted[(n-1)/2] + sorted[n/2]) / 2
 		}
-		usual := quantile(values, .5)
-		t.nodes = append(t.nodes, tested{s.node, s.figures[:at], s.figures[at:], usual,
-			spread(key, usual)})
 	}
-	values = values[:0]
+	return all
+}
+
+// newTest returns the test of the span with an index.
+func newTest(key string, all []series, index int) *test {
+	span := spans[index]
+	t := &test{key: key, span: span, nodes: make([]tested, 0, len(all))}
+	for i := range all {
+		s := &all[i]
+		if at, usual := len(s.figures)-span, s.usual[index]; at >= leastEarlier {
+			t.nodes = append(t.nodes, tested{s.node, s.figures[:at], s.figures[at:], usual,
+				spread(key, usual)})
+		}
+	}
+	var values []float64
 	days := map[uint32][2]float64{} // the weighted sum of deviations, and the weight
 	for i := 0; i < len(t.nodes); i += len(t.nodes)/sampled + 1 {
 		n := &t.nodes[i]

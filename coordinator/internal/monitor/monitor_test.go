@@ -119,6 +119,14 @@ func (w *world) block(reason string, ages ...time.Duration) {
 	}
 }
 
+// refuse makes the first nodes find some releases worse than their own.
+func (w *world) refuse(nodes int, ages ...time.Duration) {
+	w.block(rollout.DoesWorse, ages...)
+	for _, n := range w.Nodes[:nodes] {
+		n.Uptake[0] = w.Nodes[0].Uptake[0]
+	}
+}
+
 func (w *world) failed(name string) *state.Job {
 	j := w.submit(name, 9*day, &choirv1.JobSpec{Model: "churn"})
 	j.State, j.Reason = state.JobFailed, "round 3 failed"
@@ -175,7 +183,8 @@ func TestOrdinaryLifeRaisesNoConcern(t *testing.T) {
 			w.release("daily", 6*day).Canary = state.Canary{Percent: 10, After: 2}
 		},
 		"a fresh obstacle":    func(w *world) { w.block("its disk is full", time.Hour) },
-		"one refused release": func(w *world) { w.block(rollout.DoesWorse, 20*day) },
+		"one refused release": func(w *world) { w.refuse(6, 20*day) },
+		"a few nodes refuse":  func(w *world) { w.refuse(2, 9*day, 2*day) },
 		"an old drift":        func(w *world) { w.drift(w.Nodes[0], "price", 10*day) },
 		"a mended import":     func(w *world) { w.Nodes[0].Condition.Tables[0].RefusedMs = w.ago(day) },
 	} {
@@ -257,8 +266,8 @@ func TestConcerns(t *testing.T) {
 		"warning blocked: node n0: release 4 of buy is not taken: no room": func(w *world) {
 			w.block("no room", 2*day, time.Hour)
 		},
-		"warning blocked: node n0: release 4 of buy is not taken: it does worse": func(w *world) {
-			w.block(rollout.DoesWorse, 9*day, 2*day)
+		"warning blocked: 3 nodes *: release 4 of buy is not taken: it does worse": func(w *world) {
+			w.refuse(3, 9*day, 2*day)
 		},
 		"warning approval: job daily has no officer's approval → *approve daily": func(w *world) {
 			w.State.Policy.Required, w.job.Ending.Owed = true, w.ago(9*day)

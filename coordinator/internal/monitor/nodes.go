@@ -30,6 +30,7 @@ const (
 type trouble struct {
 	kind, model string
 	text, cure  string // text follows the nodes and a colon
+	worse       bool   // it refuses a release as worse than its own
 }
 
 // troubles has the nodes of each trouble, sorted.
@@ -60,6 +61,11 @@ func (a *assessor) checkNodes() {
 				cure: "check the node's clock and disk; its log says why the renewal fails"})
 		}
 	}
+	// A node that keeps a release which suits it better needs nobody. If that one ages, its live
+	// figures fall.
+	maps.DeleteFunc(found, func(t trouble, nodes []string) bool {
+		return t.worse && 2*len(nodes) < len(a.Nodes)
+	})
 	a.addSilent(silent, longest)
 	a.addTroubles(found)
 }
@@ -142,7 +148,8 @@ func (a *assessor) checkUptake(n Node, found troubles) {
 		missed := a.firstAfter(u.Model, u.Version, meant)
 		if u.Reason == rollout.DoesWorse { // that happens by chance, so it takes a second release
 			missed = a.firstAfter(u.Model, missed.Version, meant)
-			one.cure = "check the node's rows and labels; if they are right, give it a model of its own"
+			one.worse = true
+			one.cure = "check the nodes' rows and labels; if they are right, give them a model of their own"
 			if missed.Version == 0 {
 				continue
 			}

@@ -15,6 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/commands/clustercmd"
 	"choir.example/cmd/choir/internal/commands/jobcmd"
 	"choir.example/cmd/choir/internal/commands/modelcmd"
+	"choir.example/cmd/choir/internal/commands/statuscmd"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 
@@ -79,6 +80,7 @@ func (s *story) choir(as seal.Role, args ...string) string {
 		Cluster clustercmd.Command `cmd:""`
 		Job     jobcmd.Command     `cmd:""`
 		Model   modelcmd.Command   `cmd:""`
+		Status  statuscmd.Command  `cmd:""`
 	}
 	parser, err := kong.New(&commands)
 	must(s.t, err)
@@ -107,7 +109,11 @@ func (s *story) sell(vehicle string, base float64) {
 
 // sellAt is sell for one node, with fares in a unit as in rowsOf.
 func (s *story) sellAt(at int, vehicle string, base, unit float64) {
-	trips := make([]trip, storyTrips)
+	s.sellSome(at, storyTrips, vehicle, base, unit)
+}
+
+func (s *story) sellSome(at, n int, vehicle string, base, unit float64) {
+	trips := make([]trip, n)
 	for i := range trips {
 		km := 1 + 9*s.rng.Float64()
 		trips[i] = trip{id: fmt.Sprint(s.rng.Uint64()), vehicle: vehicle, km: km,

@@ -24,6 +24,7 @@ import (
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"
+	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -72,6 +73,10 @@ func (y *year) checkPromises(t *testing.T) {
 		{"under masks only its owner sees that", 0, tellsOwner},
 		{"model show counts nodes and rows", 0, showsBasis},
 		{"a failed run is tried again", badLine + 1, y.retries},
+		{"status names a changed rule", newPrices + 3, y.statusNamesChanges},
+		{"and a column in other units", cents + 1, y.statusNamesCents},
+		{"and a shop that stopped importing", 0, statusNamesIdleShops},
+		{"and nothing on steady days", firstDays, y.statusIsQuiet},
 		{"metrics keep their precision", newPrices, y.keepsPrecision},
 		{"also for errors far below the label's deviation", 0, pricesCharters},
 		{"releases report what they serve", daysInYear - 1, y.reportsWhatItServes},
@@ -88,6 +93,7 @@ func (y *year) checkPromises(t *testing.T) {
 // year is the record of a year.
 type year struct {
 	*player
+	operator  *story
 	days      []yearDay
 	slowLine  atomic.Bool
 	named     int // the day on which choir named the shop in cents; 0 before
@@ -98,8 +104,9 @@ type yearDay struct {
 	trips      []trip
 	reported   report // by the newest release when the day began
 	night      Night
-	morning    Night // on Mondays, when the shops are back
-	validation []int // rows of each node in the evening; 0 if it is off
+	morning    Night     // on Mondays, when the shops are back
+	concerns   []concern // after the night
+	validation []int     // rows of each node in the evening; 0 if it is off
 }
 
 // report is the figure of a release.
@@ -125,6 +132,8 @@ func (y *year) live(t *testing.T) {
 	y.player, err = newPlayer(ctx, newTable(schema), yearNodes, c)
 	must(t, err)
 	defer func() { must(t, y.close()) }()
+	y.operator = &story{fleet: y.fleet, t: t, contexts: map[seal.Role]string{}}
+	y.operator.admit(seal.RoleOperator)
 	var opening []period
 	for day := range firstDays {
 		opening = append(opening, y.periodOf(day, tripsOf(day, rng)))
@@ -173,6 +182,7 @@ func (y *year) liveDay(t *testing.T, day int, trips [][]trip) (d yearDay) {
 		y.slowLine.Store(false)
 		time.Sleep(lineDelay) // for the last updates
 	}
+	d.concerns = y.operator.concerns()
 	if y.named == 0 && day >= cents && len(oddNodes(d.night)) > 0 {
 		y.named = day
 	}
@@ -181,9 +191,9 @@ func (y *year) liveDay(t *testing.T, day int, trips [][]trip) (d yearDay) {
 	}
 	n := d.night
 	t.Logf("day %3d: RMSE %.2f, reported %.2f on %.0f; %d rounds, release %d %q, refused by %v, "+
-		"odd %v: %s",
+		"odd %v: %s; %v",
 		day, rmseOf(d.trips), d.reported.rmse, d.reported.rows, n.Rounds+d.morning.Rounds, n.Release,
-		n.Plans, n.Refused, oddNodes(n), n.Reason)
+		n.Plans, n.Refused, oddNodes(n), n.Reason, d.concerns)
 	return d
 }
 

@@ -1,0 +1,150 @@
+package replay
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/internal/present/overview"
+	"choir.example/privacy/seal"
+)
+
+type concern struct {
+	Kind, Text string
+	Nodes      []string
+}
+
+// concerns returns what choir status names.
+func (s *story) concerns() []concern {
+	var status struct{ Concerns []concern }
+	must(s.t, json.Unmarshal([]byte(s.choir(seal.RoleOperator, "status", "-o", "json")), &status))
+	return slices.DeleteFunc(status.Concerns, func(c concern) bool { // these do end in a year
+		return c.Kind == overview.Certificate && len(c.Nodes) == 0
+	})
+}
+
+// wantNamed checks that a concern begins within some days of its cause, counting the first.
+func (y *year) wantNamed(t *testing.T, from, within int, kind, text, node string) {
+	is := func(c concern) bool {
+		return c.Kind == kind && strings.Contains(c.Text, text) &&
+			(node == "" || slices.Equal(c.Nodes, []string{node}))
+	}
+	day := slices.IndexFunc(y.days[from-1:], func(d yearDay) bool {
+		return slices.ContainsFunc(d.concerns, is)
+	})
+	t.Logf("named after %d days", day)
+	if day < 1 || day > within {
+		t.Errorf("%s is named after %d days, want 1 to %d", kind, day, within)
+	}
+}
+
+func (y *year) statusNamesChanges(t *testing.T) {
+	y.wantNamed(t, newPrices, 3, overview.Quality, "RMSE", "")
+}
+
+func (y *year) statusNamesCents(t *testing.T) {
+	y.wantNamed(t, cents, 1, overview.Drift, "fare", yearNodes[centsShop])
+}
+
+// Shops import from Monday to Friday. In the third week, one stops on each of these days.
+func statusNamesIdleShops(t *testing.T) {
+	const weekdays, first = 5, 14
+	tell(t, weekdays+2, yearSchema("car, van"), "personalise: false", func(s *story) {
+		for day := range first + weekdays + 2 {
+			for at := range s.nodes {
+				if !isWeekend(day) && (at >= weekdays || day < first+at) {
+					s.sellSome(at, 10, "car", 22, 1)
+				}
+			}
+			s.pass()
+			time.Sleep(poll)
+			var named []string
+			for _, c := range s.concerns() {
+				if c.Kind != overview.Import {
+					t.Errorf("day %d: %v", day, c)
+				}
+				named = append(named, c.Nodes...)
+			}
+			for at, m := range s.nodes {
+				without := day - first - at + 1 // days
+				if is := slices.Contains(named, m.name); is && (at >= weekdays || without < 1) ||
+					!is && at < weekdays && without >= 3 {
+					t.Errorf("day %d, %s: %v are named", day, m.name, named)
+				}
+			}
+		}
+	})
+}
+
+// poll is longer than a node's poll lasts.
+const poll = 31 * time.Second
+
+func (y *year) statusIsQuiet(t *testing.T) {
+	for day, d := range y.days {
+		if y.isSteady(day) && len(d.concerns) > 0 {
+			t.Errorf("day %d is steady: %v", day, d.concerns)
+		}
+	}
+}
+
+var steadyDays = flag.Int("steady.days", 0, "run TestASteadyYear for so many days")
+
+// Fifty shops sell from 5 to 150 trips a day, at fares of their own. Every other one is off over the
+// weekend, and every tenth imports once a week. The job runs each night.
+func TestASteadyYear(t *testing.T) {
+	if *steadyDays == 0 {
+		t.Skip("a year takes some twenty minutes; set -steady.days 365")
+	}
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
+	tell(t, 50, yearSchema("car, van"), "personalise: false", func(s *story) {
+		alarms, before := 0, map[string]bool{}
+		for day := range *steadyDays {
+			for at, m := range s.nodes {
+				s.switchTo(m, at%2 == 1 && isWeekend(day))
+			}
+			time.Sleep(time.Second)
+			for at, m := range s.nodes {
+				n := []int{5, 20, 40, 80, 150}[at/2%5]
+				if weekly := at%10 == 0; weekly && day%7 == 0 {
+					s.sellSome(at, 7*n, "car", 22, 1)
+				} else if !weekly && !m.off {
+					s.sellSome(at, n, "car", 22+float64(at%3)/2, 1)
+				}
+			}
+			time.Sleep(6 * time.Second)
+			s.pass()
+			time.Sleep(poll)
+			now := map[string]bool{}
+			for _, c := range s.concerns() {
+				key := fmt.Sprint(c.Kind, c.Nodes)
+				now[key] = true
+				if !before[key] {
+					alarms++
+					t.Logf("day %d: %v", day, c)
+				}
+			}
+			before = now
+		}
+		t.Logf("%d false alarms\n%s", alarms, s.choir(seal.RoleOperator, "status"))
+		if alarms > 2 {
+			t.Fail()
+		}
+	})
+}
+
+func (s *story) switchTo(m *member, off bool) {
+	if m.off == off {
+		return
+	}
+	m.off = off
+	if off {
+		s.StopNode(m.name)
+	} else {
+		must(s.t, s.RestartNode(m.name))
+	}
+}
