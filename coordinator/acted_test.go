@@ -52,6 +52,7 @@ var actOf = map[string]audit.Record{
 	"RenewCoordinator":   &audit.CoordinatorRenewed{},
 	"RotateRoot":         &audit.RootRotated{},
 	"SubmitJob":          &audit.JobSubmitted{},
+	"Ask":                &audit.JobSubmitted{},
 	"Push":               &audit.JobSubmitted{},
 	"ControlJob":         &audit.JobControlled{Action: state.ActionPause},
 	"DeleteJob":          &audit.JobControlled{Action: "delete"},

@@ -122,6 +122,9 @@ var calls = map[string]callRule{
 
 	choirv1.Monitoring_GetOverview_FullMethodName: {readers, confirmed},
 
+	choirv1.Queries_Ask_FullMethodName:       {byOperators, command},
+	choirv1.Queries_GetAnswer_FullMethodName: {byOperatorsOrOfficers, confirmed},
+
 	choirv1.Lineage_Learnt_FullMethodName: {byNodes, confirmed},
 
 	choirv1.Orders_Give_FullMethodName: {byOperatorsOrOfficers, command},

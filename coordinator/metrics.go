@@ -128,7 +128,7 @@ func (m *metrics) observe(c *Coordinator) {
 			func() float64 {
 				n := 0
 				for _, j := range c.replica.State().Jobs {
-					if j.Shown() == name {
+					if j.Shown() == name && !j.IsQuery() {
 						n++
 					}
 				}
@@ -182,7 +182,7 @@ func (r *jobRounds) Describe(out chan<- *prometheus.Desc) { out <- r.round }
 func (r *jobRounds) Collect(out chan<- prometheus.Metric) {
 	jobs, told := r.state().Jobs, 0
 	for _, name := range slices.Sorted(maps.Keys(jobs)) {
-		if j := jobs[name]; !j.Ended() && told < mostJobs {
+		if j := jobs[name]; !j.Ended() && !j.IsQuery() && told < mostJobs {
 			told++
 			out <- prometheus.MustNewConstMetric(r.round, prometheus.GaugeValue, float64(j.Trained), name)
 		}

@@ -20,6 +20,9 @@ func public(s *state.State, id state.Digest) bool {
 		return false
 	}
 	for _, j := range s.Jobs {
+		if j.IsQuery() { // only GetAnswer tells its answer
+			continue
+		}
 		if j.Model == id || j.Statistics == id || j.Strategy == id || j.Shadow.Blob == id {
 			return true
 		}

@@ -32,6 +32,7 @@ var mayCall = map[string][]seal.Role{
 	"choir.v1.Upkeep":    {seal.RoleOperator},
 	"choir.v1.Rollouts":  {seal.RoleOperator},
 	"choir.v1.Orders":    {seal.RoleOperator, seal.RoleOfficer},
+	"choir.v1.Queries":   {seal.RoleOperator},
 	"choir.v1.Officers":  {seal.RoleOfficer},
 	"choir.v1.Peers":     {seal.RoleCoordinator},
 	"choir.v1.Masking":   {seal.RoleNode},
@@ -51,6 +52,8 @@ var mayCallAlone = map[string][]seal.Role{
 	// whoever has a certificate is somebody else already
 	"/choir.v1.Enrolment/Join":       {seal.RoleNone},
 	"/choir.v1.Enrolment/Membership": {seal.RoleNone}, // whoever gets in by a certificate need not ask
+
+	"/choir.v1.Queries/GetAnswer": {seal.RoleOperator, seal.RoleOfficer},
 
 	// what people who only watch may read
 	"/choir.v1.Orders/List":            {seal.RoleOperator, seal.RoleOfficer, seal.RoleAuditor},

@@ -42,6 +42,7 @@ func (c *Coordinator) server() *grpc.Server {
 	choirv1.RegisterOperatorsServer(s, operatorsService{Coordinator: c})
 	choirv1.RegisterUpkeepServer(s, upkeepService{Coordinator: c})
 	choirv1.RegisterOfficersServer(s, officersService{Coordinator: c})
+	choirv1.RegisterQueriesServer(s, queriesService{Coordinator: c})
 	choirv1.RegisterLineageServer(s, &lineageService{Coordinator: c})
 	choirv1.RegisterMonitoringServer(s, monitoringService{Coordinator: c})
 	choirv1.RegisterOrdersServer(s, ordersService{Coordinator: c})

@@ -16,12 +16,12 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// ListJobs lists jobs by name, without their rounds.
+// ListJobs lists jobs by name, without their rounds, and without queries that have ended.
 func (c operatorsService) ListJobs(
 	ctx context.Context, req *choirv1.ListJobsRequest,
 ) (*choirv1.ListJobsReply, error) {
 	s := c.replica.State()
-	names, next := page(slices.Sorted(maps.Keys(s.Jobs)), itself, req)
+	names, next := page(s.ListedJobs(), itself, req)
 	var jobs []*state.Job
 	for _, name := range names {
 		jobs = append(jobs, s.Jobs[name])

@@ -32,6 +32,9 @@ func (c *Coordinator) checkMemory(spec *choirv1.JobSpec, file uint64) (int64, er
 func (c operatorsService) SubmitJob(
 	ctx context.Context, req *choirv1.SubmitJobRequest,
 ) (*choirv1.SubmitJobReply, error) {
+	if jobspec.IsQuery(req.Spec) || jobspec.IsQuery(req.Update) {
+		return nil, status.Error(codes.InvalidArgument, "submit job: it is a query; use Queries.Ask")
+	}
 	if req.Update != nil {
 		return c.update(ctx, req)
 	}
@@ -90,7 +93,7 @@ func (c *Coordinator) checkJob(
 	if err == nil {
 		err = state.CheckSpec(req.Spec)
 	}
-	if err == nil {
+	if err == nil && !jobspec.IsQuery(req.Spec) {
 		err = c.rounds.CheckPublicSets(req.Spec, sets)
 	}
 	if err != nil {

@@ -25,6 +25,7 @@ import (
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/policy"
 	"choir.example/node/internal/schedule"
+	"choir.example/node/internal/training"
 	"choir.example/node/internal/transport"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
@@ -54,6 +55,10 @@ type Config struct {
 	// Report false keeps live quality, drift and the times of imports on the machine. nil is true.
 	Report *bool
 	Poll   time.Duration // how long a poll waits for work, in [100 ms, 30 s]; default 20 s
+
+	// exact: answer queries about the rows, unless the node protects them or Report is false;
+	// none or empty: answer none
+	Queries string
 
 	// Certificate and Key are PEM files for TLS on the prediction server; set both or neither. Beyond
 	// loopback the server requires the bearer token in Dir/http.token.
@@ -114,6 +119,12 @@ func (c Config) Validate() error {
 	return nil
 }
 
+const exactQueries = "exact"
+
+func (c Config) consent() training.Consent {
+	return training.Consent{Exact: c.Queries == exactQueries, NoReports: c.Report != nil && !*c.Report}
+}
+
 func (c Config) check() error {
 	if c.Name == "" || c.Dir == "" {
 		return setting.Errorf("Name", " and Dir are required")
@@ -130,6 +141,9 @@ func (c Config) check() error {
 	}
 	if c.Keep != 0 && c.Keep < store.MinKeep {
 		return setting.Errorf("Keep", " is %v, want at least 1h, such as 90d", c.Keep)
+	}
+	if !slices.Contains([]string{"", "none", exactQueries}, c.Queries) {
+		return setting.Errorf("Queries", " is %.40q, want exact or none", c.Queries)
 	}
 	if err := c.checkModels(); err != nil {
 		return err

@@ -112,7 +112,7 @@ func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error
 		Name: n.id.Name, Key: n.id.Public(), Policy: n.cfg.rules(), Now: n.deps.Now,
 		Tables: n.tables, Examples: examples.NewPool(limits),
 		Rand: n.deps.Chance, Algorithm: n.deps.Algorithm, Host: n.env.host, Tensors: n.env.tensors,
-		EpochClock: n.env.epochClock,
+		EpochClock: n.env.epochClock, Consent: n.cfg.consent(),
 	}
 	n.trainer = w
 	w.Columns = columns.Open(n.cfg.Dir, n.box, n.tables, w.HidesRows, n.deps.Log)

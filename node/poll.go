@@ -100,6 +100,7 @@ func (n *Node) hear(ctx context.Context, req *choirv1.PollRequest, reply *choirv
 	}
 	n.member.UpdateRoster(ctx, reply)
 	n.officers.Update(reply.Officers)
+	n.trainer.AllowFigures(reply.Figures)
 	n.orders.Hear(reply.Orders)
 	n.witness.Hear(reply.Head)
 	n.client.TakeAdvice(reply.Addresses)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/sockets"
 	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/transport"
@@ -68,7 +69,9 @@ func (n *Node) takeTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ e
 	}
 	// coordinators that replay their log offer old rounds again
 	finished = n.outbox.Journal.Finished(n.id.Root.NotBefore)
+	queries := n.outbox.Journal.Queries()
 	for ctx.Err() == nil {
+		finished = queries.Forget(finished, n.deps.Now())
 		if t := n.sessions.Upload(); t != nil {
 			n.work(ctx, t, finished)
 			n.sessions.Uploaded(t)
@@ -89,6 +92,9 @@ func (n *Node) takeTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ e
 		busy := false
 		if reply.Task != nil {
 			finished = outbox.Finish(finished, reply.Task.Key)
+			if jobspec.IsQuery(reply.Task.Job) {
+				queries[reply.Task.Key.GetJob()] = n.deps.Now()
+			}
 			release := n.sessions.Claim(reply.Task)
 			busy = n.work(ctx, reply.Task, finished)
 			release()

@@ -16,6 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/commands/nodecmd"
 	"choir.example/cmd/choir/internal/commands/predictcmd"
 	"choir.example/cmd/choir/internal/commands/privacycmd"
+	"choir.example/cmd/choir/internal/commands/querycmd"
 	"choir.example/cmd/choir/internal/commands/simulatecmd"
 	"choir.example/cmd/choir/internal/commands/statuscmd"
 	"choir.example/cmd/choir/internal/commands/tokencmd"
@@ -35,6 +36,7 @@ type commandLine struct {
 	Credential  credentialcmd.Command      `cmd:"" help:"Manage credentials of operators, officers and auditors."`
 	Cluster     clustercmd.Command         `cmd:"" help:"Manage coordinators and nodes."`
 	Job         jobcmd.Command             `cmd:"" help:"Submit training jobs and follow them."`
+	Query       querycmd.Command           `cmd:"" help:"Ask for counts, sums, means and quantiles of the nodes' rows."`
 	Train       traincmd.Command           `cmd:"" help:"Train a model in one place, without a federation."`
 	Simulate    simulatecmd.Command        `cmd:"" help:"Run experiments with simulated federations."`
 	Model       modelcmd.Command           `cmd:"" help:"Show, fetch and export released models."`

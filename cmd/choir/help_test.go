@@ -79,8 +79,12 @@ func TestEveryCommandHasTwoOutputs(t *testing.T) {
 	silent := []string{"choir coordinator run", "choir node run", "choir coordinator ready",
 		"choir node ready", "choir completion", "choir manual"}
 	for _, leaf := range commands(t) {
+		formats := "table,json"
+		if leaf.FullPath() == "choir query" {
+			formats += ",csv"
+		}
 		has := slices.ContainsFunc(leaf.Flags, func(f *kong.Flag) bool {
-			return f.Name == "output" && f.Short == 'o' && f.Enum == "table,json" && f.Default == "table"
+			return f.Name == "output" && f.Short == 'o' && f.Enum == formats && f.Default == "table"
 		})
 		if path := leaf.FullPath(); has == slices.Contains(silent, path) {
 			t.Errorf("%s: has -o table|json: %t", path, has)

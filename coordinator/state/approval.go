@@ -22,22 +22,33 @@ const maxColumnBytes = 16 << 10
 // Reads says what a job that passed CheckSpec reads on nodes. The coordinator that receives the job
 // finds that out, because Apply reads no schemas, and large ones are not in the log.
 func Reads(spec *choirv1.JobSpec) (*choirv1.Reads, error) {
+	if jobspec.IsQuery(spec) {
+		return queryReads(spec)
+	}
 	schema, err := jobspec.Schema(spec)
 	if schema == nil || err != nil {
 		return &choirv1.Reads{}, err
 	}
-	reads, size := &choirv1.Reads{Table: schema.Name, Label: schema.Label}, 0
+	var names []string
 	for _, c := range schema.Columns {
-		if c.Name == schema.Label {
-			continue
-		}
-		if size += len(c.Name) + 3; size > maxColumnBytes {
-			reads.MoreColumns++
-		} else {
-			reads.Columns = append(reads.Columns, c.Name)
+		if c.Name != schema.Label {
+			names = append(names, c.Name)
 		}
 	}
-	return reads, nil
+	return withColumns(&choirv1.Reads{Table: schema.Name, Label: schema.Label}, names), nil
+}
+
+// withColumns lists as many names as there is room for, and counts the others.
+func withColumns(reads *choirv1.Reads, names []string) *choirv1.Reads {
+	size := 0
+	for _, name := range names {
+		if size += len(name) + 3; size > maxColumnBytes {
+			reads.MoreColumns++
+		} else {
+			reads.Columns = append(reads.Columns, name)
+		}
+	}
+	return reads
 }
 
 // scopeOf returns the scope of a submitted job, zero in older logs.
@@ -49,6 +60,9 @@ func scopeOf(c *choirv1.SubmitJob, d jobspec.Declared) audit.Scope {
 	s := audit.Scope{Model: spec.Model, Table: reads.Table, Columns: reads.Columns,
 		MoreColumns: reads.MoreColumns, Label: reads.Label, Goal: spec.Goal,
 		EveryMS: spec.EveryMs, EveryRounds: spec.EveryRounds, Renews: c.Renews}
+	if d.Query {
+		s.Model, s.Question = "", reads.Question
+	}
 	if d.Family.Has(capability.Trainer) {
 		s.Trainer = cmp.Or(d.Settings, "{}")
 	}

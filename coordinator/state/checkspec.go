@@ -33,6 +33,10 @@ func CheckSpec(s *choirv1.JobSpec) error {
 	if s.Protocol > protocol.Current {
 		return fieldError(s, "protocol", " is %d, want 0 to %d", s.Protocol, protocol.Current)
 	}
+	if jobspec.IsQuery(s) { // Apply does not read the question
+		_, err := jobspec.Parse(s, nil)
+		return cmp.Or(checkQuerySpec(s), err)
+	}
 	// Apply does not check the following rules, because they may change between versions. Logs may
 	// contain jobs that break them; such a job fails when it gets to the point.
 	if err := checkTask(s); err != nil {
@@ -357,9 +361,10 @@ func checkWhere(where []*choirv1.LabelMatch) error {
 	return nil
 }
 
-// fewestRounds is 0 for a job that starts from a model: it may release that as it is.
+// fewestRounds is 0 for a query, and for a job that starts from a model: it may release that as it
+// is.
 func fewestRounds(s *choirv1.JobSpec) float64 {
-	if s.Start != nil || len(s.StartStatistics) > 0 {
+	if s.Start != nil || len(s.StartStatistics) > 0 || jobspec.IsQuery(s) {
 		return 0
 	}
 	return 1

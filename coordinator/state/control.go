@@ -28,6 +28,10 @@ func (t *transition) controlJob(c *choirv1.ControlJob) error {
 	if c.Rounds > 0 && c.Action != ActionContinue {
 		return fmt.Errorf("%w: %s job %s with %d rounds", ErrFormat, c.Action, c.Job, c.Rounds)
 	}
+	if j.IsQuery() && (c.Rounds > 0 || c.Action == ActionContinue && j.State != JobStopped) {
+		return fmt.Errorf("continue job %s: %w: it is a query; ask again with choir query",
+			j.Name, ErrState)
+	}
 	if c.Action == ActionKeep && t.Speaks() >= protocol.V2 {
 		return t.setKeep(j, c)
 	}

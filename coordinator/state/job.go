@@ -75,6 +75,9 @@ type Job struct {
 
 	Shadow Shadow `json:",omitzero"` // of Model
 
+	// of a query: the raft index of its submission. Statistics is then the blob of its answer.
+	Asked uint64 `json:",omitempty"`
+
 	// The following fields are for jobs with masks.
 	Fixed [][]string `json:",omitempty"` // sorted members of its fixed sets; see Whole
 	// names the present sets: 0 before the job's first round in sets, then 1, and after a regrouping

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 
@@ -41,7 +42,7 @@ func (s *State) LacksMasks(j *Job) string {
 
 // permitRounds refuses a job that needs a round, now or when it recurs, which the policy forbids.
 func (s *State) permitRounds(j *Job, spec *choirv1.JobSpec) error {
-	why := s.LacksMasks(j)
+	why := cmp.Or(s.ForbidsQuery(j), s.LacksMasks(j))
 	if _, _, more := j.Next(spec); why != "" && (more || spec.EveryMs > 0) {
 		return fmt.Errorf("job %s: %w: %s", j.Name, ErrState, why)
 	}

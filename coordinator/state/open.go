@@ -79,6 +79,8 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 			c.Key.Round, c.Key.Attempt, j.Name, ErrStale)
 	case c.Term != t.term: // the leader that planned it no longer leads
 		return fmt.Errorf("open by the plan of term %d in term %d: %w", c.Term, t.term, ErrStale)
+	case t.ForbidsQuery(j) != "":
+		return t.permitRounds(j, spec)
 	case t.AwaitsApproval(j):
 		return fmt.Errorf("open a round of job %s: %w: no officer has approved it", j.Name, ErrState)
 	case j.Update.Binds():

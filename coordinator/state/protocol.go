@@ -236,6 +236,9 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 
 	"choir.v1.JobSpec.personalise": protocol.V4,
 
+	"choir.v1.JobSpec.query":  protocol.V4,
+	"choir.v1.Reads.question": protocol.V4,
+
 	"choir.v1.AbandonRound.time_ms": protocol.V4,
 	"choir.v1.EndJob.time_ms":       protocol.V4,
 	"choir.v1.SubmitJob.update":     protocol.V4,

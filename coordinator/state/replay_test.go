@@ -35,6 +35,7 @@ var recorded = map[string]string{
 	"testdata/v2-ledger.log":     "ledger",
 	"testdata/v2-protocol.log":   "protocol",
 	"testdata/v3-rosters.log":    "rosters",
+	"testdata/v4-query.log":      "query",
 	"testdata/v4-weights.log":    "weights",
 }
 

@@ -23,7 +23,7 @@ func (r Release) Withheld() string {
 func (j *Job) Notes() (notes []string) {
 	spec := j.MustSpec()
 	stops := spec.MinGainPpm > 0
-	if j.State != JobFinished && (j.Wakes == 0 || !stops || j.Ending.Interrupted) {
+	if j.IsQuery() || j.State != JobFinished && (j.Wakes == 0 || !stops || j.Ending.Interrupted) {
 		return nil
 	}
 	notes = j.voidNotes()

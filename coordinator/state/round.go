@@ -134,7 +134,7 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 		return err
 	}
 	r.Phase, r.Ended, j.Forgiven = PhaseClosed, t.index, 0
-	wantModel := r.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE
+	wantModel := r.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE && !j.IsQuery()
 	wantStatistics := r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS
 	if r.Next.IsZero() == wantModel || statistics.IsZero() == wantStatistics {
 		return fmt.Errorf("%w: close of a %v round with model %v and statistics %v",

@@ -37,6 +37,9 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 		return fmt.Errorf("job %s: %w: it needs protocol %d, and the coordinators have agreed on %d",
 			c.Spec.Name, ErrProtocol, p, t.Speaks())
 	}
+	if err := t.checkQuery(c); err != nil {
+		return err
+	}
 	if c.Update {
 		return t.updateJob(c, parsed)
 	}
@@ -57,6 +60,10 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 		Past: uint32(audit.NumbersAfter(t.Restored.number())), Model: model, Statistics: statistics,
 		parsed: parsed,
 	}
+	if d.Query {
+		t.Jobs[c.Spec.Name].Asked = t.index
+		t.dropOldQueries()
+	}
 	if err := t.permitRounds(t.Jobs[c.Spec.Name], c.Spec); err != nil {
 		return err
 	}
@@ -71,7 +78,9 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 		t.record(&audit.StartModel{Job: c.Spec.Name, Blob: model, Model: c.Spec.Start.GetModel(),
 			Version: c.Spec.Start.GetVersion(), By: c.By})
 	}
-	t.firstBaseline(t.Jobs[c.Spec.Name], c)
+	if !d.Query {
+		t.firstBaseline(t.Jobs[c.Spec.Name], c)
+	}
 	return nil
 }
 

@@ -371,6 +371,10 @@ func command(text string) ([]byte, error) {
 	if s := c.GetSubmitJob(); s != nil && s.Spec != nil {
 		spec := usual()
 		switch {
+		case jobspec.IsQuery(s.Spec):
+			spec = &choirv1.JobSpec{Model: s.Spec.Name, Schema: spec.Schema, WeightCap: spec.WeightCap,
+				DurationMs: spec.DurationMs, MaxAttempts: spec.MaxAttempts, MinimumCohort: 2,
+				Algorithm: []byte("{}"), Publish: jobspec.PublishNone, Protocol: 4}
 		case string(s.Spec.Algorithm) == "private":
 			s.Spec.Algorithm = []byte(privateAlgorithm)
 		case string(s.Spec.Algorithm) == "windowed":

@@ -49,7 +49,8 @@ func (c *console) cluster(r *http.Request, s *state.State) (view, error) {
 // clusterOf combines the agreed state with what this coordinator knows about the others.
 func clusterOf(s *state.State, self string, seen Cluster) clusterBody {
 	b := clusterBody{
-		Leader: seen.Leader, Term: seen.Term, Index: s.Index, Majority: s.Majority(), Jobs: len(s.Jobs),
+		Leader: seen.Leader, Term: seen.Term, Index: s.Index, Majority: s.Majority(),
+		Jobs:    len(s.ListedJobs()),
 		Records: s.Log.Size(),
 		Root:    fingerprint(s.Root),
 		Policy:  policyOf(s.Policy),

@@ -29,7 +29,7 @@ type jobRow struct {
 
 func jobs(_ *http.Request, s *state.State) (view, error) {
 	var rows []jobRow
-	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
+	for _, name := range s.ListedJobs() {
 		row, _, err := rowOf(s, s.Jobs[name])
 		if err != nil {
 			return view{}, err
@@ -203,6 +203,9 @@ func factsOf(spec *choirv1.JobSpec) []fact {
 
 // trainingOf returns a job's settings for training.
 func trainingOf(spec *choirv1.JobSpec) []fact {
+	if jobspec.IsQuery(spec) {
+		return []fact{{"Training", "none: the job is a query"}}
+	}
 	s, err := jobspec.Settings(spec)
 	if err != nil {
 		return []fact{{"Training", err.Error()}}

@@ -353,7 +353,7 @@ func (h *history) close(r *RoundClosed) error {
 		return a.errorf(r, "it has an evaluation of no whole set")
 	}
 	none := [32]byte{}
-	if (r.Model != none) != (a.RoundKind != roundEvaluation) ||
+	if (r.Model != none) != (a.RoundKind != roundEvaluation && !j.terms.IsQuery()) ||
 		(r.Statistics != none) != (a.RoundKind == roundStatistics) {
 		return fmt.Errorf("round %d of job %s closed with results that a round of kind %d does not have",
 			r.Round,

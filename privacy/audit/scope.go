@@ -23,6 +23,8 @@ type Scope struct {
 	Trainer string
 	// whether a masked or private job may gather its statistics again; other jobs always may
 	Renews bool
+	// of a query, in words. A query has one statistics round, and neither model nor label.
+	Question string
 }
 
 // Condition holds for nodes whose label has one of the values.
@@ -50,13 +52,18 @@ func (s *Scope) visit(v visitor) {
 	if s.IsZero() {
 		v.fail("an empty scope")
 	}
-	if !v.more(s.Trainer != "" || s.Renews) {
+	if !v.more(s.Trainer != "" || s.Renews || s.Question != "") {
 		return
 	}
 	v.str(&s.Trainer)
-	if v.more(s.Renews) {
+	if v.more(s.Renews || s.Question != "") {
 		v.bool(&s.Renews)
-		if !s.Renews {
+		if v.more(s.Question != "") {
+			v.str(&s.Question)
+			if s.Question == "" {
+				v.fail("an empty question")
+			}
+		} else if !s.Renews {
 			v.fail("no renewal at the end")
 		}
 	} else if s.Trainer == "" {

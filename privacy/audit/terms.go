@@ -117,6 +117,9 @@ func (r *JobTerms) MayRenew() bool {
 	return !masked && !r.Protects() || r.Scope.Renews
 }
 
+// IsQuery reports whether the job asks a question, and trains nothing. r may be nil.
+func (r *JobTerms) IsQuery() bool { return r != nil && r.Scope.Question != "" }
+
 // Protects reports whether the job is private. r may be nil.
 func (r *JobTerms) Protects() bool { return r != nil && r.Privacy != Unprotected }
 
@@ -255,6 +258,10 @@ func (h *history) permit(j *jobHistory, r *RoundOpened) error {
 		return errors.New("an approved update narrows the job's terms, and has not taken effect")
 	case !masks.Meets(h.masks):
 		return fmt.Errorf("it has %v, and an officer requires %v", masks, h.masks)
+	case j.terms.IsQuery() && (len(h.ledger.Cap) > 0 || h.masks != Masks{}):
+		return errors.New("it is an exact query, and an officer has set a cap or requires masks")
+	case j.terms.IsQuery() && (r.Round != 0 || r.RoundKind != roundStatistics):
+		return errors.New("a query has only one round")
 	case j.terms != nil && r.MinimumCohort != j.terms.MinimumCohort:
 		return errors.New("its minimum cohort is not that of the job's terms")
 	case capability.Check(mechanism.Of(p).Part, evaluation) != nil:

@@ -94,6 +94,40 @@ func TestVerifyHoldsRequiredMasks(t *testing.T) {
 	}
 }
 
+func TestVerifyHoldsRulesOfQueries(t *testing.T) {
+	f := found(t, 1, "a")
+	olga := f.key()
+	f.genesis.Officers = [][32]byte{seal.KeyFingerprint(olga.Public().(ed25519.PublicKey))}
+	decided := func(number uint64, d Decision) *Decision {
+		d.Cluster, d.Number, d.Officer = "shop", number, "olga"
+		d.Sign(olga)
+		return &d
+	}
+	for want, change := range map[string]func(s *tale){
+		"":                             func(*tale) {},
+		"results that a round of kind": func(s *tale) { nth[*RoundClosed](s, 0).Model[0] = 1 },
+		"it is an exact query": func(s *tale) {
+			capped, terms := Decision{Action: DecidePolicy}, nth[*JobTerms](s, 0)
+			capped.SetCap(3, 1e-5)
+			s.insertAfter(terms,
+				decided(2, Decision{Action: DecideApprove, Job: terms.Job, Terms: terms.Digest()}))
+			s.insertAfter(terms, decided(1, capped))
+		},
+	} {
+		s := f.rollouts()
+		submitted, closed := nth[*JobSubmitted](s, 0), nth[*RoundClosed](s, 0)
+		s.records, closed.Model = s.records[:slices.Index(s.records, Record(closed))+1], [32]byte{}
+		s.insertAfter(submitted, &JobTerms{Job: submitted.Job, Spec: submitted.Spec,
+			MinimumCohort: nth[*RoundOpened](s, 0).MinimumCohort, Privacy: Unprotected,
+			Scope: Scope{Table: "orders", Question: "count of rows"}})
+		change(s)
+		_, got := failed(f.verify(f.bundle(s.records)))
+		if !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
 func TestVerifyHoldsLedgerAndDecisions(t *testing.T) {
 	f, terms := found(t, 1, "a"), termsOfOneRound(t)
 	olga := f.key()

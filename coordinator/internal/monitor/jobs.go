@@ -17,6 +17,9 @@ const leastFailedRuns = 3
 // person has paused, stopped or halted has none.
 func (a *assessor) checkJob(j *state.Job) {
 	s, spec := a.State, j.MustSpec()
+	if j.IsQuery() {
+		spec.Model = ""
+	}
 	add := func(kind, text, cure string) {
 		a.add(&choirv1.Concern{Kind: kind, Model: spec.Model, Job: j.Name,
 			Text: "job " + j.Name + " " + text, Cure: cure})

@@ -82,7 +82,7 @@ func (a *assessor) modelViews() map[string]*modelView {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
 		j := s.Jobs[name]
-		if spec := j.MustSpec(); !j.Ended() && spec.Model != "" {
+		if spec := j.MustSpec(); !j.Ended() && spec.Model != "" && !j.IsQuery() {
 			if v := of(spec.Model); v.job.Ended() || v.job.MustSpec().EveryMs == 0 && spec.EveryMs > 0 {
 				v.Job, v.job = name, j
 			}

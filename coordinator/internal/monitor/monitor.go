@@ -10,7 +10,6 @@ package monitor
 
 import (
 	"crypto/x509"
-	"maps"
 	"slices"
 	"time"
 
@@ -84,7 +83,7 @@ func Assess(facts Facts) *Report {
 	a.checkCluster()
 	a.checkColumns()
 	a.checkNodes()
-	for _, name := range slices.Sorted(maps.Keys(a.State.Jobs)) {
+	for _, name := range a.State.ListedJobs() {
 		a.checkJob(a.State.Jobs[name])
 	}
 	slices.SortStableFunc(a.findings,

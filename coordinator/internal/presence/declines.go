@@ -117,6 +117,29 @@ func printable(text string) string {
 	return strings.ToValidUTF8(text, "")
 }
 
+// Declined returns the nodes that declined an attempt, as any coordinator heard it, with their
+// reasons. Another coordinator tells only MaxDeclines reasons; its further nodes have an empty one.
+func (p *Tracker) Declined(ctx context.Context, s *state.State, id attempt.ID) map[string]string {
+	reasons := map[string]string{}
+	for _, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
+		&choirv1.PresenceRequest{Declined: id.Key()}) {
+		for _, node := range reply.Declining {
+			reasons[node] += ""
+		}
+		for _, d := range reply.Declined {
+			reasons[d.Node] = printable(d.Reason)
+		}
+	}
+	p.Declines.mu.Lock()
+	defer p.Declines.mu.Unlock()
+	for node, told := range p.Declines.jobs[id.Job] {
+		if told.id == id {
+			reasons[node] = told.reason
+		}
+	}
+	return reasons
+}
+
 // WhyDeclined describes why nodes declined an attempt, as any coordinator heard it. The most
 // frequent reasons come first. It is empty if no node declined.
 func (p *Tracker) WhyDeclined(ctx context.Context, s *state.State, id attempt.ID) string {

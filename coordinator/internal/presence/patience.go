@@ -52,6 +52,7 @@ type Patience struct {
 	adopted   bool          // they are in groups before they have done it
 	allNeeded bool          // they are no more than the minimum cohort
 
+	jobs      map[string]*state.Job
 	open      time.Duration // now
 	seenAt    time.Duration // of the view
 	lastBatch time.Duration
@@ -75,7 +76,7 @@ func (p *Tracker) Await(s Step) *Patience {
 // Note records the time since the step began, the nodes whose answers have just arrived, and
 // whether the minimum cohort has answered.
 func (p *Patience) Note(s *state.State, open time.Duration, arrived []string, enough bool) {
-	p.open = open
+	p.jobs, p.open = s.Jobs, open
 	if len(arrived) > 0 {
 		p.lastBatch = open
 	}
@@ -174,6 +175,11 @@ func (p *Patience) advances(node string) bool {
 		return false
 	}
 	own := attempt.Of(one.Progress.Key) == p.key
+	// A query has no next round for a busy node, and must not cost a node its place in another round.
+	if !own && !one.Left && p.open < p.duration && one.Stalled < leastStallNeeded &&
+		(p.jobs[p.key.Job].IsQuery() || p.jobs[one.Progress.Key.GetJob()].IsQuery()) {
+		return true
+	}
 	if p.grouped && own && !p.enough {
 		one.Stalled = min(one.Stalled, p.open)
 	}

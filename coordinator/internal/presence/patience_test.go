@@ -114,3 +114,25 @@ func TestWhenAStepGivesUp(t *testing.T) {
 		}
 	}
 }
+
+// A query waits for a node that trains, and training waits for a node that answers a query.
+func TestPatienceAroundQueries(t *testing.T) {
+	jobs := map[string]*state.Job{"query": {Asked: 1}, "a": {}, "b": {}}
+	for _, tt := range []struct {
+		waits, worksFor string
+		open            time.Duration
+		want            bool
+	}{
+		{"query", "a", 10 * time.Second, true},
+		{"a", "query", 10 * time.Second, true},
+		{"query", "a", time.Minute, false},
+		{"a", "b", 10 * time.Second, false},
+	} {
+		p := Patience{key: attempt.ID{Job: tt.waits}, jobs: jobs, duration: time.Minute, open: tt.open,
+			enough: true}
+		p.nodes = Statuses{"n": {Progress: &choirv1.Progress{Key: &choirv1.RoundKey{Job: tt.worksFor}}}}
+		if got := p.advances("n"); got != tt.want {
+			t.Errorf("%+v: %t", tt, got)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 
 	"choir.example/internal/capability"
 	"choir.example/internal/family"
+	"choir.example/internal/job/jobspec"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -13,7 +14,7 @@ import (
 func (rs *Rounds) FirstBaseline(
 	ctx context.Context, spec *choirv1.JobSpec,
 ) (*choirv1.Baseline, error) {
-	if _, ok := rs.Replica.State().Baseline(spec); !ok {
+	if _, ok := rs.Replica.State().Baseline(spec); !ok || jobspec.IsQuery(spec) {
 		return nil, nil
 	}
 	p, err := ParseJob(spec, &rs.Config)

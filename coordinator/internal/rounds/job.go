@@ -42,6 +42,8 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 			}
 		case jobspec.Publishes(spec):
 			err = rs.publish(ctx, term, job, "")
+		case j.IsQuery():
+			err = rs.ProposeAsLeader(ctx, endJob(job, state.JobFinished, "it is answered", term))
 		default:
 			err = rs.ProposeAsLeader(ctx, endJob(job, state.JobFinished, "it makes no release", term))
 		}

@@ -42,6 +42,9 @@ type need struct {
 
 // needOf estimates a job's need. file is the size of its model's file, 0 if that is not known.
 func (m *Memory) needOf(p *ParsedJob, file int64) need {
+	if p.Query != nil {
+		return need{bytes: 2 * p.Query.Memory()}
+	}
 	updates := int(p.spec.Goal)
 	if updates == 0 && p.Each() {
 		updates = max(len(m.jobs.state().Eligible(p.spec)), int(p.spec.MinimumCohort))

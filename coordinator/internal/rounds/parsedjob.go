@@ -30,6 +30,9 @@ func ParseJob(spec *choirv1.JobSpec, cfg *Config) (p *ParsedJob, err error) {
 	if p.Job, err = jobspec.Parse(spec, cfg.Algorithm); err != nil {
 		return nil, err
 	}
+	if p.Query != nil {
+		return p, nil
+	}
 	if err := p.checkSupported(cfg); err != nil {
 		return nil, fmt.Errorf("job %s: %w", spec.Name, err)
 	}

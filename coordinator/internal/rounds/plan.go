@@ -34,6 +34,9 @@ func (rs *Rounds) plan(
 		if why := s.BudgetSpent(j); why != "" {
 			return nil, &spentError{why}
 		}
+		if why := s.ForbidsQuery(j); why != "" {
+			return nil, &abandonError{why}
+		}
 		if s.WhyUnapproved(j, rs.Config.Now()) != "" || s.LacksMasks(j) != "" || j.Update.Binds() {
 			if err := rs.Replica.Pause(ctx, look); err != nil {
 				return nil, err
@@ -72,6 +75,9 @@ func (rs *Rounds) plan(
 			}
 			// Other rounds may still spend or return their reserved budget. Wait for that without a log
 			// entry.
+		}
+		if j.IsQuery() && waited > queryWait {
+			return nil, &abandonError{tooFewToAsk(nodes)}
 		}
 		if err := rs.Replica.Pause(ctx, look); err != nil {
 			return nil, err

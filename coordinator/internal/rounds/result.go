@@ -28,6 +28,10 @@ func (rs *Rounds) store(
 	if err != nil {
 		return m, err
 	}
+	if p.Query != nil {
+		m.statistics, err = rs.storeAnswer(ctx, p, rs.Latest(job, r), all.sum)
+		return m, err
+	}
 	switch r.Kind {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		return rs.storeStatistics(ctx, p, j.Model, all.sum)

@@ -31,6 +31,7 @@ type Declared struct {
 	// whether each attempt spends privacy budget, even if it fails
 	PaysAttempts bool
 	Settings     string // for trainers, as JSON; empty if there are none
+	Query        bool   // the job asks a question, and trains nothing
 
 	exact  bool   // a node's gradients follow from the model and its rows alone
 	period uint64 // training rounds of each run of a recurring job
@@ -77,7 +78,7 @@ func Declare(spec *choirv1.JobSpec) Declared {
 		Protection: protectionOf(p), Privacy: p, Terms: mechanism.None,
 		LeastEvaluated: int64(spec.GetMinimumCohort()), NodesEvaluate: unvalidated}
 	d.Masks, d.period = mechanism.MasksOf(privacy), spec.GetEveryRounds()
-	d.Settings = string(sections.Settings)
+	d.Settings, d.Query = string(sections.Settings), IsQuery(spec)
 	d.FixedGroups = d.Masks.On && d.Family.FixedGroups
 	d.exact = !p.Protects() &&
 		(sections.Strategy.Name == "fedsgd" || sections.Local.Optimiser.Kind == "gd")

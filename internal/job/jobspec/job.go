@@ -9,6 +9,7 @@ import (
 	"choir.example/internal/family"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/job/query"
 	"choir.example/internal/job/review"
 	"choir.example/internal/mechanism"
 	"choir.example/internal/setting"
@@ -26,6 +27,8 @@ type Job struct {
 	Protection protect.Protection
 	Declared   Declared
 	Review     review.Layout // see Reviewing
+	// Query is nil unless the job is a query. That has no algorithm, task or protection.
+	Query *query.Plan
 
 	steps []int32 // see At
 }
@@ -38,6 +41,11 @@ type Builder func(spec *choirv1.JobSpec) (*fedavg.Algorithm, error)
 // the model, so callers keep the result for as long as they work on the job.
 func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 	if j.Schema, err = Schema(spec); err != nil {
+		return j, err
+	}
+	if IsQuery(spec) {
+		j.Declared = Declare(spec)
+		j.Query, err = query.Parse(spec.Query, j.Schema)
 		return j, err
 	}
 	settings, err := Settings(spec)
@@ -63,6 +71,9 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 	return j, nil
 }
 
+// IsQuery reports whether a job asks a question, and trains nothing.
+func IsQuery(spec *choirv1.JobSpec) bool { return len(spec.GetQuery()) > 0 }
+
 // checkParts compares the job's settings with the parts of its algorithm.
 func (j Job) checkParts(spec *choirv1.JobSpec) error {
 	return capability.Check(append(j.Declared.Evaluated(spec),
@@ -79,7 +90,9 @@ func (j Job) checkParts(spec *choirv1.JobSpec) error {
 
 // At returns the job for a round with the given steps of the adaptive codec.
 func (j Job) At(steps []int32) Job {
-	j.Algorithm, j.steps = j.Algorithm.At(steps), steps
+	if j.Query == nil {
+		j.Algorithm, j.steps = j.Algorithm.At(steps), steps
+	}
 	return j
 }
 
@@ -97,6 +110,9 @@ func (j Job) In(t *choirv1.Task) Job {
 
 // Since returns the job for a run whose rounds count from a number.
 func (j Job) Since(began uint64) Job {
+	if j.Query != nil {
+		return j
+	}
 	a := *j.Algorithm
 	a.Began = began
 	j.Algorithm, j.Declared = &a, j.Declared.Since(began)
@@ -129,6 +145,9 @@ func (d Declared) CheckCohort(spec *choirv1.JobSpec) error {
 
 // ShapeOf describes the updates of a round. An evaluation round measures a number of candidates.
 func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedavg.Shape {
+	if j.Query != nil {
+		return j.Query.Shape()
+	}
 	switch kind {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		return fedavg.Shape{WeightCap: j.WeightCap, Scalars: j.Schema.StatLen(), Coded: j.Adaptive,

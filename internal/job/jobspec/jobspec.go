@@ -60,6 +60,9 @@ func Settings(spec *choirv1.JobSpec) (*fedavg.Settings, error) {
 	if spec == nil {
 		return nil, errors.New("there is no job")
 	}
+	if IsQuery(spec) {
+		return &fedavg.Settings{}, nil
+	}
 	if IsOldForm(spec) {
 		return oldSettings(spec), nil
 	}

@@ -119,6 +119,10 @@ func describe(record, after audit.Record, holders map[[32]byte]string) string {
 	case *audit.Restored:
 		return "restored the federation from a backup"
 	case *audit.JobSubmitted:
+		if terms, ok := after.(*audit.JobTerms); ok && terms.IsQuery() {
+			return plaintext.Line(fmt.Sprintf("asked %s about table %s: %s", r.Job, terms.Scope.Table,
+				terms.Scope.Question))
+		}
 		return "submitted job " + r.Job
 	case *audit.JobUpdated:
 		return "updated job " + r.Terms.Job

@@ -19,6 +19,9 @@ type Line struct{ Name, Text string }
 
 const unrecorded = "not recorded: the job is older than protocol 3"
 
+const exactAnswers = "none: answers are exact, and differences of several can reveal rows; " +
+	"a node leaves out cells with fewer than ten owners"
+
 // Lines words the terms, and what a pending update changes in them.
 func (t *Terms) Lines() []Line {
 	lines := t.own()
@@ -45,6 +48,10 @@ func (t *Terms) own() []Line {
 		{"Recurrence", t.scoped(t.recurrence())},
 		{"Protection", t.protection()},
 		{"End date", t.end()},
+	}
+	if t.Question != "" {
+		lines = []Line{{"Purpose", t.purpose()}, {"Question", t.Question}, {"Columns", t.columns()},
+			{"Nodes", t.nodes()}, {"Protection", exactAnswers}, {"End date", t.end()}}
 	}
 	if t.Renews {
 		lines = append(lines, Line{"Statistics", t.renewal()})
@@ -88,7 +95,7 @@ func (t *Terms) columns() string {
 	if t.Table == "" {
 		return "none: the job reads examples without a schema"
 	}
-	text := join(t.Columns, ", ")
+	text := cmp.Or(join(t.Columns, ", "), "none")
 	if t.MoreColumns > 0 {
 		text += fmt.Sprintf(" and %d more, whose names do not fit into the log", t.MoreColumns)
 	}

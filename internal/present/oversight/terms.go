@@ -23,6 +23,7 @@ type Terms struct {
 	// whether the log has table, columns, label, where, goal and recurrence, as from protocol 3 on
 	Complete bool `json:"complete"`
 
+	Question    string   `json:"question,omitempty"` // of a query
 	Model       string   `json:"model,omitempty"`
 	Table       string   `json:"table,omitempty"`
 	Columns     []string `json:"columns,omitempty"`
@@ -128,7 +129,7 @@ func (jobs Jobs) Read(record audit.Record) {
 func (t *Terms) state(r *audit.JobTerms) {
 	s := r.Scope
 	t.record, t.Purpose, t.Complete = r, r.Purpose, !s.IsZero()
-	t.Model, t.Table, t.Label = s.Model, s.Table, s.Label
+	t.Model, t.Table, t.Label, t.Question = s.Model, s.Table, s.Label, s.Question
 	t.Columns, t.MoreColumns, t.Trainer = s.Columns, s.MoreColumns, s.Trainer
 	t.Where, t.Goal, t.MinimumCohort = s.Where, s.Goal, r.MinimumCohort
 	t.Rounds, t.EverySeconds, t.EveryRounds = r.Rounds, s.EveryMS/1000, s.EveryRounds

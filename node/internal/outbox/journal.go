@@ -161,6 +161,9 @@ func (j *Journal) sending(
 		Update: hex.EncodeToString(update[:]), Policy: mechanism.Plain, Clip: p.Clip,
 		Mechanism: p.Noise, Outcome: OutcomePending,
 	}
+	if p.Question != "" {
+		s.Kind, s.Question = KindQuery, p.Question
+	}
 	if p.Masked {
 		s.Policy, s.Among, s.Threshold, s.Share = mechanism.Masked, p.Among, p.Threshold, p.Share
 	}

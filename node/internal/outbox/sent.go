@@ -10,7 +10,7 @@ type Sent struct {
 	Job     string    `json:"job"`     // its name
 	Round   uint64    `json:"round"`   // of the job; 0 is the statistics round
 	Attempt uint32    `json:"attempt"` // at the round, from 1
-	Kind    string    `json:"kind"`    // statistics, train or evaluate
+	Kind    string    `json:"kind"`    // statistics, train, evaluate or query
 	Time    time.Time `json:"time"`    // just before the first byte was sent
 	Bytes   int       `json:"bytes"`   // of the sealed envelope
 	// digest of the signed update in hex, as in receipts and records
@@ -30,6 +30,8 @@ type Sent struct {
 	// position of the receipt or refusal in the coordinators' log
 	Index  uint64 `json:"index"`
 	Reason string `json:"reason,omitempty"` // of a refusal, or why it is uncounted
+
+	Question string `json:"question,omitempty"` // of a query, in words
 }
 
 // Outcomes of sent updates.
@@ -58,4 +60,5 @@ type Protection struct {
 	Masked           bool
 	Among, Threshold int
 	Share            float64
+	Question         string
 }

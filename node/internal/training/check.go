@@ -28,6 +28,9 @@ func (w *Trainer) Check(t Task) (*ParsedJob, error) {
 	if err != nil {
 		return nil, err
 	}
+	if s.Query != nil {
+		return s, w.checkQuery(t, s)
+	}
 	if err := s.CheckSteps(t.Steps); err != nil {
 		return nil, fmt.Errorf("job %s: %w", t.Job.Name, err)
 	}

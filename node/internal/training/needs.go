@@ -29,6 +29,9 @@ func (w *Trainer) checkExamples(of Needs) error {
 // memoryFor estimates what the model of a task takes. A statistics round already asks for what
 // training will take.
 func memoryFor(t *choirv1.Task, s *ParsedJob) int64 {
+	if s.Query != nil {
+		return s.Query.Memory()
+	}
 	if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
 		return footprint.Evaluation(s.Algorithm)
 	}

@@ -54,7 +54,7 @@ func readSpec(job *choirv1.JobSpec) *Spec {
 	if s.IsPrivate() {
 		s.guard = private{}
 	}
-	if s.Declared.Family.Has(capability.Trainer) {
+	if s.Declared.Family.Has(capability.Trainer) && !s.Declared.Query {
 		s.backend = byTrainer{}
 	}
 	settings, err := jobspec.Settings(job)

@@ -40,10 +40,11 @@ import (
 // Trainer works on tasks with the node's own data. It keeps features and buffers between rounds.
 // Fill in the exported fields first. One goroutine at a time may call Check, Work and NeedsOf.
 type Trainer struct {
-	Name   string // of the node; its random seeds derive from the round's seed and this name
-	Key    ed25519.PublicKey
-	Policy policy.Rules
-	Now    func() time.Time // the node's time; nil: the machine's
+	Name    string // of the node; its random seeds derive from the round's seed and this name
+	Key     ed25519.PublicKey
+	Policy  policy.Rules
+	Consent Consent
+	Now     func() time.Time // the node's time; nil: the machine's
 
 	Tables        *store.Tables
 	Examples      *examples.Pool
@@ -64,6 +65,8 @@ type Trainer struct {
 	Tensors   Tensors         // nil if the host's slots bring no examples
 	// EpochClock times epochs, so that a slow node trains fewer. If it is nil, time does not count.
 	EpochClock func() time.Time
+
+	figuresAllowed atomic.Bool // see AllowFigures
 
 	busy       atomic.Bool // works on a task now
 	epochTimes epochTimes
@@ -155,6 +158,9 @@ func (w *Trainer) Work(
 
 // dropBuffers frees what training a large model took. The update has memory of its own.
 func (w *Trainer) dropBuffers(s *ParsedJob) {
+	if s.Query != nil {
+		return
+	}
 	if bytes := 4 * s.Network.Size(); bytes >= memory.Large && w.slot == &w.ownSlot {
 		w.ownSlot.client = nil
 		memory.Release(bytes)
@@ -166,6 +172,9 @@ func (w *Trainer) dropBuffers(s *ParsedJob) {
 func (w *Trainer) compute(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 ) (u *fedavg.Update, err error) {
+	if s.Query != nil {
+		return w.answer(ctx, s)
+	}
 	if s.Schema == nil {
 		return s.spec.guard.compute(ctx, w, t, s)
 	}

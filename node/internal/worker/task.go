@@ -42,7 +42,7 @@ func (w *Worker) Do(ctx context.Context, arrived *choirv1.Task) bool {
 		w.queueDecline(&choirv1.Decline{Key: t.Key, Reason: StoppedReason})
 	case err == nil:
 		disk.KeepOnly()
-		if w.Observe.Done != nil {
+		if w.Observe.Done != nil && !t.Spec.Declared.Query {
 			w.Observe.Done(t.Spec)
 		}
 	}
@@ -105,7 +105,7 @@ func (w *Worker) send(
 ) (*outbox.Answer, error) {
 	declared := t.Spec.Declared
 	p := outbox.Protection{Noise: declared.Protection.Noise, Clip: t.Spec.Clip(),
-		Masked: declared.Masks.On}
+		Masked: declared.Masks.On, Question: t.Spec.Question()}
 	if t.Grouped {
 		round, _ := w.Sessions.Find(t.Key)
 		p.Among, p.Threshold, p.Share = round.Among, round.Threshold, round.Share
@@ -119,6 +119,9 @@ func (w *Worker) send(
 // bytes are sent after a restart. If there is none, it makes one and saves it first. In a masked
 // round a session does that later, and payload returns nil.
 func (w *Worker) payload(ctx context.Context, t training.Task, h fedavg.Header) ([]byte, error) {
+	if err := w.Trainer.AdmitQuery(t.Spec); err != nil { // before masks, and for a spooled payload
+		return nil, err
+	}
 	masks := t.Spec.Declared.Masks
 	if err := w.Trainer.Policy.AllowsUpdates(masks); err != nil { // also for a spooled payload
 		return nil, err

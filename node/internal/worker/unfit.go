@@ -19,7 +19,7 @@ const MaxUnfit = 64
 // job until the data change.
 func (w *Worker) rememberUnfit(t training.Task) {
 	needs, err := w.Trainer.NeedsOf(t)
-	if err != nil || !w.ReportUnfit {
+	if err != nil || !w.ReportUnfit || t.Spec.Declared.Query { // a query has no further round
 		return
 	}
 	w.unfitJobs = slices.DeleteFunc(w.unfitJobs,

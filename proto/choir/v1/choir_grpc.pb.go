@@ -2340,6 +2340,158 @@ var Orders_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
+	Queries_Ask_FullMethodName       = "/choir.v1.Queries/Ask"
+	Queries_GetAnswer_FullMethodName = "/choir.v1.Queries/GetAnswer"
+)
+
+// QueriesClient is the client API for Queries service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Queries asks questions about the nodes' rows.
+type QueriesClient interface {
+	// Ask submits a job that has a query. Asking the same again succeeds.
+	Ask(ctx context.Context, in *AskRequest, opts ...grpc.CallOption) (*AskReply, error)
+	// GetAnswer returns the answer of a query whose round has closed.
+	GetAnswer(ctx context.Context, in *GetAnswerRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GetAnswerReply], error)
+}
+
+type queriesClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewQueriesClient(cc grpc.ClientConnInterface) QueriesClient {
+	return &queriesClient{cc}
+}
+
+func (c *queriesClient) Ask(ctx context.Context, in *AskRequest, opts ...grpc.CallOption) (*AskReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AskReply)
+	err := c.cc.Invoke(ctx, Queries_Ask_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *queriesClient) GetAnswer(ctx context.Context, in *GetAnswerRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GetAnswerReply], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Queries_ServiceDesc.Streams[0], Queries_GetAnswer_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[GetAnswerRequest, GetAnswerReply]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Queries_GetAnswerClient = grpc.ServerStreamingClient[GetAnswerReply]
+
+// QueriesServer is the server API for Queries service.
+// All implementations must embed UnimplementedQueriesServer
+// for forward compatibility.
+//
+// Queries asks questions about the nodes' rows.
+type QueriesServer interface {
+	// Ask submits a job that has a query. Asking the same again succeeds.
+	Ask(context.Context, *AskRequest) (*AskReply, error)
+	// GetAnswer returns the answer of a query whose round has closed.
+	GetAnswer(*GetAnswerRequest, grpc.ServerStreamingServer[GetAnswerReply]) error
+	mustEmbedUnimplementedQueriesServer()
+}
+
+// UnimplementedQueriesServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedQueriesServer struct{}
+
+func (UnimplementedQueriesServer) Ask(context.Context, *AskRequest) (*AskReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Ask not implemented")
+}
+func (UnimplementedQueriesServer) GetAnswer(*GetAnswerRequest, grpc.ServerStreamingServer[GetAnswerReply]) error {
+	return status.Error(codes.Unimplemented, "method GetAnswer not implemented")
+}
+func (UnimplementedQueriesServer) mustEmbedUnimplementedQueriesServer() {}
+func (UnimplementedQueriesServer) testEmbeddedByValue()                 {}
+
+// UnsafeQueriesServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to QueriesServer will
+// result in compilation errors.
+type UnsafeQueriesServer interface {
+	mustEmbedUnimplementedQueriesServer()
+}
+
+func RegisterQueriesServer(s grpc.ServiceRegistrar, srv QueriesServer) {
+	// If the following call panics, it indicates UnimplementedQueriesServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Queries_ServiceDesc, srv)
+}
+
+func _Queries_Ask_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AskRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(QueriesServer).Ask(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Queries_Ask_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(QueriesServer).Ask(ctx, req.(*AskRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Queries_GetAnswer_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(GetAnswerRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(QueriesServer).GetAnswer(m, &grpc.GenericServerStream[GetAnswerRequest, GetAnswerReply]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Queries_GetAnswerServer = grpc.ServerStreamingServer[GetAnswerReply]
+
+// Queries_ServiceDesc is the grpc.ServiceDesc for Queries service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Queries_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "choir.v1.Queries",
+	HandlerType: (*QueriesServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Ask",
+			Handler:    _Queries_Ask_Handler,
+		},
+	},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "GetAnswer",
+			Handler:       _Queries_GetAnswer_Handler,
+			ServerStreams: true,
+		},
+	},
+	Metadata: "choir/v1/choir.proto",
+}
+
+const (
 	Lineage_Learnt_FullMethodName = "/choir.v1.Lineage/Learnt"
 )
 

@@ -267,6 +267,10 @@ func (r *reader) readJob(record audit.Record) {
 		if p, err := x.Mechanism(); err == nil && x.Protects() {
 			j.Privacy, j.Unit, j.Shared = &p, audit.Unit(p), newShared(p)
 		}
+		if x.IsQuery() {
+			r.add(&j.Events, "asked by %s; minimum cohort: %d", x.By, x.MinimumCohort)
+			break
+		}
 		r.add(&j.Events, "submitted by %s; rounds: %d, minimum cohort: %d",
 			x.By, x.Rounds, x.MinimumCohort)
 	case *audit.JobUpdated:

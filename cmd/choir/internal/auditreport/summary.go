@@ -52,8 +52,8 @@ func (r *reader) requireOfficer() {
 
 func (r *reader) activity() Finding {
 	f := Finding{Topic: "Training", Section: "jobs", Text: "No job had a round."}
-	ran, tookPart := r.ran(func(*Job) bool { return true }), map[string]bool{}
-	for _, j := range r.Jobs {
+	ran, tookPart := r.ran(func(j *Job) bool { return !j.isQuery() }), map[string]bool{}
+	for _, j := range slices.DeleteFunc(slices.Clone(r.Jobs), (*Job).isQuery) {
 		for _, round := range j.Rounds {
 			for _, node := range round.Sent {
 				tookPart[node] = true
@@ -80,6 +80,8 @@ func (r *reader) ran(is func(*Job) bool) (names []string) {
 	return names
 }
 
+func (j *Job) isQuery() bool { return j.Terms != nil && j.Terms.Question != "" }
+
 func someJobs(names []string) string {
 	return fmt.Sprintf("%s (%s)", format.Count(len(names), "job"), oversight.Some(names, mostNamed))
 }
@@ -95,13 +97,19 @@ func (r *reader) protection() Finding {
 		{func(j *Job) bool { return j.Privacy != nil }, "differential privacy.", false},
 		{func(j *Job) bool { return j.Privacy == nil && !j.unmasked },
 			"masks but no differential privacy: sums and models may reveal rows.", true},
-		{func(j *Job) bool { return j.Privacy == nil && j.unmasked },
+		{func(j *Job) bool { return j.Privacy == nil && j.unmasked && !j.isQuery() },
 			"neither masks nor differential privacy: updates and models may reveal rows.", true},
 	} {
 		if jobs := r.ran(kind.is); len(jobs) > 0 {
 			sentences = append(sentences, someJobs(jobs)+" had "+kind.had)
 			f.Attention = f.Attention || kind.attention
 		}
+	}
+	if queries := r.ran((*Job).isQuery); len(queries) > 0 {
+		sentences = append(sentences, fmt.Sprintf("Nodes were asked %s (%s): differences of exact "+
+			"answers may reveal rows.", format.Count(len(queries), "question"),
+			oversight.Some(queries, mostNamed)))
+		f.Attention = true
 	}
 	f.Text = cmp.Or(strings.Join(sentences, " "), "No job needed any.")
 	return f

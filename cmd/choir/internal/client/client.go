@@ -51,6 +51,11 @@ func (f *Federation) Orders() choirv1.OrdersClient {
 	return choirv1.NewOrdersClient(&anyCoordinator{f})
 }
 
+// Queries is a client for questions about the nodes' rows.
+func (f *Federation) Queries() choirv1.QueriesClient {
+	return choirv1.NewQueriesClient(&anyCoordinator{f})
+}
+
 // Officers is a client for the privacy policy and officers' decisions.
 func (f *Federation) Officers() choirv1.OfficersClient {
 	return choirv1.NewOfficersClient(&anyCoordinator{f})

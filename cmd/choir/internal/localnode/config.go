@@ -49,6 +49,9 @@ type File struct {
 	// tell coordinators live quality, drifted columns and the times of imports, as far as the rows'
 	// protection allows; true by default. See docs/explanation/live-quality.md
 	Report *bool `yaml:"report"`
+	// exact: answer choir query with exact figures about groups of ten or more owners; differences
+	// of such answers can reveal rows. Default: none. See docs/how-to/query.md
+	Queries string `yaml:"queries"`
 	// YAML file with your own reply text for each class; "" is for answers without a class
 	Replies string `yaml:"replies"`
 	Hours   string `yaml:"hours"` // hours of training: 22-6, or 22-6 Asia/Tokyo; default: all
@@ -161,6 +164,7 @@ func (f File) Config() node.Config {
 		f.Key, f.Variant
 	c.GRPC, c.Origins, c.ServeWorse = f.GRPC, strings.Join(f.Origins, ","), f.ServeWorse
 	c.Personalise, c.Report = f.Personalise, f.Report
+	c.Queries = f.Queries
 	c.Models, c.Keep = strings.Join(f.Models, ","), f.Keep
 	c.Hours, c.OnlyOnPower, c.Health, c.Poll = f.Hours, f.OnlyOnPower, f.Health, f.Poll
 	c.Memory, c.RoundRows, c.Erasures = f.Memory, f.RoundRows, f.Erasures

@@ -15,7 +15,9 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/format/plaintext"
 	"choir.example/internal/present/groups"
+	"choir.example/internal/present/oversight"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -64,10 +66,16 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			out = append(out, numbered{i, r.Kind().String(), fields})
 		}
 	}
-	if c.JSON() {
-		return cli.PrintJSON(t.Out, map[string]any{"job": job, "round": c.Round, "records": out})
+	shown := map[string]any{"job": job, "round": c.Round, "records": out}
+	title := fmt.Sprintf("job %s, round %d", job, c.Round)
+	if terms := oversight.TermsOf(log.Records, job); terms != nil && terms.Question != "" {
+		shown["question"] = terms.Question
+		title += plaintext.Line(", a query of table " + terms.Table + ": " + terms.Question)
 	}
-	fmt.Fprintf(t.Out, "job %s, round %d\n", job, c.Round)
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, shown)
+	}
+	fmt.Fprintln(t.Out, title)
 	for _, n := range out {
 		if _, err := fmt.Fprintf(t.Out, "%6d  %-16s %s\n", n.Record, n.Kind, n.Fields); err != nil {
 			return err

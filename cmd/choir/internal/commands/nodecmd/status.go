@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/format"
+	"choir.example/internal/format/plaintext"
 	"choir.example/internal/job/weight"
 	"choir.example/internal/mechanism"
 	"choir.example/node"
@@ -195,7 +196,8 @@ func (c *statusCommand) printSent(t *cli.Terminal, s *node.Status) error {
 	fmt.Fprintf(t.Out, "%d updates wait for an answer\n\nwhat left this machine\n", s.Waiting)
 	tab := cli.NewTable("TIME", "JOB", "ROUND", "KIND", "BYTES", "POLICY", "NOISE", "CLIP", "OUTCOME",
 		"DIGEST")
-	for _, x := range s.Sent[c.skip(t.Out, len(s.Sent)):] {
+	shown := s.Sent[c.skip(t.Out, len(s.Sent)):]
+	for _, x := range shown {
 		if x.Among > 0 {
 			x.Policy += fmt.Sprintf(" among %d, threshold %d", x.Among, x.Threshold)
 		}
@@ -207,6 +209,11 @@ func (c *statusCommand) printSent(t *cli.Terminal, s *node.Status) error {
 	}
 	if err := tab.Print(t.Out, "nothing"); err != nil {
 		return err
+	}
+	for _, x := range shown {
+		if x.Question != "" {
+			fmt.Fprintf(t.Out, "%s asked about %s\n", x.Job, plaintext.Line(x.Question))
+		}
 	}
 	if slices.ContainsFunc(s.Sent, func(x node.Sent) bool { return x.Kind == "evaluate" }) {
 		fmt.Fprintln(t.Out, "an evaluation has the models' figures, and may have their losses by age of "+

@@ -1,0 +1,146 @@
+package querycmd
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/format/plaintext"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/pause"
+	"choir.example/internal/rpc"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+)
+
+// leaderWait is how long calls are repeated while no coordinator answers.
+const leaderWait = 20 * time.Second
+
+// patiently repeats a call while the coordinators elect a leader.
+func patiently(ctx context.Context, call func() error) error {
+	for began := time.Now(); ; {
+		err := call()
+		if !rpc.HasCode(err, codes.Unavailable) || time.Since(began) > leaderWait ||
+			pause.For(ctx, 250*time.Millisecond) != nil {
+			return err
+		}
+	}
+}
+
+// ask submits a query under a new name, and waits for its answer.
+func ask(
+	ctx context.Context, f *client.Federation, spec *choirv1.JobSpec, talk io.Writer,
+) (*result, error) {
+	spec.Name = "query-" + time.Now().UTC().Format("20060102-") + strings.ToLower(rand.Text()[:6])
+	spec.Model = spec.Name
+	if _, err := f.Queries().Ask(ctx, &choirv1.AskRequest{Spec: spec}); err != nil {
+		return nil, client.Explain(err)
+	}
+	return await(ctx, f, spec.Name, talk)
+}
+
+// await waits until a query has ended, and fetches its answer.
+func await(
+	ctx context.Context, f *client.Federation, name string, talk io.Writer,
+) (*result, error) {
+	var status *choirv1.JobStatus
+	w := watcher{name: name, talk: talk}
+	for look := 10 * time.Millisecond; ; look = min(look+look/4, 2*time.Second) {
+		err := patiently(ctx, func() (err error) {
+			status, err = f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: name, Last: 1})
+			return err
+		})
+		if rpc.HasCode(err, codes.NotFound) {
+			return nil, cli.WithHint(fmt.Errorf("there is no query %q", name),
+				"the coordinators keep the answers of the last 20 queries; ask again")
+		}
+		if err == nil && w.hasEnded(status) {
+			break
+		}
+		if err == nil {
+			err = pause.For(ctx, look)
+		}
+		if err != nil {
+			return nil, cli.WithHint(client.Explain(err), "the query goes on; choir query --resume "+
+				name+" prints its answer, and choir job stop "+name+" ends it")
+		}
+	}
+	if status.State == "failed" {
+		return nil, cli.WithHint(fmt.Errorf("query %s failed: %s", name, status.Reason),
+			"a node answers if it runs and its owner has set queries: exact; "+
+				"choir cluster nodes lists the nodes, and --minimum-cohort says how many must answer")
+	}
+	var r *result
+	err := patiently(ctx, func() (err error) {
+		r, err = fetch(ctx, f, name)
+		return err
+	})
+	if err != nil {
+		return nil, client.Explain(err)
+	}
+	return r, nil
+}
+
+// watcher tells what keeps a query waiting for a person.
+type watcher struct {
+	name string
+	talk io.Writer
+	said string
+}
+
+func (w *watcher) hasEnded(s *choirv1.JobStatus) bool {
+	why := ""
+	switch {
+	case s.State == "finished" || s.State == "failed" || s.State == "stopped":
+		return true
+	case s.State == "paused":
+		why = "is paused: choir job resume " + w.name
+	case strings.Contains(s.Reason, "choir job approve"):
+		why = s.Reason
+	}
+	if why != "" && why != w.said {
+		fmt.Fprintf(w.talk, "choir: the query %s\nchoir: if you do not wait, choir query --resume %s "+
+			"prints the answer later\n", plaintext.Line(why), w.name)
+	}
+	w.said = why
+	return false
+}
+
+// fetch returns a query with its answer.
+func fetch(ctx context.Context, f *client.Federation, name string) (*result, error) {
+	stream, err := f.Queries().GetAnswer(ctx, &choirv1.GetAnswerRequest{Name: name})
+	if err != nil {
+		return nil, err
+	}
+	r := &result{Name: name}
+	var body []byte
+	for {
+		piece, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return nil, err
+		}
+		body = append(body, piece.Answer...)
+		if piece.Spec != nil {
+			r.spec = piece.Spec
+		}
+	}
+	if json.Unmarshal(body, &r.Answer) != nil || r.Answer == nil || !jobspec.IsQuery(r.spec) {
+		return nil, fmt.Errorf("the answer of query %s is malformed", name)
+	}
+	j, err := jobspec.Parse(r.spec, nil)
+	if err != nil {
+		return nil, fmt.Errorf("read query %s: %w", name, err)
+	}
+	r.plan = j.Query
+	return r, nil
+}

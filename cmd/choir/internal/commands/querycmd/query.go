@@ -1,0 +1,109 @@
+// Package querycmd is `choir query`.
+package querycmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/format/plaintext"
+	"choir.example/internal/job/query"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Command is `choir query`.
+type Command struct {
+	client.ContextFlag
+	Output string `short:"o" help:"Output format: ${enum}." enum:"table,json,csv" default:"table"`
+
+	Schema    string    `help:"Schema of the nodes' table." type:"path" placeholder:"FILE"`
+	By        []string  `help:"Group by one or two columns of categories or booleans, or by day." placeholder:"COLUMN"`
+	Count     bool      `help:"Count rows. Every other measure does that, too."`
+	Sum       []string  `help:"Sum these columns." placeholder:"COLUMN"`
+	Mean      []string  `help:"Average these columns." placeholder:"COLUMN"`
+	Median    []string  `help:"Give the medians of these columns." placeholder:"COLUMN"`
+	Quantiles []string  `help:"Give quantiles of these columns." placeholder:"COLUMN"`
+	Percent   []float64 `help:"The quantiles to give, from 1 to 99; default: 25,50,75." placeholder:"P"`
+	Where     []string  `help:"Count only rows with this value. Repeat a column for any of several values." sep:"none" placeholder:"COLUMN=VALUE"`
+	From      string    `help:"Count only rows from this day on, such as 2026-03-01." placeholder:"DAY"`
+	To        string    `help:"Count only rows up to and including this day." placeholder:"DAY"`
+
+	MinimumCohort uint32 `help:"Fewest nodes that must answer." default:"2" placeholder:"N"`
+	Purpose       string `help:"Why you ask, for officers and auditors." placeholder:"TEXT"`
+	Resume        string `help:"Wait for an earlier query and print its answer, in place of a question." placeholder:"NAME"`
+}
+
+// Help is the text of --help.
+func (Command) Help() string {
+	return `Asks all nodes that are there about one table, and adds up their answers. Without --by and
+measures it describes the columns. Sums are exact, and quantiles are within 1 % of rank.
+
+A node answers only if its owner has set queries: exact in node.yaml, and never if it protects its
+rows by masks or noise. It leaves out cells with fewer than ten owners, or ten rows in a table
+without owners, so cells may be short. No query reads keys, owners, ids or texts.
+
+The question stands in the audit log, and may need an officer's approval. Differences of exact
+answers can reveal rows; see docs/how-to/query.md.
+
+Example: choir query --schema orders.yaml --by category --sum amount --where paid=card`
+}
+
+// Run asks a question and prints its answer.
+func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
+	spec, err := c.spec(time.Now())
+	if err != nil {
+		return err
+	}
+	f, err := c.Open(t)
+	if err != nil {
+		return err
+	}
+	var r *result
+	if spec == nil {
+		r, err = await(ctx, f, c.Resume, t.Err)
+	} else {
+		r, err = ask(ctx, f, spec, t.Err)
+	}
+	if err != nil {
+		return err
+	}
+	if r, err = refine(ctx, f, r, t.Err); err != nil {
+		return err
+	}
+	return c.print(t, r)
+}
+
+// refine asks again until all quantiles are near enough. If that fails, it returns the last answer,
+// whose notes name the quantiles that may be off.
+func refine(ctx context.Context, f *client.Federation, r *result, talk io.Writer) (*result, error) {
+	for range query.MaxRefinements {
+		finer := r.plan.Refined(r.Answer)
+		if finer == nil {
+			break
+		}
+		fmt.Fprintln(talk, "choir: many values lie close to a quantile; asking again with finer bins")
+		r.spec.Query = finer.Encode()
+		next, err := ask(ctx, f, r.spec, talk)
+		if err != nil && ctx.Err() != nil {
+			return nil, err
+		}
+		if err != nil {
+			fmt.Fprintln(talk, "choir: warning: no finer answer:", plaintext.Line(err.Error()))
+			break
+		}
+		r = next
+	}
+	return r, nil
+}
+
+// result is a query with its answer.
+type result struct {
+	Name string `json:"name"`
+	*query.Answer
+
+	spec *choirv1.JobSpec
+	plan *query.Plan
+}

@@ -1,0 +1,75 @@
+package query
+
+import (
+	"fmt"
+	"slices"
+
+	"choir.example/model/data"
+)
+
+// UnknownError says that a schema lacks a column, or a column lacks a value.
+type UnknownError struct {
+	Text  string
+	Word  string   // that is unknown
+	Known []string // in its place
+}
+
+func (e *UnknownError) Error() string { return e.Text }
+
+func column(s *data.Schema, name string) (*data.Column, error) {
+	var names []string
+	for i := range s.Columns {
+		if s.Columns[i].Name == name {
+			return &s.Columns[i], nil
+		}
+		names = append(names, s.Columns[i].Name)
+	}
+	return nil, &UnknownError{fmt.Sprintf("table %s has no column %.60q", s.Name, name), name, names}
+}
+
+// TimeColumn returns the name of a schema's time column, empty if it has none.
+func TimeColumn(s *data.Schema) string {
+	i := slices.IndexFunc(s.Columns, func(c data.Column) bool { return c.Kind == data.Time })
+	if i < 0 {
+		return ""
+	}
+	return s.Columns[i].Name
+}
+
+// A use says why a column cannot serve some purpose in a question. The rules name what is allowed,
+// so a new kind of column is refused.
+type use func(c *data.Column) error
+
+func filters(c *data.Column) error {
+	return allow(c, "filters take only listed categories and booleans", data.Category, data.Boolean)
+}
+
+func groups(c *data.Column) error {
+	return allow(c, "groups take only listed categories, booleans and whole days",
+		data.Category, data.Boolean, data.Time)
+}
+
+func measures(c *data.Column) error {
+	return allow(c, "sums, means and quantiles take only numbers and booleans",
+		data.Numeric, data.Boolean)
+}
+
+func allow(c *data.Column, rule string, kinds ...data.Kind) error {
+	switch {
+	case c.Owner:
+		return fmt.Errorf("column %s names the owners of rows, and no query reads those", c.Name)
+	case c.Key:
+		return fmt.Errorf("column %s belongs to the key of rows, and no query reads that", c.Name)
+	case !slices.Contains(kinds, c.Kind):
+		return fmt.Errorf("column %s is of kind %s, and %s", c.Name, c.Kind, rule)
+	}
+	return nil
+}
+
+// words returns the values of a column of categories or booleans, by their number in a row.
+func words(c *data.Column) []string {
+	if c.Kind == data.Boolean {
+		return []string{"false", "true"}
+	}
+	return c.Categories
+}

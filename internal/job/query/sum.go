@@ -1,0 +1,92 @@
+package query
+
+import (
+	"math"
+	"math/big"
+	"strconv"
+	"strings"
+)
+
+// A sum is a decimal number with a fixed point, in limbs of nine digits, the lowest first. Each
+// value counts as the shortest decimal that reads as it, so 0.1 + 0.2 is 0.3. Digits below 10^-27
+// are dropped. After the limbs comes the number of values of largestSummed or more, which the
+// limbs lack.
+//
+// No limb overflows on fewer than 2^33 rows. After carry each is within a round's bound of 2^43.
+const (
+	limbDigits    = 9
+	limbBase      = 1e9
+	fractionLimbs = 3
+	limbs         = 7
+	largestSummed = 1e30
+	sumLen        = limbs + 1
+)
+
+// addTo adds a finite value to a sum.
+func addTo(sum []int64, x float64) {
+	// Two decimals of 15 digits never read as the same float, so this finds the shortest.
+	if n := math.Round(x * 1e6); math.Abs(n) < 1e15 && n/1e6 == x {
+		sum[fractionLimbs] += int64(n) / 1e6
+		sum[fractionLimbs-1] += int64(n) % 1e6 * 1e3
+		return
+	}
+	if math.Abs(x) >= largestSummed {
+		sum[limbs]++
+		return
+	}
+	var buf [32]byte
+	digits, place := decimal(strconv.AppendFloat(buf[:0], math.Abs(x), 'e', -1, 64))
+	if place += limbDigits * fractionLimbs; place < 0 {
+		digits, place = digits/int64(math.Pow10(min(-place, 18))), 0
+	}
+	sign := int64(math.Copysign(1, x))
+	// 17 digits span up to three limbs
+	i, room := place/limbDigits, int64(math.Pow10(limbDigits-place%limbDigits))
+	sum[i] += sign * (digits % room) * (limbBase / room)
+	for digits /= room; digits > 0; digits /= limbBase {
+		i++
+		sum[i] += sign * (digits % limbBase)
+	}
+}
+
+// decimal reads a text such as 1.25e+02 as digits × 10^exponent.
+func decimal(text []byte) (digits int64, exponent int) {
+	i, count := 0, 0
+	for ; text[i] != 'e'; i++ {
+		if text[i] != '.' {
+			digits, count = 10*digits+int64(text[i]-'0'), count+1
+		}
+	}
+	for _, c := range text[i+2:] {
+		exponent = 10*exponent + int(c-'0')
+	}
+	if text[i+1] == '-' {
+		exponent = -exponent
+	}
+	return digits, exponent - count + 1
+}
+
+// carry brings all limbs but the highest below their base.
+func carry(sum []int64) {
+	for i := range limbs - 1 {
+		sum[i+1] += sum[i] / limbBase
+		sum[i] %= limbBase
+	}
+}
+
+// total returns the value of a sum, or nil if it lacks values that are too large.
+func total(sum []int64) *big.Rat {
+	if sum[limbs] != 0 {
+		return nil
+	}
+	base, n := big.NewInt(limbBase), new(big.Int)
+	for i := limbs - 1; i >= 0; i-- {
+		n.Add(n.Mul(n, base), big.NewInt(sum[i]))
+	}
+	return new(big.Rat).SetFrac(n, base.Exp(base, big.NewInt(fractionLimbs), nil))
+}
+
+// exactly writes a total with all its digits.
+func exactly(total *big.Rat) string {
+	return strings.TrimSuffix(strings.TrimRight(total.FloatString(limbDigits*fractionLimbs), "0"), ".")
+}

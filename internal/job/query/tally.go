@@ -1,0 +1,274 @@
+package query
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"choir.example/internal/timezone"
+	"choir.example/model/data"
+)
+
+// LeastOwners is the fewest owners behind a figure that leaves a node. In a table without an owner
+// column it is the fewest rows.
+const LeastOwners = 10
+
+// Tally fills a question's vector from the rows of one table.
+type Tally struct {
+	plan    *Plan
+	scalars []int64
+	filters []sorter
+	parts   []tallyPart
+	days    *dayReader // nil if the question has no days
+
+	owners []int      // places of the owner columns in a row
+	seen   []ownerSet // by figure and owner column
+}
+
+type tallyPart struct {
+	axes   []sorter
+	places []int // of the measures' values in a row
+}
+
+// sorter finds a row's group on an axis.
+type sorter struct {
+	axis
+	place  int   // of the value in a row
+	groups []int // by that value; nil for days
+}
+
+// ownerSet has the first different owners of a figure's rows.
+type ownerSet struct {
+	ids [LeastOwners - 1]float64
+	n   uint8
+}
+
+func (s *ownerSet) add(id float64) {
+	if s.n == LeastOwners || math.IsNaN(id) || slices.Contains(s.ids[:s.n], id) {
+		return
+	}
+	if int(s.n) < len(s.ids) {
+		s.ids[s.n] = id
+	}
+	s.n++
+}
+
+// Check refuses a question that a table cannot or must not answer. The table's own schema says what
+// its columns are, whatever the question's schema claims. The error tells nothing about rows.
+func (p *Plan) Check(table *data.Schema) error {
+	for _, name := range p.Columns() {
+		want, _ := column(p.Schema, name) // the plan has read it
+		own, err := column(table, name)
+		if err != nil {
+			return err
+		}
+		if err := allow(own, "the question takes it for one of kind "+string(want.Kind),
+			want.Kind); err != nil {
+			return err
+		}
+		if own.Part != want.Part {
+			return fmt.Errorf("column %s has another meaning in the question", name)
+		}
+	}
+	return nil
+}
+
+// Memory returns the bytes that a tally and its payload take, at most.
+func (p *Plan) Memory() int64 { return 16*int64(p.length) + 80*int64(p.figures) }
+
+// Tally begins to count the rows of a table.
+func (p *Plan) Tally(table *data.Schema) (*Tally, error) {
+	if err := p.Check(table); err != nil {
+		return nil, err
+	}
+	t := &Tally{plan: p, scalars: make([]int64, p.length)}
+	place := func(name string) int {
+		from, _ := table.Place(name)
+		return from
+	}
+	for _, c := range table.Columns {
+		if c.Owner {
+			t.owners = append(t.owners, place(c.Name))
+		}
+	}
+	t.seen = make([]ownerSet, p.figures*len(t.owners))
+	for _, f := range p.filters {
+		t.filters = append(t.filters, sorterOf(axis{f.column, len(words(f.column))}, table))
+	}
+	for _, part := range p.parts {
+		var own tallyPart
+		for _, a := range part.axes {
+			own.axes = append(own.axes, sorterOf(a, table))
+		}
+		for _, m := range part.measures {
+			own.places = append(own.places, place(m.Column))
+		}
+		t.parts = append(t.parts, own)
+	}
+	if name := TimeColumn(p.Schema); p.reads[name] {
+		t.days = &dayReader{place(name), time.UTC}
+		if table.Zone() != "" {
+			zone, err := timezone.Load(table.Zone())
+			if err != nil {
+				return nil, err
+			}
+			t.days.zone = zone
+		}
+	}
+	return t, nil
+}
+
+// sorterOf matches a table's categories with those of an axis by name, as jobs do.
+func sorterOf(a axis, table *data.Schema) sorter {
+	s := sorter{axis: a}
+	s.place, _ = table.Place(a.column.Name)
+	switch a.column.Kind {
+	case data.Boolean:
+		s.groups = []int{0, 1}
+	case data.Category:
+		own, _ := column(table, a.column.Name) // Check has found it
+		alone := func(c *data.Column, grow bool) *data.Schema {
+			return &data.Schema{Label: table.Label, Grow: grow,
+				Columns: []data.Column{{Name: c.Name, Kind: c.Kind, Categories: c.Categories}}}
+		}
+		terms := data.NewTerms(alone(own, table.Grow), alone(a.column, false))
+		for i := range own.Categories {
+			group := terms.Convert(data.Row{float64(i)})[0]
+			if math.IsNaN(group) {
+				group = float64(a.listed)
+			}
+			s.groups = append(s.groups, int(group))
+		}
+	}
+	return s
+}
+
+// dayReader finds a row's day in the table's own zone. If the question could name the zone, two
+// questions could cut a day into minutes.
+type dayReader struct {
+	place int
+	zone  *time.Location
+}
+
+// noDay is the day of a row without a time.
+const noDay = math.MinInt32
+
+func (d *dayReader) of(row data.Row) int {
+	if d == nil {
+		return noDay
+	}
+	x := row[d.place]
+	t := data.TimeOf(x)
+	if t.IsZero() {
+		return noDay
+	}
+	year, month, day := t.Date()
+	switch float64(year*10_000 + int(month)*100 + day) {
+	case math.Floor(x), math.Floor(x / 1e4), math.Floor(x / 1e6): // such as 20260331: a local date
+		return DayOf(t)
+	}
+	return DayOf(t.In(d.zone))
+}
+
+// group returns the group of a row of some day.
+func (t *Tally) group(s *sorter, row data.Row, day int) int {
+	if s.groups != nil {
+		if x := row[s.place]; !math.IsNaN(x) {
+			return s.groups[int(x)]
+		}
+		return s.listed + 1
+	}
+	switch days := t.plan.Days; {
+	case day == noDay:
+		return s.listed + 1
+	case day < days.First || day > days.Last:
+		return s.listed
+	default:
+		return day - days.First
+	}
+}
+
+// Add counts a row of the table.
+func (t *Tally) Add(row data.Row) {
+	p, day := t.plan, t.days.of(row)
+	if p.Within != nil && (day < p.Within.First || day > p.Within.Last) {
+		return
+	}
+	for i := range t.filters {
+		if !p.filters[i].passes[t.group(&t.filters[i], row, day)] {
+			return
+		}
+	}
+	for i := range t.parts {
+		cell, axes := 0, t.parts[i].axes
+		for k := range axes {
+			cell = cell*axes[k].axis.groups() + t.group(&axes[k], row, day)
+		}
+		t.addToCell(&p.parts[i], cell, t.parts[i].places, row)
+	}
+}
+
+func (t *Tally) addToCell(p *part, cell int, places []int, row data.Row) {
+	own, figure := t.scalars[p.at+cell*p.width:], p.figure+cell*(1+len(p.measures))
+	t.count(own, figure, row)
+	for k := range p.measures {
+		m, x := &p.measures[k], row[places[k]]
+		if math.IsNaN(x) {
+			continue
+		}
+		t.count(own[m.at:], figure+1+k, row)
+		if m.Sum {
+			addTo(own[m.at+atRest:], x)
+		}
+		if len(m.Percents) > 0 {
+			for _, h := range t.plan.sketches[p.sketch+cell*p.sketches+m.sketch] {
+				t.scalars[h.bin(x)]++
+			}
+		}
+	}
+}
+
+func (t *Tally) count(own []int64, figure int, row data.Row) {
+	own[atCount]++
+	for i, place := range t.owners {
+		t.seen[figure*len(t.owners)+i].add(row[place])
+	}
+}
+
+// Scalars ends the tally, and returns its vector without the figures that too few owners are
+// behind. Rows that lack an owner may all be one person's, so they do not help a figure to stay.
+func (t *Tally) Scalars() []int64 {
+	for _, p := range t.plan.parts {
+		for cell := range p.cells {
+			own, figure := t.scalars[p.at+cell*p.width:], p.figure+cell*(1+len(p.measures))
+			t.settle(own, figure)
+			for k, m := range p.measures {
+				stays := t.settle(own[m.at:], figure+1+k)
+				if m.Sum && stays {
+					carry(own[m.at+atRest:])
+				} else if m.Sum {
+					clear(own[m.at+atRest:][:sumLen])
+				}
+				if len(m.Percents) > 0 && !stays {
+					for _, h := range t.plan.sketches[p.sketchOf(cell, m)] {
+						clear(t.scalars[h.at:][:h.bins()])
+					}
+				}
+			}
+		}
+	}
+	return t.scalars
+}
+
+// settle counts the node for a figure that may leave it, and clears the count of any other.
+func (t *Tally) settle(own []int64, figure int) (stays bool) {
+	few := func(s ownerSet) bool { return s.n < LeastOwners }
+	if own[atCount] < LeastOwners ||
+		slices.ContainsFunc(t.seen[figure*len(t.owners):][:len(t.owners)], few) {
+		own[atCount] = 0
+		return false
+	}
+	own[atNodes] = 1
+	return true
+}

@@ -1,0 +1,41 @@
+package outbox
+
+import (
+	"slices"
+	"time"
+
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// KindQuery is Sent.Kind of the answer to a query.
+const KindQuery = "query"
+
+// queryMemory is how long polls name a finished query. Its round ends much sooner.
+const queryMemory = time.Hour
+
+// Queries has the times at which a node took up queries, by name. Each query is a job of its own,
+// so without forgetting them every idle poll would carry dozens of names.
+type Queries map[string]time.Time
+
+// Queries returns the queries that the node has answered.
+func (j *Journal) Queries() Queries {
+	asked := Queries{}
+	for _, s := range j.All() {
+		if s.Kind == KindQuery {
+			asked[s.Job] = s.Time
+		}
+	}
+	return asked
+}
+
+// Forget forgets old queries, and removes them from a list of finished attempts.
+func (q Queries) Forget(finished []*choirv1.RoundKey, now time.Time) []*choirv1.RoundKey {
+	for name, at := range q {
+		if now.Sub(at).Abs() > queryMemory {
+			delete(q, name)
+			finished = slices.DeleteFunc(finished,
+				func(k *choirv1.RoundKey) bool { return k.GetJob() == name })
+		}
+	}
+	return finished
+}
