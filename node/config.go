@@ -122,7 +122,8 @@ func (c Config) Validate() error {
 const exactQueries = "exact"
 
 func (c Config) consent() training.Consent {
-	return training.Consent{Exact: c.Queries == exactQueries, NoReports: c.Report != nil && !*c.Report}
+	return training.Consent{Exact: c.Queries == exactQueries,
+		NoReports: c.Report != nil && !*c.Report}
 }
 
 func (c Config) check() error {

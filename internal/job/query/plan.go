@@ -156,7 +156,8 @@ func (p *Plan) addFilters() error {
 		return nil
 	}
 	if TimeColumn(p.Schema) == "" {
-		return fmt.Errorf("table %s has no column of kind time, so its rows have no days", p.Schema.Name)
+		return fmt.Errorf("table %s has no column of kind time, so its rows have no days",
+			p.Schema.Name)
 	}
 	_, err := p.read(TimeColumn(p.Schema), groups)
 	return err

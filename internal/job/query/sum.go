@@ -88,5 +88,6 @@ func total(sum []int64) *big.Rat {
 
 // exactly writes a total with all its digits.
 func exactly(total *big.Rat) string {
-	return strings.TrimSuffix(strings.TrimRight(total.FloatString(limbDigits*fractionLimbs), "0"), ".")
+	text := total.FloatString(limbDigits * fractionLimbs)
+	return strings.TrimSuffix(strings.TrimRight(text, "0"), ".")
 }

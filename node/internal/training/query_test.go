@@ -36,7 +36,9 @@ func ordersSchema() *data.Schema {
 const firstOrderDay = 20_000
 
 // withOrders returns a node that answers queries, with so many orders of each part.
-func withOrders(t testing.TB, memory string, customers, rows int, parts ...store.Part) *testTrainer {
+func withOrders(
+	t testing.TB, memory string, customers, rows int, parts ...store.Part,
+) *testTrainer {
 	dir := t.TempDir()
 	tables := storetest.Tables(t, dir)
 	if err := tables.Main().SetSchema(ordersSchema()); err != nil {
@@ -72,7 +74,7 @@ func TestWhoAnswersNoQuery(t *testing.T) {
 		want   string
 		change func(*Trainer, *choirv1.JobSpec)
 	}{
-		{"has not set queries: exact", func(w *Trainer, _ *choirv1.JobSpec) { w.Consent.Exact = false }},
+		{"not set queries: exact", func(w *Trainer, _ *choirv1.JobSpec) { w.Consent.Exact = false }},
 		{"report: false", func(w *Trainer, _ *choirv1.JobSpec) { w.Consent.NoReports = true }},
 		{protects, func(w *Trainer, _ *choirv1.JobSpec) { w.Policy.Epsilon = 1 }},
 		{protects, func(w *Trainer, _ *choirv1.JobSpec) { w.Policy.Updates = "masked" }},
