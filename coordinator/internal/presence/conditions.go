@@ -25,6 +25,9 @@ const (
 	conditionPageNodes = 2048    // the most that one request names
 	// conditionPatience is how long a node may poll before it tells its first condition.
 	conditionPatience = 4 * MaxPoll
+	// A node that has called for so long without confirming its condition has moved to an older
+	// coordinator. The condition is out of date then.
+	longestUnconfirmed = time.Hour
 )
 
 // Condition is a node's clean condition, encoded. It never changes. The zero value is none.
@@ -36,6 +39,21 @@ type Condition struct {
 func conditionOf(encoded []byte) Condition {
 	sum := sha256.Sum256(encoded)
 	return Condition{binary.BigEndian.Uint64(sum[:]) | 1, encoded}
+}
+
+// cleaned returns a condition from another coordinator, whose program may allow more than this one.
+// It keeps the digest by which that coordinator knows it.
+func cleaned(encoded []byte) Condition {
+	c := conditionOf(encoded)
+	if told := c.Decode(); told != nil {
+		c.encoded = encodeClean(told)
+	}
+	return c
+}
+
+func encodeClean(told *choirv1.Condition) []byte {
+	encoded, _ := proto.Marshal(quality.Clean(told)) // its texts are valid UTF-8
+	return encoded
 }
 
 // Decode returns a copy that the caller owns, or nil if there is none.
@@ -65,8 +83,7 @@ func (h heardCondition) isNewer(than heardCondition) bool {
 func (p *Tracker) NoteCondition(poll context.Context, node string, req *choirv1.PollRequest) {
 	var told Condition
 	if req.Condition != nil {
-		encoded, _ := proto.Marshal(quality.Clean(req.Condition)) // its texts are valid UTF-8
-		told = conditionOf(encoded)
+		told = conditionOf(encodeClean(req.Condition))
 	}
 	now := p.cfg.Now()
 	p.mu.Lock()
@@ -125,7 +142,7 @@ func (p *Tracker) Conditions(
 	wg.Wait()
 	for _, one := range slices.Concat(pages...) {
 		if one.Known {
-			all[one.Node] = conditionOf(one.Condition)
+			all[one.Node] = cleaned(one.Condition)
 		}
 	}
 	p.mu.Lock()
@@ -143,7 +160,9 @@ func (p *Tracker) conditionsAtHand(
 	defer p.mu.Unlock()
 	all, lacking = make(map[string]Condition, len(fleet)), map[string][]string{}
 	for node, seen := range fleet {
-		if member, known := s.Nodes[node]; !known || member.Revoked || seen.condition.digest == 0 {
+		member, known := s.Nodes[node]
+		if !known || member.Revoked || seen.condition.digest == 0 ||
+			seen.condition.ago > seen.Ago+longestUnconfirmed {
 			continue
 		}
 		best, want := p.merged[node], seen.condition

@@ -73,6 +73,33 @@ func telling(withheld string) *choirv1.PollRequest {
 	return req
 }
 
+// An older coordinator hears the node's polls, but knows no conditions.
+func TestAConditionEndsWhenItsNodePollsAnOlderCoordinator(t *testing.T) {
+	ts := newTrackers(t)
+	ts.poll(t.Context(), ts.c1, "moves", telling("first"))
+	ts.poll(t.Context(), ts.c1, "is off", telling("first"))
+	ts.now = ts.now.Add(2 * time.Hour)
+	ts.c2.BeginCall("moves")()
+	ts.c2.NotePoll("moves", telling(""))
+	if all := ts.merged(); all["moves"].Decode() != nil || all["is off"].Decode() == nil {
+		t.Error(all)
+	}
+}
+
+func TestConditionsOfOtherCoordinatorsAreCleaned(t *testing.T) {
+	ts := newTrackers(t)
+	ts.poll(t.Context(), ts.c2, "a", telling("first"))
+	odd, _ := proto.Marshal(&choirv1.Condition{
+		Models: []*choirv1.ModelCondition{{Model: "b\nuy", Days: []uint32{1, 2}}}})
+	ts.c2.nodes["a"].condition = conditionOf(odd)
+	for range 2 {
+		m := ts.merged()["a"].Decode().Models[0]
+		if m.Model != "buy" || m.Days != nil || ts.fetched != 1 {
+			t.Errorf("%v, fetched %d times", m, ts.fetched)
+		}
+	}
+}
+
 func TestTheNewestConditionWins(t *testing.T) {
 	ts, ctx := newTrackers(t), t.Context()
 	givenUp, giveUp := context.WithCancel(ctx)

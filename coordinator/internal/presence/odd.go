@@ -26,7 +26,7 @@ func cleanOdd(told []*choirv1.OddColumn) (clean []*choirv1.OddColumn) {
 // job's statistics, by name. A masked or private job has none, whatever nodes say.
 func (p *Tracker) OddNodes(ctx context.Context, s *state.State, j *state.Job) []*choirv1.OddNode {
 	schema := j.MustSpec().Schema
-	if d := j.Declared(); len(schema) == 0 || d.Masks.On || d.Privacy.Protects() {
+	if len(schema) == 0 || j.Declared().Guarded() {
 		return nil
 	}
 	all := p.Fleet(ctx, s)
