@@ -29,9 +29,10 @@ type coordinatorSetup struct {
 	done   chan error // receives what Run returned
 }
 
-// certificateLife returns how long certificates of coordinators and people are valid.
+// certificateLife returns how long certificates of coordinators and people are valid. That is short
+// for an experiment that saves its keys to be resumed.
 func (f *Federation) certificateLife() time.Duration {
-	if f.cfg.Deployed {
+	if f.cfg.Deployed || f.cfg.Lasting == "" {
 		return coordinator.CertificateLife
 	}
 	return 30 * 24 * time.Hour

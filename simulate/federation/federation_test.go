@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/present/overview"
 	"choir.example/internal/testutil/memdir"
 	"choir.example/internal/testutil/slow"
 	"choir.example/model/data"
@@ -33,6 +34,22 @@ func start(t *testing.T, cfg FederationConfig) *Federation {
 		}
 	})
 	return f
+}
+
+func TestNoCertificateOfAFreshFederationEndsSoon(t *testing.T) {
+	t.Parallel()
+	schema, parts := fixture.Parts(t, 1, 0)
+	f := start(t, FederationConfig{Coordinators: 1, Schema: schema, Parts: parts})
+	o, err := choirv1.NewMonitoringClient(&anyCoordinator{f}).GetOverview(fixture.Context(t),
+		&choirv1.OverviewRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range o.Concerns {
+		if c.Kind == overview.Certificate {
+			t.Error(c.Text)
+		}
+	}
 }
 
 // runJob submits a job and fails the test unless it finishes.
