@@ -93,6 +93,8 @@ func Nodes(names []string) string {
 // Span writes a duration in one unit, rounded down: 5 minutes, 30 hours, 4 days.
 func Span(d time.Duration) string {
 	switch d = max(d, 0); {
+	case d < time.Minute:
+		return "under a minute"
 	case d < 2*time.Hour:
 		return format.Count(int64(d/time.Minute), "minute")
 	case d < 48*time.Hour:
@@ -110,6 +112,8 @@ func Relative(ms, nowMs int64) string {
 		return ""
 	case d > 0:
 		return "in " + Span(d)
+	case d > -time.Minute:
+		return "just now"
 	}
 	return Span(-d) + " ago"
 }
