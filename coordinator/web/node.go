@@ -65,7 +65,8 @@ func (c *console) node(r *http.Request, s *state.State) (view, error) {
 	}
 	now := c.now(s)
 	for _, t := range b.Condition.GetTables() {
-		b.Tables = append(b.Tables, tableRow{t, quality.IsOverdue(t, now)})
+		// A node that is off cannot tell of its imports.
+		b.Tables = append(b.Tables, tableRow{t, quality.IsOverdue(t, time.UnixMilli(b.LastContactMs))})
 	}
 	b.Models = nodeModels(b.Condition.GetModels(), whole, now)
 	return view{"node", "nodes", "Node " + name, b}, nil

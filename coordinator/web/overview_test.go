@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"time"
 
 	"choir.example/coordinator/state"
 	choirv1 "choir.example/proto/choir/v1"
@@ -14,6 +15,7 @@ type watched struct {
 	timed
 	overview *choirv1.Overview
 	told     map[string]*choirv1.Condition
+	off      time.Duration // since the last call of n1
 }
 
 func (w watched) Overview(context.Context, *state.State) *choirv1.Overview { return w.overview }
@@ -25,10 +27,11 @@ func (w watched) Condition(
 		func(c *choirv1.Concern) bool { return !slices.Contains(c.Nodes, node) }), w.overview
 }
 
-func (watched) Nodes(context.Context, *state.State) []*choirv1.NodeStatus {
+func (w watched) Nodes(context.Context, *state.State) []*choirv1.NodeStatus {
 	return []*choirv1.NodeStatus{
 		{Name: "n1", Present: true, Report: &choirv1.NodeReport{Version: "4.1", Damage: "rows lost"},
-			Uptake: []*choirv1.Uptake{{Model: "shop", Due: 1, State: "behind"}}},
+			LastContactMs: newYear.Add(-w.off).UnixMilli(),
+			Uptake:        []*choirv1.Uptake{{Model: "shop", Due: 1, State: "behind"}}},
 		{Name: "n2", Resting: true}, {Name: "n3", Revoked: true, Withdrawn: true}}
 }
 
@@ -56,7 +59,7 @@ func watchedSite(t *testing.T) watched {
 				Days: []uint32{today, today + 400}, Values: []float32{.6, .9},
 				Drifted: []*choirv1.DriftedColumn{{Column: "price", How: "higher", Day: today}}}}},
 		"n2": {Withheld: "its rows are protected", RestsUntilMs: now + dayMS/2},
-	}}
+	}, 0}
 }
 
 func TestOverviewComesFirst(t *testing.T) {
@@ -84,6 +87,8 @@ func TestNodePage(t *testing.T) {
 		"price</b>: new rows have higher values", "all nodes", "2025-12-27 12:00", "overdue",
 		"no import since", "has not fetched release 1", "4.1", "less than a tenth", "rows lost")
 	never(t, body, "<script", "AUC has fallen", ".900")
+	s.off = 3 * 24 * time.Hour // it may have imported since
+	never(t, page(t, s, "/nodes/n1"), "overdue")
 
 	body = page(t, s, "/nodes/n2")
 	want(t, body, "state resting", "its hours begin at 2026-01-02 00:00", "its rows are protected")
