@@ -72,9 +72,25 @@ func (t *transition) deleteJob(c *choirv1.DeleteJob) error {
 	}
 	t.Jobs, t.Deleted = maps.Clone(t.Jobs), put(t.Deleted, j.Name, true)
 	delete(t.Jobs, j.Name)
+	if t.Speaks() >= protocol.V4 && !j.Declared().Guarded() {
+		t.notePlain(j)
+	}
 	t.date(c.TimeMs)
 	t.record(&audit.JobControlled{Job: j.Name, Action: "delete", Spec: sha256.Sum256(j.Spec)})
 	return nil
+}
+
+// notePlain lets the releases of a plain job remember that, so nodes go on telling how they do. No
+// update weakens a job's protection, so the job has always been plain.
+func (t *transition) notePlain(j *Job) {
+	model := j.MustSpec().Model
+	rs := slices.Clone(t.Releases[model])
+	for i := range rs {
+		rs[i].WasPlain = rs[i].WasPlain || rs[i].Job == j.Name
+	}
+	if len(rs) > 0 {
+		t.Releases = put(t.Releases, model, rs)
+	}
 }
 
 // deleteRelease marks the files of a release as deleted. Nodes that have the release continue to

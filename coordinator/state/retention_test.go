@@ -11,9 +11,12 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
 )
 
 // world is a federation of one coordinator and any number of nodes, driven by commands made in
@@ -146,6 +149,30 @@ func (w *world) checkRestored() {
 	b := snap(w.t, w.s)
 	if snap(w.t, restore(w.t, b)) != b {
 		w.t.Error("the state changed in a snapshot")
+	}
+}
+
+func TestReleasesRememberThatADeletedJobWasPlain(t *testing.T) {
+	for _, c := range []struct {
+		algorithm string
+		speaks    uint32
+		plain     bool
+	}{
+		{"", protocol.V4, true},
+		{"", protocol.V3, false}, // older coordinators would not
+		{`{"privacy": {"updates": "masked"}}`, protocol.V4, false},
+		{`{"privacy": {"protect": "example"}}`, protocol.V4, false},
+	} {
+		w := newWorld(t, 0)
+		spec, _ := proto.Marshal(&choirv1.JobSpec{Model: "buy", Algorithm: []byte(c.algorithm)})
+		w.s.Protocol = c.speaks
+		w.s.Jobs["old"] = &state.Job{Name: "old", Spec: spec, State: state.JobFinished}
+		w.s.Releases["buy"] = []state.Release{{Version: 1, Job: "other"}, {Version: 2, Job: "old"}}
+		before := w.s.Releases["buy"]
+		w.tell(`delete_job { job: "old" }`)
+		if rs := w.s.Releases["buy"]; rs[0].WasPlain || rs[1].WasPlain != c.plain || before[1].WasPlain {
+			t.Errorf("%+v: %+v, and before %+v", c, rs, before)
+		}
 	}
 }
 

@@ -164,6 +164,8 @@ type Release struct {
 	Time int64 `json:",omitempty"`
 
 	Personalise bool `json:",omitempty"` // nodes adapt it to their own rows
+	// its job is deleted, and was neither masked nor private; noted since protocol V4
+	WasPlain bool `json:",omitempty"`
 }
 
 // Task returns what the release's models are asked.

@@ -57,7 +57,7 @@ func (t tally) String() string {
 // blindSpots says in a few lines what the coordinators cannot see.
 func (a *assessor) blindSpots(models []*choirv1.ModelOverview) (lines []string) {
 	if down := a.unreachable(); len(down) > 0 {
-		lines = append(lines, "what nodes told only "+overview.Names(down)+" is missing")
+		lines = append(lines, "the last reports of nodes that called "+overview.Names(down))
 	}
 	if why := WhyNoFigures(a.State); why != "" {
 		return append(lines, "nodes tell nothing of quality, drift or imports: "+why)

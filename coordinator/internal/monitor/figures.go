@@ -26,9 +26,9 @@ func WhyNoFigures(s *state.State) string {
 // whyProtected says why no figures about a release may leave a node, or "".
 func whyProtected(s *state.State, r state.Release) string {
 	switch j := s.Jobs[r.Job]; {
-	case j == nil:
+	case j == nil && !r.WasPlain:
 		return "its job is deleted, and may have been masked or private"
-	case j.Declared().Guarded():
+	case j != nil && j.Declared().Guarded():
 		return "its job is masked or private"
 	}
 	return ""

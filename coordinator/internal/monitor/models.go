@@ -143,7 +143,7 @@ func (a *assessor) count(n Node, views map[string]*modelView) {
 		switch why := whyBlind(n); {
 		case why != "":
 			v.untold[why]++
-		case at >= 0 && len(told[at].Days) > 0 && a.isRecent(slices.Max(told[at].Days)):
+		case at >= 0 && slices.ContainsFunc(told[at].Days, a.isRecent):
 		case u.Version != v.Release && a.isProtected(u.Model, u.Version):
 			v.untold["it holds a protected release"]++
 		case at < 0 && len(told) == quality.MostModels:
@@ -154,9 +154,12 @@ func (a *assessor) count(n Node, views map[string]*modelView) {
 	}
 }
 
-// isRecent reports whether what a node saw on a day still stands for it. That spans a weekly
-// import.
-func (a *assessor) isRecent(day uint32) bool { return day+9 > quality.DayOf(a.Now) }
+// isRecent reports whether what a node saw on a day still stands for it. A day after tomorrow comes
+// from a clock that is ahead, and would never grow old.
+func (a *assessor) isRecent(day uint32) bool {
+	today := quality.DayOf(a.Now)
+	return day <= today+1 && day+quality.RecentDays > today
+}
 
 // measure adds the live quality to a view. It changes nothing else.
 func (a *assessor) measure(v *modelView) {
@@ -244,11 +247,13 @@ func (a *assessor) checkCanary(r state.Release) {
 	if began == 0 || a.since(began) < canaryPatience {
 		return
 	}
-	a.add(&choirv1.Concern{Kind: overview.Canary, Model: r.Model, Job: r.Job,
+	cure := fmt.Sprintf("choir model promote %s, with --force if it cannot be judged", r.Model)
+	if kept, _ := a.State.Release(r.Model, r.Canary.After); !kept.Deleted {
+		cure += fmt.Sprintf("; or choir model rollback %s --to %d", r.Model, kept.Version)
+	}
+	a.add(&choirv1.Concern{Kind: overview.Canary, Model: r.Model, Job: r.Job, Cure: cure,
 		Text: fmt.Sprintf("release %d of %s is a canary; the other nodes have waited with release %d "+
-			"for %s", r.Version, r.Model, r.Canary.After, overview.Span(a.since(began))),
-		Cure: fmt.Sprintf("choir model promote %s, or choir model rollback %[1]s --to %d", r.Model,
-			r.Canary.After)})
+			"for %s", r.Version, r.Model, r.Canary.After, overview.Span(a.since(began)))})
 }
 
 // firstAfter returns the first published release after a version that fits; version 0 if none.

@@ -186,6 +186,7 @@ func TestOrdinaryLifeRaisesNoConcern(t *testing.T) {
 		"one refused release": func(w *world) { w.refuse(6, 20*day) },
 		"a few nodes refuse":  func(w *world) { w.refuse(2, 9*day, 2*day) },
 		"an old drift":        func(w *world) { w.drift(w.Nodes[0], "price", 10*day) },
+		"a clock was ahead":   func(w *world) { w.drift(w.Nodes[0], "price", -400*day) },
 		"a mended import":     func(w *world) { w.Nodes[0].Condition.Tables[0].RefusedMs = w.ago(day) },
 	} {
 		w := newWorld()
@@ -279,7 +280,7 @@ func TestConcerns(t *testing.T) {
 		"warning approval: coordinator c2 at there asks to join → *token revoke t": func(w *world) {
 			w.State.Joins = map[string]state.Join{"c2": {Address: "there", Token: "t"}}
 		},
-		"warning canary: release 4 *8 days → *promote buy*rollback buy --to 2": func(w *world) {
+		"warning canary: release 4 *8 days → *--force*rollback buy --to 2": func(w *world) {
 			w.release("daily", 8*day).Canary = state.Canary{Percent: 10, After: 2}
 			w.release("daily", day).Canary = state.Canary{Percent: 10, After: 2}
 		},
@@ -390,6 +391,30 @@ func TestForbiddenFiguresAreHidden(t *testing.T) {
 		if (WhyNoFigures(w.State) == "") != c.figures || (listed != nil) != c.listed {
 			t.Errorf("%s: polls say %q and %q", c.why, WhyNoFigures(w.State), listed)
 		}
+	}
+}
+
+func TestAPlainReleaseOutlivesItsJob(t *testing.T) {
+	w := newWorld()
+	delete(w.State.Jobs, "daily")
+	w.State.Releases["buy"][1].WasPlain = true
+	fall(w.Nodes...)
+	got := lines(w.assess().Overview.Concerns)
+	if len(got) != 1 || !matches(got[0], "quality: *train anew") {
+		t.Errorf("%q", got)
+	}
+	if listed := ProtectedModels(w.State, map[string]uint64{"buy": 2}, nil); listed != nil {
+		t.Errorf("polls protect %q", listed)
+	}
+}
+
+func TestNoCureBringsBackADeletedRelease(t *testing.T) {
+	w := newWorld()
+	w.release("daily", 8*day).Canary = state.Canary{Percent: 10, After: 2}
+	w.State.Releases["buy"][1].Deleted = true
+	got := lines(w.assess().Overview.Concerns)
+	if len(got) != 1 || strings.Contains(got[0], "rollback") {
+		t.Errorf("%q", got)
 	}
 }
 

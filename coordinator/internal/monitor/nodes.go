@@ -103,8 +103,8 @@ func (a *assessor) addSilent(nodes []string, longest time.Duration) {
 func (a *assessor) checkFiles(n Node, found troubles) {
 	if n.Report.GetTrouble() == rollout.SawFork {
 		found.note(n, trouble{kind: overview.Fork, text: rollout.SawFork,
-			cure: "run choir node head FILE on the node, and choir audit verify with --since FILE; " +
-				"see docs/how-to/backup.md"})
+			cure: "save the evidence with choir node head FILE on the node, and tell the privacy " +
+				"officer; docs/how-to/backup.md says how to check and end a fork"})
 	}
 	if damage := n.Report.GetDamage(); damage != "" {
 		found.note(n, trouble{kind: overview.Damage, text: damage,
