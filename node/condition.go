@@ -28,7 +28,26 @@ const permissionLasts = 3 * time.Minute
 
 func (n *Node) hearPermission(req *choirv1.PollRequest, reply *choirv1.PollReply) {
 	n.permission.Store(&permission{reply.Figures, req.Versions, reply.ProtectedModels, time.Now()})
+	for _, name := range reply.ProtectedModels {
+		n.live.Withhold(name, req.Versions[name])
+	}
 }
+
+// withholds reports whether findings about the rows are known to stay on the machine.
+func (n *Node) withholds() bool {
+	p := n.permission.Load()
+	return n.whyWithheld() != "" || p != nil && !p.figures
+}
+
+// oddColumns returns the findings that a poll tells.
+func (n *Node) oddColumns() []*choirv1.OddColumn {
+	if !n.permission.Load().holds() {
+		return nil
+	}
+	return n.trainer.Columns.Told()
+}
+
+func (p *permission) holds() bool { return p != nil && time.Since(p.at) <= permissionLasts }
 
 // whyWithheld says why the node itself lets no figure about its rows leave; empty if it does.
 func (n *Node) whyWithheld() string {
@@ -49,7 +68,7 @@ func (n *Node) condition() *choirv1.Condition {
 	case !n.env.reportCondition:
 		return nil
 	case c.Withheld != "":
-	case p == nil || time.Since(p.at) > permissionLasts:
+	case !p.holds():
 		return nil
 	case !p.figures:
 		c.Withheld = "the coordinators' policy allows no figures"

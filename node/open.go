@@ -115,7 +115,7 @@ func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error
 		EpochClock: n.env.epochClock, Consent: n.cfg.consent(),
 	}
 	n.trainer = w
-	w.Columns = columns.Open(n.cfg.Dir, n.box, n.tables, w.HidesRows, n.deps.Log)
+	w.Columns = columns.Open(n.cfg.Dir, n.box, n.tables, n.withholds, n.deps.Log)
 	if w.Ledger, err = budget.OpenLedger(n.cfg.Dir, n.box); err != nil {
 		return err
 	}
@@ -187,7 +187,8 @@ func (n *Node) openReleases() {
 		Now: n.deps.Now, Log: n.deps.Log})
 	n.evaluator.BeforeChange = n.live.Settle
 	n.releases = releases.New(
-		releases.Config{Dir: n.cfg.Dir, Variant: n.cfg.Variant, Models: n.cfg.models()},
+		releases.Config{Dir: n.cfg.Dir, Variant: n.cfg.Variant, Models: n.cfg.models(),
+			Silent: n.cfg.Report != nil && !*n.cfg.Report},
 		releases.Deps{
 			Server: n.server, Client: n.client, Witness: n.witness, Recalls: n.orders.Recalls,
 			Cache: n.cache, Trainer: n.trainer, Evaluator: n.evaluator,

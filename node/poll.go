@@ -133,7 +133,7 @@ func idle(reply *choirv1.PollReply) time.Duration {
 func (n *Node) report() *choirv1.NodeReport {
 	r := &choirv1.NodeReport{Version: n.deps.Version, Predicts: n.server != nil,
 		Models: n.releases.ModelReports(), Damage: n.publicDamage(),
-		Mended: len(mend.Notes(n.cfg.Dir)) > 0, OddColumns: n.trainer.Columns.Told()}
+		Mended: len(mend.Notes(n.cfg.Dir)) > 0, OddColumns: n.oddColumns()}
 	if why := n.releaseTrouble(); why != nil {
 		r.Trouble = why.Public
 	}

@@ -21,6 +21,9 @@ func (n *Node) told() (lines []string) {
 			"; only whether its disk is nearly full, and when its hours begin"}
 	}
 	lines = append(lines, fmt.Sprintf("that up to %d %% of its disk is free", c.DiskFreePercent))
+	if c.RestsUntilMs > 0 {
+		lines = append(lines, "when its hours begin")
+	}
 	for _, t := range c.Tables {
 		lines = append(lines, toldOfTable(t))
 	}
@@ -54,8 +57,9 @@ func toldOfModel(m *choirv1.ModelCondition) (lines []string) {
 	}
 	var figures []string
 	for i := len(m.Days) - 1; i >= 0; i-- {
-		figures = append(figures, fmt.Sprintf("%s on %s up to %s", quality.Format(float64(m.Values[i])),
-			format.Count(m.Rows[i], "row"), date(m.Days[i])))
+		figures = append(figures, fmt.Sprintf("%s on %s of weight %d up to %s",
+			quality.Format(float64(m.Values[i])), format.Count(m.Rows[i], "row"), m.Weights[i],
+			date(m.Days[i])))
 	}
 	if len(figures) > 0 {
 		lines = append(lines, fmt.Sprintf("model %s, shared %s: %s", m.Model, strings.ToUpper(m.Metric),

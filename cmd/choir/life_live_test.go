@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -52,7 +53,7 @@ func TestANodeMeasuresWhatItServes(t *testing.T) {
 
 		l.importRows(s, store.Train, 108, false)
 		q, told = l.live(s)
-		l.expect(told, fmt.Sprintf("model m, shared AUC: %s0 on 150 rows up to",
+		l.expect(told, fmt.Sprintf("model m, shared AUC: %s0 on 150 rows of weight",
 			fmt.Sprintf("%.2f", math.Round(*q.Days[0].Shared*100)/100)[1:]))
 		l.expect(strings.Join(q.Lines(false), "\n"), "156 new rows up to 2040-01-01: no column has drifted")
 		l.importRows(s, store.Train, 60, true)
@@ -64,25 +65,32 @@ func TestANodeMeasuresWhatItServes(t *testing.T) {
 		rows, _ := l.drawRows(200, 0, false)
 		for i, r := range rows {
 			r.x *= 100
-			if i%10 == 0 {
+			if i%100 < 10 {
 				r.way = "a name"
 			}
 		}
 		l.ask(s, rows, false)
+		_, told = l.live(s)
+		l.expectNo(told, "drifted") // that may have been one customer
+		for few := range slices.Chunk(rows, 2) {
+			l.ask(s, few, false)
+		}
 		q, told = l.live(s)
 		l.expect(told, "column x of requests has drifted by 100 % (higher)")
 		l.expectNo(told, "column way")
 		l.expectNo(told, "of new rows")
 		lines := strings.Join(q.Lines(false), "\n")
 		l.expect(lines, "% out of range")
-		l.expect(lines, "%, 10 % unknown")
+		l.expect(lines, " 10 % unknown")
 		l.expectNo(fmt.Sprint(q, told), "a name")
 
 		l.reconfigure(s, "")
 		_, restarted := l.live(s)
 		l.expect(restarted, told[strings.Index(told, "model m"):])
-		rows, _ = l.drawRows(200, 0, false)
-		l.ask(s, rows, false)
+		rows, _ = l.drawRows(60, 0, false)
+		for one := range slices.Chunk(rows, 1) {
+			l.ask(s, one, false)
+		}
 		_, told = l.live(s)
 		l.expectNo(told, "drifted")
 	})
@@ -124,4 +132,39 @@ func TestProtectionStopsLiveFigures(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The shop is off during the masked job, so it protects nothing by itself.
+func TestFiguresOfAMaskedReleaseNeverLeave(t *testing.T) {
+	liveStory(t, "", func(l *life, s *lifeShop) {
+		l.switchOff(s)
+		l.releaseDefault("masked", "personalise: false\nprivacy: {updates: masked}")
+		time.Sleep(20 * time.Minute)
+		l.reconfigure(s, "serve_worse: true")
+		time.Sleep(2 * time.Minute)
+		l.importRows(s, store.Train, 100, false)
+		q, told := l.live(s)
+		if len(q.Days) != 1 || q.Days[0].Release != 2 {
+			l.failf(rulePrinted, "the owner sees %+v", q.Days)
+		}
+		l.expect(told, "table")
+		l.expectNo(told, "model m")
+		l.releaseDefault("plain", "personalise: false")
+		_, told = l.live(s)
+		l.expectNo(told, "model m")
+	})
+}
+
+func TestOnlyTheSharedFigureLeaves(t *testing.T) {
+	personalStory(t, "", func(l *life, odd *lifeShop) {
+		l.wantAnswer(odd, "personal")
+		l.importRows(odd, store.Train, 200, true)
+		q, told := l.live(odd)
+		shared := math.Round(*q.Days[0].Shared * 100)
+		if *q.Days[0].Personal < .7 || shared > 40 {
+			l.failf(rulePrinted, "%v", q.Lines(false))
+		}
+		l.expect(told, fmt.Sprintf("shared AUC: .%02.0f0 on 200 rows", shared))
+		l.expect(l.choir("status"), fmt.Sprintf("AUC .%02.0f0 on 1 node", shared))
+	})
 }

@@ -184,7 +184,7 @@ func TestOverdueTables(t *testing.T) {
 		usual, after uint32 // hours
 		want         bool
 	}{{24, 80, false}, {24, 85, true}, {72, 85, true}, {168, 170, false},
-		{168, 181, true}, {0, 9999, false}} {
+		{168, 181, true}, {0, 99, false}, {24, 999, false}} {
 		table := &choirv1.TableCondition{ArrivedMs: friday.UnixMilli(), UsualGapHours: c.usual}
 		if IsOverdue(table, friday.Add(time.Duration(c.after)*time.Hour)) != c.want {
 			t.Errorf("%+v", c)

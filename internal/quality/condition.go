@@ -77,12 +77,13 @@ func printable(text string) string {
 }
 
 // IsOverdue reports whether a table that got rows regularly has stopped getting them. A weekend
-// without any is no reason.
+// without any is no reason. After 30 more days the table counts as one that is complete.
 func IsOverdue(t *choirv1.TableCondition, now time.Time) bool {
 	const weekend, slack = 72 * time.Hour, 12 * time.Hour
 	usual := time.Duration(t.GetUsualGapHours()) * time.Hour
 	last := time.UnixMilli(max(t.GetArrivedMs(), t.GetImportedMs()))
-	return usual > 0 && now.Sub(last) > max(usual, weekend)+slack
+	late := now.Sub(last) - max(usual, weekend) - slack
+	return usual > 0 && late > 0 && late < 30*24*time.Hour
 }
 
 // AddFigure adds a score to what a node tells of a model, rounded: counts down to two digits, an

@@ -11,14 +11,15 @@ import (
 
 // Asked is a sample of the rows that a model was asked about lately.
 type Asked struct {
-	Rows   int                // that the sample stands for
-	Last   time.Time          // of the newest request
-	Values []float64          // of the wanted places, row after row
-	Odd    map[string]float64 // by column: the share of unknown values, or of those out of range
+	Requests int                // that the sample stands for
+	Rows     int                // in those
+	Last     time.Time          // of the newest request
+	Values   []float64          // of the wanted places, row after row
+	Odd      map[string]float64 // by column: the share of unknown values, or of those out of range
 }
 
 // Asked returns up to most of today's remembered rows of a release in use, evenly spaced. If there
-// are fewer than least, yesterday's count too. Days are those of UTC.
+// are fewer than least requests, yesterday's count too. Days are those of UTC.
 func (s *Server) Asked(m *model.Model, places []int, least, most int) Asked {
 	r := s.models()[m.Name]
 	if r == nil || r.model != m {
@@ -27,7 +28,7 @@ func (s *Server) Asked(m *model.Model, places []int, least, most int) Asked {
 	now := s.deps.Now()
 	since := now.UTC().Truncate(recentTime)
 	a := s.recent.sample(r, now, since, places, most)
-	if a.Rows < least {
+	if a.Requests < least {
 		since = since.Add(-recentTime)
 		a = s.recent.sample(r, now, since, places, most)
 	}
@@ -48,39 +49,59 @@ func (s *Server) WasAsked(name string) bool {
 	return asked
 }
 
-// sample takes the rows of all releases of a model that have the schema of one.
+// sample takes the rows of all releases of a model that have the schema of one. A large request
+// gives only some of its rows, since they may all be about one customer.
 func (m *recentPredictions) sample(
 	r *release, now, since time.Time, places []int, most int,
 ) (a Asked) {
-	digest := r.model.Schema.Digest()
 	m.mu.Lock()
-	defer m.mu.Unlock()
 	m.forget(now)
-	alike := make([]bool, len(m.models))
-	for i, k := range m.models {
-		alike[i] = k.model == r.outline ||
-			k.model != nil && k.model.Name == r.model.Name && k.model.Schema.Digest() == digest
-	}
-	each := func(do func(*remembered)) {
-		for n := m.first; n < m.next && slices.Contains(alike, true); n++ {
-			p := &m.ring[n%uint64(len(m.ring))]
-			if alike[p.model] && p.width > 0 && !p.erased && p.at >= since.UnixNano() {
-				do(p)
-			}
+	models, from, to := slices.Clone(m.models), m.first, m.next
+	m.mu.Unlock()
+	alike, digest := map[*model.Model]bool{r.outline: true}, r.model.Schema.Digest()
+	for _, k := range models {
+		if k.model != nil && k.model.Name == r.model.Name && !alike[k.model] {
+			alike[k.model] = k.model.Schema.Digest() == digest
 		}
 	}
-	each(func(p *remembered) { a.Rows, a.Last = a.Rows+int(p.count), time.Unix(0, p.at) })
-	stride, next := a.Rows/most+1, 0
+	each := func(do func(*remembered)) {
+		m.visit(from, to, func(p *remembered) {
+			if alike[m.models[p.model].model] && p.width > 0 && !p.erased && p.at >= since.UnixNano() {
+				do(p)
+			}
+		})
+	}
 	each(func(p *remembered) {
-		for ; next < int(p.count); next += stride {
-			row := m.values(p)[next*int(p.width):]
+		a.Requests, a.Rows, a.Last = a.Requests+1, a.Rows+int(p.count), time.Unix(0, p.at)
+	})
+	stride, seen := a.Requests/most+1, 0
+	each(func(p *remembered) {
+		seen++
+		if seen%stride != 0 {
+			return
+		}
+		values, taken := m.values(p), min(int(p.count), max(most/a.Requests, 1))
+		for i := range taken {
+			row := values[i*int(p.count)/taken*int(p.width):]
 			for _, at := range places {
 				a.Values = append(a.Values, row[at])
 			}
 		}
-		next -= int(p.count)
 	})
 	return a
+}
+
+// visit calls do with the predictions from one number up to another that are still remembered. New
+// ones wait for only a few of them.
+func (m *recentPredictions) visit(from, to uint64, do func(*remembered)) {
+	const step = 64
+	for ; from < to; from += step {
+		m.mu.Lock()
+		for n := max(from, m.first); n < min(from+step, to); n++ {
+			do(&m.ring[n%uint64(len(m.ring))])
+		}
+		m.mu.Unlock()
+	}
 }
 
 // oddValues counts the values that a model's releases have replaced, today and yesterday.

@@ -188,6 +188,14 @@ func TestOrdinaryLifeRaisesNoConcern(t *testing.T) {
 		"an old drift":        func(w *world) { w.drift(w.Nodes[0], "price", 10*day) },
 		"a clock was ahead":   func(w *world) { w.drift(w.Nodes[0], "price", -400*day) },
 		"a mended import":     func(w *world) { w.Nodes[0].Condition.Tables[0].RefusedMs = w.ago(day) },
+		"an import that ran twice": func(w *world) {
+			w.Nodes[0].Condition.Tables[0] = &choirv1.TableCondition{StillRefused: true,
+				Refusal: "imported before", ImportedMs: w.ago(day), RefusedMs: w.ago(day - time.Hour)}
+		},
+		"an old refusal beside feedback": func(w *world) {
+			w.Nodes[0].Condition.Tables[0] = &choirv1.TableCondition{StillRefused: true,
+				Refusal: "unreadable", ArrivedMs: w.ago(day), RefusedMs: w.ago(10 * day)}
+		},
 	} {
 		w := newWorld()
 		change(w)

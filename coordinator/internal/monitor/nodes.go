@@ -9,6 +9,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/format"
+	"choir.example/internal/importlog"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/quality"
@@ -120,7 +121,7 @@ func (a *assessor) checkFiles(n Node, found troubles) {
 func (a *assessor) checkImports(n Node, found troubles) {
 	for _, t := range n.Condition.GetTables() {
 		switch {
-		case t.StillRefused:
+		case a.isRefused(t):
 			found.note(n, trouble{kind: overview.Import,
 				text: fmt.Sprintf("the last import into %s was refused (%s)", t.Table, t.Refusal),
 				cure: "mend the export and run choir data import on the node again; it says what is wrong"})
@@ -130,6 +131,15 @@ func (a *assessor) checkImports(n Node, found troubles) {
 				cure: "check the export, and the timer that runs choir data import on the node"})
 		}
 	}
+}
+
+// isRefused reports whether a refusal needs a person. A second run of one night's import does not.
+// Nor does an old one where other rows keep coming, since no further file may ever end it.
+func (a *assessor) isRefused(t *choirv1.TableCondition) bool {
+	repeated := t.Refusal == string(importlog.ImportedBefore) &&
+		t.RefusedMs-t.ImportedMs < (day/2).Milliseconds()
+	old := t.ArrivedMs > t.RefusedMs && a.since(t.RefusedMs) > quality.RecentDays*day
+	return t.StillRefused && !repeated && !old
 }
 
 func (a *assessor) checkUptake(n Node, found troubles) {

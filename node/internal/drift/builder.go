@@ -59,6 +59,9 @@ func (b *Builder) Reference() *Reference {
 		ref := reference{name: c.Name, numeric: c.Kind == data.Numeric}
 		if len(b.values) >= leastRows*width {
 			ref.learn(c, b.values[i:], width)
+			if c.Name == r.label && c.Kind == data.Boolean {
+				ref.rarer = 1 - slices.Max(ref.shares)
+			}
 		} else {
 			ref.adopt(c, b.stats.Seen(at), b.stats.Rows())
 		}
@@ -90,13 +93,15 @@ func (r *reference) learn(c *data.Column, values []float64, stride int) {
 		r.group(counts)
 	}
 	r.shares = r.count(values, stride)
-	var runs []float64
+	var runs, voids []float64
 	for from, size := 0, runRows*stride; from+size-stride < len(values); from += size {
-		drift, _ := r.distance(r.count(values[from:min(from+size, len(values))], stride))
-		runs = append(runs, drift)
+		shares := r.count(values[from:min(from+size, len(values))], stride)
+		drift, _ := r.distance(shares)
+		runs, voids = append(runs, drift), append(voids, shares[0])
 	}
 	slices.Sort(runs)
-	r.limit = runs[len(runs)*9/10] + margin
+	slices.Sort(voids)
+	r.limit, r.void = runs[len(runs)*9/10]+margin, voids[len(runs)*9/10]+margin
 }
 
 // group gives the commonest categories a bin each. Bin 1 has the others, and the last bin those
@@ -123,7 +128,7 @@ func (r *reference) group(counts []float64) {
 // adopt takes the federation's statistics of so many rows. Without quantiles, numbers are told
 // apart only beyond three deviations.
 func (r *reference) adopt(c *data.Column, seen data.Seen, rows int64) {
-	r.limit = foreignLimit
+	r.limit, r.void = foreignLimit, math.Inf(1)
 	if rows <= 0 || seen.Values <= 0 || !r.numeric && seen.Shares == nil {
 		return
 	}

@@ -13,10 +13,10 @@
 package drift
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
-	"choir.example/internal/quality"
 	"choir.example/model/data"
 )
 
@@ -36,7 +36,8 @@ type Sample struct {
 	Values []float64 // row after row
 	// for each column, the share of values that were unknown or out of range. The former are missing
 	// in Values, and the latter at an end of the range.
-	Odd []float64
+	Odd    []float64
+	Enough bool // whether a drift can be named
 }
 
 // mostColumns is the number of a schema's first columns that are watched.
@@ -68,6 +69,8 @@ type reference struct {
 	groups  []uint8   // the bin of each category
 	shares  []float64 // by bin; nil if they are unknown. Bin 0 has the missing values.
 	limit   float64   // the drift from which it needs a person
+	void    float64   // the same for the share of missing and unknown values
+	rarer   float64   // share of the rarer value of a boolean label; 0 for other columns
 }
 
 // rounding is how far the edges of statistics may lie from the values that are at them.
@@ -130,6 +133,15 @@ func (r *reference) distance(shares []float64) (drift float64, how string) {
 	return max(drift, missing), how
 }
 
+// needsPerson judges a column of so many rows. One that is the same for a whole day drifts fully on
+// any day, but can still lose its values or leave its range. A label that is stuck at its commoner
+// value drifts little, but leaves no metric that could fall.
+func (r *reference) needsPerson(c Column, shares []float64, rows int) bool {
+	const unlikely = 1e-5
+	stuck := slices.Max(shares) > 1-.5/float64(rows) && math.Pow(1-r.rarer, float64(rows)) < unlikely
+	return c.Drift >= r.limit || shares[0] >= r.void || c.OutOfRange >= .5 || stuck
+}
+
 // Compare compares a sample, which must have rows. Requests have no label.
 func (r *Reference) Compare(s *Sample, requests bool) (all []Column) {
 	width := len(r.columns)
@@ -152,8 +164,8 @@ func (r *Reference) Compare(s *Sample, requests bool) (all []Column) {
 		if how == "missing" && c.Unknown > c.Missing {
 			how = "unknown"
 		}
-		if c.Drift >= ref.limit && len(s.Values)/width >= quality.LeastRows {
-			c.How = how
+		if s.Enough && ref.needsPerson(c, shares, len(s.Values)/width) {
+			c.How = cmp.Or(how, "shares")
 		}
 		for _, share := range []*float64{&c.Missing, &c.Unknown, &c.OutOfRange, &c.Drift} {
 			*share = math.Round(*share*1000) / 1000

@@ -24,10 +24,12 @@ const (
 // Columns is how the columns of one day's new rows, or of its requests, compare with the rows that
 // the release has learnt from.
 type Columns struct {
-	Day      time.Time      `json:"day"` // its start in UTC
-	Requests bool           `json:"requests,omitempty"`
-	Rows     int            `json:"rows"` // at least 50 if the days before have them
-	Columns  []drift.Column `json:"columns"`
+	Day      time.Time `json:"day"` // its start in UTC
+	Requests bool      `json:"requests,omitempty"`
+	Rows     int       `json:"rows"` // at least 50 if the days before have them
+	// whether they are enough to name a drift: 50 rows, or 50 requests however many rows each has
+	Enough  bool           `json:"enough"`
+	Columns []drift.Column `json:"columns"`
 }
 
 // setColumns replaces those of the same day.
@@ -189,7 +191,8 @@ func (w *Watch) compareRows(
 	for k := range s.Odd {
 		s.Odd[k] /= float64(n)
 	}
-	h.setColumns(Columns{d, false, stored.Len(), ref.Compare(&s, false)})
+	s.Enough = n >= quality.LeastRows
+	h.setColumns(Columns{d, false, stored.Len(), s.Enough, ref.Compare(&s, false)})
 	return nil
 }
 
@@ -212,14 +215,14 @@ func (w *Watch) compareRequests(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	s := drift.Sample{Values: asked.Values}
+	s := drift.Sample{Values: asked.Values, Enough: asked.Requests >= quality.LeastRows}
 	for _, i := range drift.Watched(m.Schema) {
 		s.Odd = append(s.Odd, asked.Odd[m.Schema.Columns[i].Name])
 	}
-	now := Columns{dayOf(asked.Last), true, asked.Rows, ref.Compare(&s, true)}
+	now := Columns{dayOf(asked.Last), true, asked.Rows, s.Enough, ref.Compare(&s, true)}
 	w.change(name, func(h *history) {
 		// The server forgets requests after a day, and at a restart. The first few end no finding.
-		tells := func(c Columns) bool { return c.Requests && c.Rows >= quality.LeastRows }
+		tells := func(c Columns) bool { return c.Requests && c.Enough }
 		if tells(now) || !slices.ContainsFunc(h.newestColumns(asked.Last), tells) {
 			h.setColumns(now)
 		}

@@ -18,13 +18,15 @@ type history struct {
 	// the days of the table's recent imports, by id
 	Imports map[string]days `json:"imports,omitempty"`
 	// a mark that lay in the future. It holds again if the clock was only put back for a while.
-	Ahead   examples.Mark `json:"ahead,omitzero"`
-	First   examples.Mark `json:"first"`   // the mark when the first release came
-	Learnt  examples.Mark `json:"learnt"`  // and when the one in use came
-	Release uint64        `json:"release"` // that one's version
-	Columns []Columns     `json:"columns,omitempty"`
-	Figures []figure      `json:"figures,omitempty"` // oldest first
-	Pending figure        `json:"pending,omitzero"`  // the closed periods that no figure has
+	Ahead    examples.Mark `json:"ahead,omitzero"`
+	First    examples.Mark `json:"first"`   // the mark when the first release came
+	Learnt   examples.Mark `json:"learnt"`  // and when the one in use came
+	Release  uint64        `json:"release"` // that one's version
+	Columns  []Columns     `json:"columns,omitempty"`
+	Figures  []figure      `json:"figures,omitempty"`  // oldest first
+	Pending  figure        `json:"pending,omitzero"`   // the closed periods that no figure has
+	Told     time.Time     `json:"told,omitzero"`      // day of the last figure, even a dropped one
+	Withheld uint64        `json:"withheld,omitempty"` // no figure has rows of releases up to this one
 
 	// Today's rows after the mark, up to openEnd. They are measured anew at each change.
 	open    *Period
@@ -35,11 +37,11 @@ type history struct {
 // again.
 func (h *history) outline() (o struct {
 	mark                      examples.Mark
-	release                   uint64
+	release, withheld         uint64
 	periods, figures, columns int
 }) {
 	o.mark, o.release, o.periods, o.figures = h.Mark, h.Release, len(h.Periods), len(h.Figures)
-	o.columns = len(h.Columns)
+	o.columns, o.withheld = len(h.Columns), h.Withheld
 	return o
 }
 
@@ -73,7 +75,7 @@ func (h *history) closeOpen() {
 	if p.Shared.Rows == 0 {
 		return
 	}
-	h.Periods, h.Pending = slices.Clone(h.Periods), figure{p.Day, h.Pending.Score.Plus(p.Shared)}
+	h.Periods, h.Pending = slices.Clone(h.Periods), h.pendingWith(p)
 	if i := slices.IndexFunc(h.Periods, p.isLike); i >= 0 {
 		h.Periods[i] = h.Periods[i].plus(p)
 	} else {
@@ -115,8 +117,10 @@ func (h *history) followClock(now time.Time, last examples.Mark) {
 	h.drop(oldest.After)
 	h.Columns = slices.DeleteFunc(h.Columns,
 		func(c Columns) bool { return now.Sub(c.Day) > columnDays*day })
-	h.Figures = slices.DeleteFunc(h.Figures, // they would block all further ones
-		func(f figure) bool { return f.Day.Unix() > horizon })
+	if h.Told.Unix() > horizon { // it would block all further figures
+		h.Figures = slices.DeleteFunc(h.Figures, func(f figure) bool { return f.Day.After(now) })
+		h.Told = dayOf(now)
+	}
 }
 
 // keepImports drops the days of imports that are gone: they were probably wrong.

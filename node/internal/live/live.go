@@ -287,11 +287,11 @@ func (w *Watch) measureNew(ctx context.Context, name string) error {
 		}
 		h.addFigure()
 		if d.Before(today) && p.Shared.Rows > 0 { // the next day may be interrupted
-			w.change(name, func(old *history) { *old = h })
+			w.replace(name, h)
 		}
 	}
 	err = w.compareRows(ctx, m, rows, &h, last)
-	w.change(name, func(old *history) { *old = h })
+	w.replace(name, h)
 	return err
 }
 
@@ -300,6 +300,15 @@ func (w *Watch) of(name string) (h history, known bool) {
 	defer w.mu.Unlock()
 	h, known = w.byModel[name]
 	return h, known
+}
+
+// replace replaces a model's history with a copy that was measured on. Withhold may have come
+// between.
+func (w *Watch) replace(name string, h history) {
+	w.change(name, func(old *history) {
+		h.withhold(old.Withheld)
+		*old = h
+	})
 }
 
 // change changes a model's history, and saves it if its outline differs. If that fails,

@@ -100,9 +100,9 @@ func (c Columns) lines(model string, all bool) []string {
 	const notable = .05 // share of unknown values, or of those out of range
 	noun, verdict := "new row", "no column has drifted"
 	if c.Requests {
-		noun = "request"
+		noun = "requested row"
 	}
-	if c.Rows < quality.LeastRows {
+	if !c.Enough {
 		verdict = "too few to tell drift"
 	}
 	var lines []string

@@ -17,18 +17,41 @@ type figure struct {
 	Score quality.Score `json:"score"`
 }
 
+// pendingWith returns the pending figure with a period's rows. Those that have no say in the
+// metric, such as a day with one label, do not count towards the fifty.
+func (h *history) pendingWith(p Period) figure {
+	if p.Shared.Weight == 0 || p.Release <= h.Withheld {
+		return h.Pending
+	}
+	return figure{p.Day, h.Pending.Score.Plus(p.Shared)}
+}
+
+// Withhold keeps the figures of a model's releases up to a version on the node for good.
+func (w *Watch) Withhold(name string, version uint64) {
+	if h, known := w.of(name); !known || version <= h.Withheld {
+		return
+	}
+	w.change(name, func(h *history) { h.withhold(version) })
+}
+
+func (h *history) withhold(version uint64) {
+	if version > h.Withheld {
+		h.Withheld, h.Figures, h.Pending = version, nil, figure{}
+	}
+}
+
 // addFigure makes a figure of the rows that none has, if they are enough, and their day has none.
 func (h *history) addFigure() {
 	next := h.Pending
-	if h.open != nil && h.open.Shared.Rows > 0 {
-		next = figure{h.open.Day, next.Score.Plus(h.open.Shared)}
+	if h.open != nil {
+		next = h.pendingWith(*h.open)
 	}
-	if n := len(h.Figures); !next.Score.Tells() || n > 0 && !next.Day.After(h.Figures[n-1].Day) {
+	if !next.Score.Tells() || !next.Day.After(h.Told) {
 		return
 	}
 	h.closeOpen()
 	kept := h.Figures[max(len(h.Figures)-quality.MostFigures+1, 0):]
-	h.Figures, h.Pending = append(slices.Clip(kept), next), figure{}
+	h.Figures, h.Pending, h.Told = append(slices.Clip(kept), next), figure{}, next.Day
 }
 
 // Condition returns what coordinators may hear of a model, if anything of the node's rows may

@@ -36,7 +36,7 @@ func (f *Follower) CanarySums() (out []*choirv1.Serving) {
 func (f *Follower) Servings() []inference.Serving {
 	all := f.Server.Servings()
 	for i, s := range all {
-		silent := f.Trainer.HidesRows()
+		silent := f.Silent || f.Trainer.HidesRows()
 		if r := f.Evaluator.Refused(s.Model); r != nil && r.Release > s.Version {
 			silent, s.Version = true, r.Release
 		}

@@ -29,6 +29,7 @@ type Config struct {
 	Dir     string   // the node's directory
 	Variant string   // replaced by int8 or float32 if a release lacks it
 	Models  []string // nil: all
+	Silent  bool     // the owner lets no figures leave
 }
 
 // Deps are the collaborators of a Follower.

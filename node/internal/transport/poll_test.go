@@ -27,3 +27,21 @@ func TestAnUnchangedReportIsRepeatedNowAndThen(t *testing.T) {
 		}
 	})
 }
+
+func TestAConditionIsSentWhenItChangesAndHourly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, polls := newTestFederation(t, "test"), &fedtest.PollRecorder{}
+		p.Coordinator("c1", polls.Service())
+		c, sent, start := p.client("c1"), 0, time.Now()
+		for time.Since(start) < conditionAgain+30*time.Minute {
+			fedtest.Must(c.Poll(t.Context(), &choirv1.PollRequest{WaitMs: 30_000,
+				Condition: &choirv1.Condition{DiskLow: time.Since(start) > 10*time.Minute}}))
+			if polls.Last().Condition != nil {
+				sent++
+			}
+		}
+		if sent != 3 {
+			t.Errorf("%d of %d polls have the condition", sent, len(polls.All()))
+		}
+	})
+}
