@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/format"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/quality"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -44,13 +45,18 @@ func (a *assessor) checkColumns() {
 			}
 		}
 		for _, c := range n.Report.GetOddColumns() {
-			if model, ok := watched[c.Job]; ok {
+			old := c.SinceDay > 0 && quality.DayOf(a.Now) > c.SinceDay+oddDays
+			if model, ok := watched[c.Job]; ok && !old {
 				note(n, c.Column, model, c.Job, c.How)
 			}
 		}
 	}
 	a.addDrifts(byColumn)
 }
+
+// oddDays is how long a column that is far from the federation's needs a person. If nobody has
+// corrected it by then, the shop does differ, and only its job's status goes on naming it.
+const oddDays = 30
 
 // watchedJobs returns the model of each plain job that is under way, or has made a newest release.
 // It leaves out protected models.

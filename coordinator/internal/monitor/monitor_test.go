@@ -186,8 +186,12 @@ func TestOrdinaryLifeRaisesNoConcern(t *testing.T) {
 		"one refused release": func(w *world) { w.refuse(6, 20*day) },
 		"a few nodes refuse":  func(w *world) { w.refuse(2, 9*day, 2*day) },
 		"an old drift":        func(w *world) { w.drift(w.Nodes[0], "price", 10*day) },
-		"a clock was ahead":   func(w *world) { w.drift(w.Nodes[0], "price", -400*day) },
-		"a mended import":     func(w *world) { w.Nodes[0].Condition.Tables[0].RefusedMs = w.ago(day) },
+		"a shop that does differ": func(w *world) {
+			w.Nodes[0].Report.OddColumns = []*choirv1.OddColumn{{Job: "daily", Column: "price",
+				SinceDay: quality.DayOf(w.Now) - 31}}
+		},
+		"a clock was ahead": func(w *world) { w.drift(w.Nodes[0], "price", -400*day) },
+		"a mended import":   func(w *world) { w.Nodes[0].Condition.Tables[0].RefusedMs = w.ago(day) },
 		"an import that ran twice": func(w *world) {
 			w.Nodes[0].Condition.Tables[0] = &choirv1.TableCondition{StillRefused: true,
 				Refusal: "imported before", ImportedMs: w.ago(day), RefusedMs: w.ago(day - time.Hour)}

@@ -17,7 +17,8 @@ const maxOddColumns, maxOddNodes = 16, 64
 func cleanOdd(told []*choirv1.OddColumn) (clean []*choirv1.OddColumn) {
 	for _, c := range told[:min(len(told), maxOddColumns)] {
 		clean = append(clean, &choirv1.OddColumn{Job: printable(c.GetJob()),
-			Column: printable(c.GetColumn()), How: printable(c.GetHow())})
+			Column: printable(c.GetColumn()), How: printable(c.GetHow()),
+			SinceDay: c.GetSinceDay()})
 	}
 	return clean
 }

@@ -7,11 +7,13 @@
 package columns
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -21,6 +23,7 @@ import (
 
 	"choir.example/internal/mend"
 	"choir.example/internal/pause"
+	"choir.example/internal/quality"
 	"choir.example/internal/sealedfile"
 	"choir.example/model/data"
 	"choir.example/node/store"
@@ -36,7 +39,7 @@ type Job struct {
 }
 
 // Watch follows the latest job of each model, and looks at its table again when that changes. It
-// saves what it knows of the jobs, and nothing of the rows. It is safe for concurrent use.
+// saves what it knows of the jobs, and no value of the rows. It is safe for concurrent use.
 type Watch struct {
 	tables *store.Tables
 	hides  func() bool
@@ -57,8 +60,9 @@ type followed struct {
 	Plain      bool
 	Digest     [32]byte // of the schema and the statistics
 	Schema     json.RawMessage
-	Usual      map[string]usual `json:",omitempty"`
-	Ended      time.Time        `json:",omitzero"` // when the node heard of the job's end
+	Usual      map[string]usual  `json:",omitempty"`
+	OddSince   map[string]uint32 `json:",omitempty"` // by column: the day on which it was found odd
+	Ended      time.Time         `json:",omitzero"`  // when the node heard of the job's end
 
 	schema *data.Schema
 	found  Findings
@@ -140,7 +144,7 @@ func (w *Watch) follow(job Job, stats *data.Statistics) *followed {
 	})
 	last := slices.IndexFunc(w.jobs, func(old *followed) bool { return old.Job == j.Job })
 	if last >= 0 {
-		j.Usual, j.found = w.jobs[last].Usual, w.jobs[last].found
+		j.Usual, j.found, j.OddSince = w.jobs[last].Usual, w.jobs[last].found, w.jobs[last].OddSince
 	}
 	switch {
 	case at >= 0 && at == last && w.jobs[at].Plain == j.Plain && w.jobs[at].Ended.IsZero():
@@ -236,6 +240,7 @@ func (w *Watch) refresh(ctx context.Context, j *followed) {
 	j.looking.Lock()
 	defer j.looking.Unlock()
 	var found Findings
+	var today uint32
 	if table, err := w.tables.For(j.schema); err == nil {
 		rows, began := table.Snapshot(), time.Now()
 		defer rows.Close()
@@ -254,12 +259,20 @@ func (w *Watch) refresh(ctx context.Context, j *followed) {
 			}
 			return
 		}
-		j.revision = rows.Revision()
+		j.revision, today = rows.Revision(), quality.DayOf(rows.Now())
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.logNews(j.found, found)
 	j.found = found
+	since := map[string]uint32{}
+	for _, odd := range found.Odd {
+		since[odd.Column] = cmp.Or(j.OddSince[odd.Column], today)
+	}
+	if !maps.Equal(since, j.OddSince) {
+		j.OddSince = since
+		w.save(j.Job)
+	}
 }
 
 // restAfter is 0 for a table that is read in a moment, so that its status is always up to date.
@@ -311,6 +324,7 @@ func (w *Watch) known() (all []Findings) {
 	for _, j := range w.latest() {
 		w.mu.Lock()
 		f := j.found
+		f.since = j.OddSince
 		w.mu.Unlock()
 		if len(f.Odd)+len(f.LeftOut) > 0 {
 			f.Told = len(f.Odd) > 0 && j.Plain && !w.hides()
@@ -325,7 +339,8 @@ func (w *Watch) Told() (all []*choirv1.OddColumn) {
 	for _, f := range w.known() {
 		for _, odd := range f.Odd {
 			if f.Told && len(all) < mostTold {
-				all = append(all, &choirv1.OddColumn{Job: f.Job, Column: odd.Column, How: odd.How})
+				all = append(all, &choirv1.OddColumn{Job: f.Job, Column: odd.Column, How: odd.How,
+					SinceDay: f.since[odd.Column]})
 			}
 		}
 	}

@@ -16451,7 +16451,8 @@ type OddColumn struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
 	Column        string                 `protobuf:"bytes,2,opt,name=column,proto3" json:"column,omitempty"`
-	How           string                 `protobuf:"bytes,3,opt,name=how,proto3" json:"how,omitempty"` // for people; it has no values
+	How           string                 `protobuf:"bytes,3,opt,name=how,proto3" json:"how,omitempty"`                            // for people; it has no values
+	SinceDay      uint32                 `protobuf:"varint,4,opt,name=since_day,json=sinceDay,proto3" json:"since_day,omitempty"` // when the node found it, from 1970 in UTC; 0 if unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16505,6 +16506,13 @@ func (x *OddColumn) GetHow() string {
 		return x.How
 	}
 	return ""
+}
+
+func (x *OddColumn) GetSinceDay() uint32 {
+	if x != nil {
+		return x.SinceDay
+	}
+	return 0
 }
 
 type OddNode struct {
@@ -18884,11 +18892,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\rleft_out_rows\x18\x02 \x01(\x03R\vleftOutRows\x12&\n" +
 	"\x0fleft_out_values\x18\x03 \x01(\x03R\rleftOutValues\x12\x16\n" +
-	"\x06beyond\x18\x04 \x01(\x03R\x06beyond\"G\n" +
+	"\x06beyond\x18\x04 \x01(\x03R\x06beyond\"d\n" +
 	"\tOddColumn\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06column\x18\x02 \x01(\tR\x06column\x12\x10\n" +
-	"\x03how\x18\x03 \x01(\tR\x03how\"L\n" +
+	"\x03how\x18\x03 \x01(\tR\x03how\x12\x1b\n" +
+	"\tsince_day\x18\x04 \x01(\rR\bsinceDay\"L\n" +
 	"\aOddNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12-\n" +
 	"\acolumns\x18\x02 \x03(\v2\x13.choir.v1.OddColumnR\acolumns\"\xf8\x01\n" +
