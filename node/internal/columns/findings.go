@@ -21,8 +21,6 @@ type Findings struct {
 	Odd         []fit.Odd    `json:"odd,omitempty"` // columns that are far from the federation's
 	// whether coordinators hear of Odd
 	Told bool `json:"told,omitempty"`
-
-	since map[string]uint32 // see followed.OddSince
 }
 
 // Lines words the findings for the node's owner, with their cures.

@@ -324,7 +324,6 @@ func (w *Watch) known() (all []Findings) {
 	for _, j := range w.latest() {
 		w.mu.Lock()
 		f := j.found
-		f.since = j.OddSince
 		w.mu.Unlock()
 		if len(f.Odd)+len(f.LeftOut) > 0 {
 			f.Told = len(f.Odd) > 0 && j.Plain && !w.hides()
@@ -340,9 +339,18 @@ func (w *Watch) Told() (all []*choirv1.OddColumn) {
 		for _, odd := range f.Odd {
 			if f.Told && len(all) < mostTold {
 				all = append(all, &choirv1.OddColumn{Job: f.Job, Column: odd.Column, How: odd.How,
-					SinceDay: f.since[odd.Column]})
+					SinceDay: w.oddSince(f.Job, odd.Column)})
 			}
 		}
 	}
 	return all
+}
+
+func (w *Watch) oddSince(job, column string) uint32 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if i := slices.IndexFunc(w.jobs, func(j *followed) bool { return j.Job == job }); i >= 0 {
+		return w.jobs[i].OddSince[column]
+	}
+	return 0
 }
