@@ -53,13 +53,14 @@ func (b *Builder) Add(values []float64) { b.values = append(b.values, values...)
 // Reference ends the builder.
 func (b *Builder) Reference() *Reference {
 	schema, width := b.stats.Schema(), len(b.watched)
-	r := &Reference{label: schema.Label}
+	r := &Reference{}
 	for i, at := range b.watched {
 		c := &schema.Columns[at]
-		ref := reference{name: c.Name, numeric: c.Kind == data.Numeric}
+		ref := reference{name: c.Name, numeric: c.Kind == data.Numeric, flag: c.Kind == data.Boolean,
+			label: c.Name == schema.Label}
 		if len(b.values) >= leastRows*width {
 			ref.learn(c, b.values[i:], width)
-			if c.Name == r.label && c.Kind == data.Boolean {
+			if ref.label && ref.flag {
 				ref.rarer = 1 - slices.Max(ref.shares)
 			}
 		} else {

@@ -58,19 +58,18 @@ func Watched(s *data.Schema) (all []int) {
 
 // Reference is how the watched columns were distributed. It holds quantiles of rows.
 type Reference struct {
-	label   string
 	columns []reference
 }
 
 type reference struct {
-	name    string
-	numeric bool
-	edges   []float64 // of a number's bins, ascending; a value at an edge has a bin of its own
-	groups  []uint8   // the bin of each category
-	shares  []float64 // by bin; nil if they are unknown. Bin 0 has the missing values.
-	limit   float64   // the drift from which it needs a person
-	void    float64   // the same for the share of missing and unknown values
-	rarer   float64   // share of the rarer value of a boolean label; 0 for other columns
+	name                 string
+	numeric, flag, label bool
+	edges                []float64 // of a number's bins, ascending; a value at an edge has a bin of its own
+	groups               []uint8   // the bin of each category
+	shares               []float64 // by bin; nil if they are unknown. Bin 0 has the missing values.
+	limit                float64   // the drift from which it needs a person
+	void                 float64   // the same for the share of missing and unknown values
+	rarer                float64   // share of the rarer value of a boolean label; 0 for other columns
 }
 
 // rounding is how far the edges of statistics may lie from the values that are at them.
@@ -139,7 +138,24 @@ func (r *reference) distance(shares []float64) (drift float64, how string) {
 func (r *reference) needsPerson(c Column, shares []float64, rows int) bool {
 	const unlikely = 1e-5
 	stuck := slices.Max(shares) > 1-.5/float64(rows) && math.Pow(1-r.rarer, float64(rows)) < unlikely
-	return c.Drift >= r.limit || shares[0] >= r.void || c.OutOfRange >= .5 || stuck
+	return c.Drift >= r.limit && !r.isOfTheDay(shares) || shares[0] >= r.void ||
+		c.OutOfRange >= .5 || stuck
+}
+
+// isOfTheDay reports whether values may describe the day, such as a holiday or the weather: a flag,
+// or one ordinary value in all rows. Runs show that only if the table is in the order of time.
+func (r *reference) isOfTheDay(shares []float64) bool {
+	const common = .05
+	top := slices.Index(shares, slices.Max(shares))
+	switch {
+	case r.label || top == 0 || r.shares == nil:
+		return false
+	case r.flag:
+		return r.shares[top] > 0
+	case r.numeric:
+		return shares[top] > .999 && top > 2 && top < 2*len(r.edges)
+	}
+	return shares[top] > .999 && r.shares[top] >= common
 }
 
 // Compare compares a sample, which must have rows. Requests have no label.
@@ -147,7 +163,7 @@ func (r *Reference) Compare(s *Sample, requests bool) (all []Column) {
 	width := len(r.columns)
 	for i := range r.columns {
 		ref := &r.columns[i]
-		if requests && ref.name == r.label {
+		if requests && ref.label {
 			continue
 		}
 		shares := ref.count(s.Values[i:], width)

@@ -74,6 +74,23 @@ func TestSeasonsAndSalesAreNoDrift(t *testing.T) {
 	}
 }
 
+func TestTheDaysOwnValuesAreNoDriftInAShuffledTable(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 1))
+	var past []data.Row
+	for day := range 365 {
+		past = append(past, orders(rng, day, 20)...)
+	}
+	rng.Shuffle(len(past), func(i, k int) { past[i], past[k] = past[k], past[i] })
+	r := referenceOf(t, shopSchema(t), past, len(past))
+	for day := range 12 {
+		for _, c := range compare(r, orders(rng, day, 80)) {
+			if c.How != "" {
+				t.Errorf("day %d: %+v", day, c)
+			}
+		}
+	}
+}
+
 func TestFaultsOfAColumnAreNamed(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	var past []data.Row
