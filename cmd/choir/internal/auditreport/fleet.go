@@ -13,6 +13,9 @@ type Node struct {
 	Name        string   `json:"name"`
 	Epsilon     float64  `json:"epsilon"`          // over all private jobs, of its most spent day
 	Unprotected []string `json:"unprotected_jobs"` // that invited it; Epsilon does not cover them
+	// number of its answers to exact queries, which Epsilon does not cover either. A query invites
+	// every node, and only those answer whose owners have agreed.
+	Queries int `json:"query_answers"`
 
 	Base    float64            `json:"epsilon_of_new_rows"` // of all days outside Periods
 	Periods []oversight.Period `json:"periods"`
@@ -34,6 +37,7 @@ func (r *reader) readFleet(record audit.Record) {
 	case *audit.Succeeded:
 		heir, from := r.node(x.Node), r.node(x.From)
 		from.gone = from.gone || x.Basis == audit.BasisFinal
+		heir.Queries += from.Queries
 		for _, job := range from.Unprotected { // they have read the same rows
 			heir.Unprotected = including(heir.Unprotected, job)
 		}

@@ -290,9 +290,12 @@ func (r *reader) readJob(record audit.Record) {
 	case *audit.RoundOpened:
 		r.open(r.job(x.Job), x)
 	case *audit.BatchAccepted:
-		last := r.job(x.Job).last
+		j := r.job(x.Job)
 		for _, u := range x.Accepted {
-			last.Sent = including(last.Sent, u.Node)
+			j.last.Sent = including(j.last.Sent, u.Node)
+			if j.isQuery() {
+				r.node(u.Node).Queries++
+			}
 		}
 	case *audit.RoundClosed:
 		r.job(x.Job).last.State = "closed"
@@ -338,6 +341,9 @@ func (r *reader) open(j *Job, x *audit.RoundOpened) {
 	account, byRounds := r.ledger.Accounts[j.Name], map[int64]float64{}
 	for _, node := range x.Cohort {
 		invited := r.node(node)
+		if j.isQuery() {
+			continue
+		}
 		if j.Privacy == nil {
 			invited.Unprotected = including(invited.Unprotected, j.Name)
 			continue

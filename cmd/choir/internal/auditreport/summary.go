@@ -140,12 +140,13 @@ func (r *reader) approvals() Finding {
 func (r *reader) spending() Finding {
 	f := Finding{Topic: "Epsilon", Section: "nodes", Text: "No private job has charged a node."}
 	var most Node
-	uncovered := 0
+	uncovered, answering := 0, 0
 	for _, n := range r.Nodes {
 		if n.Epsilon > most.Epsilon {
 			most = n
 		}
 		uncovered += min(1, len(n.Unprotected))
+		answering += min(1, n.Queries)
 	}
 	if most.Epsilon > 0 {
 		f.Text = fmt.Sprintf("The highest total since the founding is %s at delta %v, at node %s",
@@ -158,6 +159,10 @@ func (r *reader) spending() Finding {
 	if uncovered > 0 {
 		f.Text += fmt.Sprintf(" Jobs that no epsilon covers have invited %s.",
 			format.Count(uncovered, "node"))
+	}
+	if answering > 0 {
+		f.Text += fmt.Sprintf(" No epsilon covers the exact answers of %s to queries.",
+			format.Count(answering, "node"))
 	}
 	return f
 }
