@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -186,13 +187,14 @@ func awaited(last *state.Round, node string, known bool, waited time.Duration) b
 }
 
 // tellLeftOut logs which nodes a job does not invite, and why, when that changes.
-func (rs *Rounds) tellLeftOut(job string, nodes []*choirv1.NodeDecline) {
+func (rs *Rounds) tellLeftOut(s *state.State, job string, nodes []*choirv1.NodeDecline) {
 	var texts []string
 	for _, n := range nodes[:min(len(nodes), presence.MaxDeclines)] {
 		texts = append(texts, n.Node+": "+n.Reason)
 	}
 	text := strings.Join(texts, "; ")
 	rs.mu.Lock()
+	maps.DeleteFunc(rs.leftOut, func(name, _ string) bool { return s.Jobs[name] == nil })
 	same := rs.leftOut[job] == text
 	rs.leftOut[job] = text
 	rs.mu.Unlock()

@@ -50,7 +50,7 @@ func (rs *Rounds) plan(
 			return nil, err
 		}
 		nodes := rs.selection(s, j, job, key, all, waited)
-		rs.tellLeftOut(name, nodes.leftOut)
+		rs.tellLeftOut(s, name, nodes.leftOut)
 		if nodes.enough(job, waited) && sealable(s) {
 			sets, free := planSets(s, j, all, nodes)
 			open := &choirv1.OpenRound{
