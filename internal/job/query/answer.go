@@ -53,7 +53,13 @@ type Measured struct {
 	// there is neither sum nor mean, because a value is 10^30 or more
 	TooLarge  bool       `json:"too_large,omitempty"`
 	Quantiles []Quantile `json:"quantiles,omitempty"`
+	// percents that have no quantile, because it would be among the cell's most extreme values
+	Withheld []float64 `json:"withheld_percents,omitempty"`
 }
+
+// leastTail is how many values a quantile must lie from both ends of its cell. Otherwise p99 of a
+// small cell would be its largest row. Every cell has enough values for a median.
+const leastTail = LeastOwners / 2
 
 // Answer reads the sum of the nodes' vectors. The caller adds which nodes these were.
 func (p *Plan) Answer(sum []int64) *Answer {
@@ -110,6 +116,10 @@ func (p *Plan) measured(m measure, own, sum []int64, sketch int) Measured {
 		}
 	}
 	for _, percent := range m.Percents {
+		if min(percent, 100-percent)*float64(out.Values) < 100*leastTail {
+			out.Withheld = append(out.Withheld, percent)
+			continue
+		}
 		out.Quantiles = append(out.Quantiles,
 			p.sketches[sketch].quantile(sketch, sum, out.Values, percent))
 	}

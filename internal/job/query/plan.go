@@ -94,7 +94,10 @@ func (q *Question) Plan(schema *data.Schema) (*Plan, error) {
 		return nil, err
 	}
 	sketches, quantiles := 0, 0
-	for _, asked := range q.Parts {
+	for i, asked := range q.Parts {
+		if q.Describes && len(asked.By) != min(i, 1) {
+			return nil, errors.New("a description has a part for all rows, then parts by one column")
+		}
 		part, err := p.partOf(asked)
 		if err != nil {
 			return nil, err

@@ -269,6 +269,33 @@ func TestQuantileOfFewValues(t *testing.T) {
 	}
 }
 
+// No quantile is one of the most extreme values of its cell, and none is refined towards them.
+func TestQuantilesKeepAwayFromTheEnds(t *testing.T) {
+	q := &Question{Parts: []Part{{Measures: []Measure{
+		{Column: "amount", Percents: []float64{1, 25, 50, 75, 99}}}}}}
+	for n, want := range map[int]string{10: "[1 25 75 99]", 19: "[1 25 75 99]", 20: "[1 99]",
+		499: "[1 99]", 500: "[]"} {
+		values := slices.Repeat([]float64{5}, n)
+		values[0], values[1] = 0.00123456, 98765.43
+		a := answer(q, orders(), orders(), amounts(values))
+		m := a.Tables[0].Cells[0].Measures[0]
+		if fmt.Sprint(m.Withheld) != want || len(m.Quantiles)+len(m.Withheld) != 5 ||
+			slices.ContainsFunc(m.Quantiles, func(x Quantile) bool { return x.Value != 5 }) ||
+			q.Refined(a) != nil {
+			t.Errorf("%d values: %+v, want %s withheld", n, m, want)
+		}
+	}
+}
+
+// The command prints a description by this shape, also one that another client has asked for.
+func TestDescriptionHasItsShape(t *testing.T) {
+	for _, parts := range [][]Part{{{}, {}}, {{By: []string{"kind"}}}} {
+		if _, err := (&Question{Parts: parts, Describes: true}).Plan(orders()); err == nil {
+			t.Errorf("%+v passes for a description", parts)
+		}
+	}
+}
+
 func TestLimits(t *testing.T) {
 	days := AllDays()
 	q := &Question{Parts: []Part{{By: []string{"at", "kind"}}}, Days: &days}

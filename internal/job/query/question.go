@@ -8,6 +8,7 @@
 //	answer := plan.Answer(sum)                   // on the leader, from the sum of tally.Scalars()
 //
 // Answers are exact, without noise. A node leaves out each cell with fewer than LeastOwners owners.
+// That rule does not reach the bins of a quantile's sketch, which show coordinators single values.
 package query
 
 import (
@@ -144,7 +145,7 @@ func (p *Plan) String() string {
 		text += "; where " + shorten(strings.Join(conditions, " and "))
 	}
 	if n := len(p.Zooms); n > 0 {
-		text += fmt.Sprintf("; with finer bins around %d of the quantiles", n)
+		text += fmt.Sprintf("; with finer bins in %d of the ranges of values", n)
 	}
 	return text
 }

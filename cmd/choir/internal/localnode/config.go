@@ -49,8 +49,9 @@ type File struct {
 	// tell coordinators live quality, drifted columns and the times of imports, as far as the rows'
 	// protection allows; true by default. See docs/explanation/live-quality.md
 	Report *bool `yaml:"report"`
-	// exact: answer choir query with exact figures about groups of ten or more owners; differences
-	// of such answers can reveal rows. Default: none. See docs/how-to/query.md
+	// exact: answer choir query with exact figures about groups of ten or more owners. Differences
+	// of answers can reveal rows, and quantiles show coordinators single values; see
+	// docs/how-to/query.md; default: none
 	Queries string `yaml:"queries"`
 	// YAML file with your own reply text for each class; "" is for answers without a class
 	Replies string `yaml:"replies"`

@@ -62,6 +62,10 @@ func (r *result) notes() []string {
 				if m.TooLarge {
 					add("%s has values of 1e30 or more, so some cells have no sum and no mean", m.Column)
 				}
+				if len(m.Withheld) > 0 {
+					add("some quantiles of %s are withheld: they would lie within five values of a "+
+						"cell's end; quartiles need 20 values, and p99 needs 500", m.Column)
+				}
 				if slices.ContainsFunc(m.Quantiles, m.Misses) {
 					add("some quantiles of %s may be off by more than 1 %% of rank; -o json has their "+
 						"errors, and fewer cells get finer bins", m.Column)
@@ -130,8 +134,8 @@ func (c *Command) sheet(r *result) (s sheet) {
 		if m.Sum && (c.Resume != "" || slices.Contains(c.Mean, m.Column)) {
 			add("mean", c.mean)
 		}
-		for k, percent := range m.Percents {
-			add("p"+number(percent), func(m query.Measured) string { return quantile(m, k) })
+		for _, percent := range m.Percents {
+			add("p"+number(percent), func(m query.Measured) string { return quantile(m, percent) })
 		}
 	}
 	return s
@@ -145,7 +149,7 @@ func (c *Command) description(r *result) sheet {
 	}
 	add := func(column, value string, rows, nodes int64, m query.Measured) {
 		s.lines = append(s.lines, []string{column, value, whole(rows), whole(nodes), c.mean(m),
-			quantile(m, 0), quantile(m, 1), quantile(m, 2)})
+			quantile(m, 25), quantile(m, 50), quantile(m, 75)})
 	}
 	for _, all := range r.Tables[0].Cells {
 		add("(all)", "", all.Rows, all.Nodes, query.Measured{})
@@ -203,8 +207,9 @@ func (c *Command) mean(m query.Measured) string {
 	return number(x)
 }
 
-func quantile(m query.Measured, i int) string {
-	if i >= len(m.Quantiles) {
+func quantile(m query.Measured, percent float64) string {
+	i := slices.IndexFunc(m.Quantiles, func(q query.Quantile) bool { return q.Percent == percent })
+	if i < 0 {
 		return ""
 	}
 	return number(m.Quantiles[i].Value)

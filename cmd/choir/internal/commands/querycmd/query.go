@@ -46,7 +46,7 @@ rows by masks or noise. It leaves out cells with fewer than ten owners, or ten r
 without owners, so cells may be short. No query reads keys, owners, ids or texts.
 
 The question stands in the audit log, and may need an officer's approval. Differences of exact
-answers can reveal rows; see docs/how-to/query.md.
+answers can reveal rows, and quantiles show coordinators single values; see docs/how-to/query.md.
 
 Example: choir query --schema orders.yaml --by category --sum amount --where paid=card`
 }
