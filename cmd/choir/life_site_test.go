@@ -219,7 +219,8 @@ func (l *life) found() {
 		s := &lifeShop{name: fmt.Sprint("n", i+1)}
 		l.shops = append(l.shops, s)
 		l.write(s.name+".yaml", "name: %[1]s\ndir: %[1]s\nvariant: %s\nkeep: %dd\nmemory: %dMiB\n"+
-			"erasures: {delay: 5m}\n", s.name, variant, lifeKeep/(24*time.Hour), 48<<i)
+			"queries: exact\nerasures: {delay: 5m}\n",
+			s.name, variant, lifeKeep/(24*time.Hour), 48<<i)
 		l.switchOn(s)
 		l.setSchema(s)
 		l.importRows(s, store.Train, 160, false)

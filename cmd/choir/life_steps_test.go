@@ -67,6 +67,7 @@ var lifeOperations = []lifeOperation{
 	{"slow and cut a line", 1, (*life).slowLine},
 	{"replace the coordinator", 1, (*life).replaceCoordinator},
 	{"compare heads", 2, (*life).compareHeads},
+	{"ask a question", 3, (*life).askQuestion},
 	{"read the report", 1, (*life).readReport},
 	{"back up", 2, (*life).backUp},
 	{"restore", 1, (*life).restore},

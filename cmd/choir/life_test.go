@@ -21,6 +21,7 @@ import (
 //	life_requests_test.go those that narrow an answer or give feedback in parts
 //	life_tables_test.go   those that feed tables again, erase customers and let rows expire
 //	life_masks_test.go    those that train with masks, or demand them
+//	life_query_test.go    the one that asks the fleet a question
 //	life_recall_test.go   recalls, also in stories of their own
 //	life_change_test.go   a story in which a recurring job forgets rows
 //	life_checks_test.go   the model, and what must hold after each step

@@ -1,0 +1,43 @@
+package main
+
+import (
+	"encoding/json"
+	"slices"
+
+	"choir.example/internal/job/query"
+	"choir.example/node"
+)
+
+// askQuestion counts the fleet's rows. The count must be that of the shops that answer, and none of
+// these may have hidden its rows behind masks or noise.
+func (l *life) askQuestion() bool {
+	if l.required { // the command would wait for the officer
+		return false
+	}
+	out, ok := l.try("query --schema ./schema-%d.yaml --count --minimum-cohort 1 -o json",
+		l.rng.IntN(l.growth()+1))
+	if !ok {
+		return false
+	}
+	var answer query.Answer
+	l.must(json.Unmarshal([]byte(out), &answer))
+	var rows, nodes int64
+	for _, s := range l.running() {
+		isSilent := func(x query.Silent) bool { return slices.Contains(x.Nodes, s.name) }
+		if slices.ContainsFunc(answer.Silent, isSilent) {
+			continue
+		}
+		rows, nodes = rows+int64(len(s.train)+len(s.validation)), nodes+1
+		status, err := s.node.Status()
+		l.must(err)
+		hides := func(x node.Sent) bool { return x.Policy != "plain" || x.Mechanism != "none" }
+		if slices.ContainsFunc(status.Sent, hides) {
+			l.failf(ruleMasked, "%s answered a query after it sent %+v", s.name, status.Sent)
+		}
+	}
+	if cells := answer.Tables[0].Cells; len(cells) != 1 || cells[0].Rows != rows ||
+		cells[0].Nodes != nodes {
+		l.failf(rulePrinted, "the answer is %s, want %d rows of %d nodes", out, rows, nodes)
+	}
+	return true
+}
