@@ -228,7 +228,9 @@ func (l *life) withOrigin(r lifeRelease) lifeRelease {
 			continue
 		}
 		for _, row := range s.judged() {
-			if value, listed := row.label.(string); !listed || slices.Contains(l.values[job.growth], value) {
+			value, listed := row.label.(string)
+			repeated := slices.Contains(row.history, value) // such a purchase only trains
+			if !repeated && (!listed || slices.Contains(l.values[job.growth], value)) {
 				r.rows = append(r.rows, row)
 			}
 		}
