@@ -85,7 +85,7 @@ func TestMetricsShowLiveQuality(t *testing.T) {
 		n.metrics.observe(n)
 		page := fedtest.MetricsPage(n.metrics.registry)
 		for _, want := range []string{
-			`choir_node_live_quality{answer="shared",metric="AUC",model="toy"} 1`,
+			`choir_node_live_quality{answer="shared",metric="auc",model="toy"} 1`,
 			`choir_node_live_rows{model="toy"} 90`, `choir_node_column_drift{column=`,
 			`kind="out_of_range",model="toy",source="rows"} 0`} {
 			if !strings.Contains(page, want) {

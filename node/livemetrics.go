@@ -32,7 +32,7 @@ func (m liveMetrics) Collect(out chan<- prometheus.Metric) {
 			}
 			for answer, value := range map[string]*float64{"shared": d.Shared, "personal": d.Personal} {
 				set("choir_node_live_quality", "A model's metric on the rows of the last day that tells.",
-					value, prometheus.Labels{"model": q.Model, "metric": q.Figure, "answer": answer})
+					value, prometheus.Labels{"model": q.Model, "metric": q.Metric, "answer": answer})
 			}
 			of := prometheus.Labels{"model": q.Model}
 			set("choir_node_live_rows", "Rows of that day.", new(float64(d.Rows)), of)

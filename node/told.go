@@ -20,7 +20,7 @@ func (n *Node) told() (lines []string) {
 		return []string{"nothing about its rows, because " + c.Withheld +
 			"; only whether its disk is nearly full, and when its hours begin"}
 	}
-	lines = append(lines, fmt.Sprintf("that up to %d %% of its disk is free", c.DiskFreePercent))
+	lines = append(lines, fmt.Sprintf("that about %d %% of its disk is free", c.DiskFreePercent))
 	if c.RestsUntilMs > 0 {
 		lines = append(lines, "when its hours begin")
 	}
@@ -57,12 +57,15 @@ func toldOfModel(m *choirv1.ModelCondition) (lines []string) {
 	}
 	var figures []string
 	for i := len(m.Days) - 1; i >= 0; i-- {
-		figures = append(figures, fmt.Sprintf("%s on %s of weight %d up to %s",
-			quality.Format(float64(m.Values[i])), format.Count(m.Rows[i], "row"), m.Weights[i],
-			date(m.Days[i])))
+		rows := format.Count(m.Rows[i], "row")
+		if m.Metric == "auc" {
+			rows += fmt.Sprintf(" (%d pairs of yes and no per row)", m.Weights[i])
+		}
+		figures = append(figures, fmt.Sprintf("%s on %s up to %s",
+			quality.Format(float64(m.Values[i])), rows, date(m.Days[i])))
 	}
 	if len(figures) > 0 {
-		lines = append(lines, fmt.Sprintf("model %s, shared %s: %s", m.Model, strings.ToUpper(m.Metric),
+		lines = append(lines, fmt.Sprintf("model %s, shared %s: %s", m.Model, m.Metric,
 			strings.Join(figures, "; ")))
 	}
 	for _, d := range m.Drifted {

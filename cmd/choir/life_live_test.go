@@ -53,7 +53,7 @@ func TestANodeMeasuresWhatItServes(t *testing.T) {
 
 		l.importRows(s, store.Train, 108, false)
 		q, told = l.live(s)
-		l.expect(told, fmt.Sprintf("model m, shared AUC: %s0 on 150 rows of weight",
+		l.expect(told, fmt.Sprintf("model m, shared auc: %s0 on 150 rows (",
 			fmt.Sprintf("%.2f", math.Round(*q.Days[0].Shared*100)/100)[1:]))
 		l.expect(strings.Join(q.Lines(false), "\n"), "156 new rows up to 2040-01-01: no column has drifted")
 		l.importRows(s, store.Train, 60, true)
@@ -120,7 +120,7 @@ func TestProtectionStopsLiveFigures(t *testing.T) {
 			liveStory(t, "", func(l *life, s *lifeShop) {
 				l.importRows(s, store.Train, 100, false)
 				_, told := l.live(s)
-				l.expect(told, "model m, shared AUC")
+				l.expect(told, "model m, shared auc")
 				c.protect(l, s)
 				q, told := l.live(s)
 				l.expect(told, c.told)
@@ -164,7 +164,7 @@ func TestOnlyTheSharedFigureLeaves(t *testing.T) {
 		if *q.Days[0].Personal < .7 || shared > 40 {
 			l.failf(rulePrinted, "%v", q.Lines(false))
 		}
-		l.expect(told, fmt.Sprintf("shared AUC: .%02.0f0 on 200 rows", shared))
+		l.expect(told, fmt.Sprintf("shared auc: .%02.0f0 on 200 rows", shared))
 		l.expect(l.choir("status"), fmt.Sprintf("AUC .%02.0f0 on 1 node", shared))
 	})
 }

@@ -72,7 +72,7 @@ func Assess(metric *choirv1.Figure, promised bool, today uint32, nodes []Series)
 		Millionths: int64(math.Round(min(*live.Value(metric.Key), 1e12) * 1e6))}
 	a.Rows, a.Falls = uint64(live.Rows), falls(metric, recent, *live.Value(metric.Key))
 	if promised && (len(a.Falls) == 0 || a.Falls[0].Nodes != nil) {
-		if text := belowPromise(metric, recent); text != "" {
+		if text := belowPromise(metric, recent, *live.Value(metric.Key)); text != "" {
 			a.Falls = []Fall{{Text: text}}
 		}
 	}
@@ -139,7 +139,7 @@ func curve(key string, all []series, today uint32) (points []*choirv1.LivePoint)
 // belowPromise words it if most nodes' newest figures are far from the release's own. That also
 // finds a model that was never good. The margin is wide, since an AUC over all nodes gains from
 // their different base rates, and one within each node does not.
-func belowPromise(metric *choirv1.Figure, recent []series) string {
+func belowPromise(metric *choirv1.Figure, recent []series, live float64) string {
 	key, promise := metric.Key, float64(metric.Millionths)/1e6
 	limit := .7 * promise
 	switch {
@@ -147,6 +147,10 @@ func belowPromise(metric *choirv1.Figure, recent []series) string {
 		limit = 1.5 * promise
 	case key == "auc":
 		limit = .5 + (promise-.5)/3
+	}
+	least := 1 // figures; one stray row can spoil an error, but no share
+	if isError(key) {
+		least = 3
 	}
 	var values, last []float64
 	var weight float64
@@ -158,12 +162,16 @@ func belowPromise(metric *choirv1.Figure, recent []series) string {
 	}
 	middle, promised := quantile(values, .5), badness(key, promise)
 	chance := fleetErrors * spread(key, promised) / math.Sqrt(weight)
-	if len(values) < 3 || promise <= 0 || min(middle, quantile(last, .5)) <= badness(key, limit) ||
+	far := min(middle, quantile(last, .5)) > badness(key, limit)
+	if len(values) < least || promise <= 0 || !far ||
 		middle-promised < max(leastFall(key, promised), chance) {
 		return ""
 	}
+	if badness(key, live) <= badness(key, limit) { // a few large nodes do well
+		live = valueOf(key, quantile(last, .5))
+	}
 	return fmt.Sprintf("%s is %s on new rows, and the release promised %s", metric.Title,
-		Format(valueOf(key, quantile(last, .5))), Format(promise))
+		Format(live), Format(promise))
 }
 
 // Format returns a metric with three digits, such as .812 or 14.1.

@@ -156,6 +156,12 @@ func TestAModelThatWasNeverGood(t *testing.T) {
 		a.Rows != 3600 || a.Nodes != 1 || a.Live.Millionths != 550_000 || len(a.Curve) != 3 {
 		t.Errorf("%+v", a)
 	}
+	one := &choirv1.ModelCondition{Metric: "accuracy"}
+	AddFigure(one, 100, NewScore("accuracy", .09, 300, 300))
+	a = Assess(&choirv1.Figure{Key: "accuracy", Millionths: 635_000}, true, 100, []Series{{"a", one}})
+	if len(a.Falls) != 1 {
+		t.Errorf("one figure that is beyond doubt: %+v", a)
+	}
 	if a := assess(.75, 103); a.Falls != nil {
 		t.Errorf("AUC .75 within nodes: %v", a.Falls)
 	}

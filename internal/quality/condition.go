@@ -44,7 +44,8 @@ func Clean(c *choirv1.Condition) *choirv1.Condition {
 }
 
 func cleanModel(m *choirv1.ModelCondition) *choirv1.ModelCondition {
-	out := &choirv1.ModelCondition{Model: printable(m.GetModel()), Metric: printable(m.GetMetric())}
+	out := &choirv1.ModelCondition{Model: printable(m.GetModel()), Metric: printable(m.GetMetric()),
+		Release: m.GetRelease()}
 	n := min(len(m.GetDays()), len(m.GetRows()), len(m.GetWeights()), len(m.GetValues()))
 	for i := max(n-MostFigures, 0); i < n; i++ {
 		value, kept := float64(m.Values[i]), len(out.Days)

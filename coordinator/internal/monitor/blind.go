@@ -71,11 +71,14 @@ func (a *assessor) blindSpots(models []*choirv1.ModelOverview) (lines []string) 
 	if len(untold) > 0 {
 		lines = append(lines, "quality, drift and imports: "+untold.String())
 	}
-	byReason := map[string][]string{}
+	byReason, silence := map[string][]string{}, "no node tells of 50 recent outcomes"
+	if !slices.ContainsFunc(a.Nodes, func(n Node) bool { return whyBlind(n) == "" }) {
+		silence = "no node tells figures"
+	}
 	for _, m := range models {
 		if m.Live == nil && m.Release > 0 {
 			r, _ := a.State.Release(m.Model, m.Release)
-			why := cmp.Or(whyProtected(a.State, r), "no node tells of 50 recent outcomes")
+			why := cmp.Or(whyProtected(a.State, r), silence)
 			byReason[why] = append(byReason[why], m.Model)
 		}
 	}

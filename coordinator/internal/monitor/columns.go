@@ -88,8 +88,8 @@ func (a *assessor) addDrifts(byColumn map[string]*drift) {
 		c := &choirv1.Concern{Kind: overview.Drift,
 			Text: fmt.Sprintf("column %s of %s has drifted on %s: %s", column, overview.Names(d.models),
 				overview.Nodes(d.nodes), how),
-			Cure: "if an export or a caller has changed, as to another unit, mend it and import the " +
-				"rows again; if the values are right, " + relearn(a.State.Jobs[d.job])}
+			Cure: askNode + "; if a caller or an export has changed, as to another unit, mend it, " +
+				"and replace wrong imports; if the values are right, " + relearn(a.State.Jobs[d.job])}
 		if len(d.models) == 1 {
 			c.Model, c.Job = d.models[0], d.job
 		}

@@ -29,6 +29,9 @@ type modelView struct {
 	falls   []quality.Fall
 }
 
+// isUnmeasured reports whether the live figures are all of earlier releases.
+func (v *modelView) isUnmeasured() bool { return v.LiveRelease > 0 && v.LiveRelease < v.Release }
+
 // models describes each model that has a release or a job under way, and adds their concerns.
 func (a *assessor) models() (out []*choirv1.ModelOverview) {
 	views := a.modelViews()
@@ -126,6 +129,9 @@ func (a *assessor) count(n Node, views map[string]*modelView) {
 	for _, m := range told {
 		if v := views[m.Model]; v != nil && len(m.Days) > 0 {
 			v.series = append(v.series, quality.Series{Node: n.Name, Told: m})
+			if a.isRecent(m.Days[len(m.Days)-1]) && m.Release <= v.Release {
+				v.LiveRelease = max(v.LiveRelease, m.Release)
+			}
 		}
 	}
 	for _, u := range n.Uptake {
@@ -170,8 +176,15 @@ func (a *assessor) measure(v *modelView) {
 	if v.Blind = cmp.Or(WhyNoFigures(a.State), whyProtected(a.State, v.release)); v.Blind != "" {
 		return
 	}
-	metric := cmp.Or(v.Promised, metricOf(v.release))
-	found := a.Assessments.of(v.Model, metric, v.Promised != nil, quality.DayOf(a.Now), v.series)
+	promise := v.Promised
+	if measured, ok := a.State.Release(v.Model, v.LiveRelease); ok && v.isUnmeasured() {
+		promise = promised(measured)
+	}
+	metric := metricOf(v.release)
+	if promise.GetKey() == metric.Key {
+		metric = promise
+	}
+	found := a.Assessments.of(v.Model, metric, metric == promise, quality.DayOf(a.Now), v.series)
 	v.Live, v.LiveRows, v.LiveNodes = found.Live, found.Rows, found.Nodes
 	v.Curve, v.falls, v.Blind = found.Curve, found.Falls, v.untold.String()
 	if v.Live == nil && v.Blind == "" {
@@ -209,7 +222,11 @@ func (a *assessor) addFall(v *modelView, fall quality.Fall) {
 		return
 	}
 	c.Cure = "check the nodes' exports; if the world has changed, " + relearn(v.job)
-	if before, ok := a.before(v.release); ok {
+	if v.isUnmeasured() {
+		c.Text += fmt.Sprintf(" (release %d)", v.LiveRelease)
+		c.Cure = fmt.Sprintf("check the nodes' exports; the next rows will tell whether release %d "+
+			"does better", v.Release)
+	} else if before, ok := a.before(v.release); ok {
 		c.Cure += fmt.Sprintf("; if release %d is at fault: choir model rollback %s --to %d",
 			v.Release, v.Model, before.Version)
 	}
@@ -220,7 +237,8 @@ func (a *assessor) addFall(v *modelView, fall quality.Fall) {
 func relearn(j *state.Job) string {
 	switch {
 	case j.Ended() || j.MustSpec().EveryMs == 0:
-		return "train anew with choir job submit FILE"
+		return "train anew with choir job submit FILE; its job needs a new name, and this model's in " +
+			"the key model"
 	case j.State == state.JobPaused:
 		return "run choir job resume " + j.Name
 	}

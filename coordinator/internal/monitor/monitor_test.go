@@ -216,6 +216,12 @@ func TestConcerns(t *testing.T) {
 		"critical quality: *AUC has fallen from .800 to .550*rollback buy --to 1": func(w *world) {
 			fall(w.Nodes...)
 		},
+		"critical quality: *to .550 (release 1) → *whether release 2 does better": func(w *world) {
+			fall(w.Nodes...)
+			for _, n := range w.Nodes {
+				n.Condition.Models[0].Release = 1
+			}
+		},
 		"warning quality: model buy: AUC has fallen * on node n3": func(w *world) { fall(w.Nodes[3]) },
 		"warning drift: column price of buy *2 nodes (n0, n1): new rows have higher": func(w *world) {
 			w.drift(w.Nodes[0], "price", day)

@@ -124,7 +124,8 @@ func (a *assessor) checkImports(n Node, found troubles) {
 		case a.isRefused(t):
 			found.note(n, trouble{kind: overview.Import,
 				text: fmt.Sprintf("the last import into %s was refused (%s)", t.Table, t.Refusal),
-				cure: "mend the export and run choir data import on the node again; it says what is wrong"})
+				cure: "mend the export and run choir data import on the node again; it says what is " +
+					"wrong, and when --as-is takes the file"})
 		case quality.IsOverdue(t, time.UnixMilli(n.LastContactMs)):
 			found.note(n, trouble{kind: overview.Import,
 				text: "imports into " + t.Table + " have stopped",

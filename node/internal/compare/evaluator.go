@@ -51,14 +51,14 @@ type Evaluator struct {
 	BeforeChange func(release *model.Model)
 
 	results *results
-	kept    keptModels
+	kept    *keptModels
 	beside  chan struct{} // holds one element during work beside rounds
 }
 
 // Open reads what was measured before.
 func (e *Evaluator) Open(dir string, box *seal.Box) {
 	e.results, e.beside = openResults(dir, box, e.Log), make(chan struct{}, 1)
-	e.kept.dir, e.kept.byName = dir, map[string]keptModel{}
+	e.kept = &keptModels{dir: dir, byName: map[string]keptModel{}}
 }
 
 // Changing announces that the release in use, or a model that belongs to it, is about to change.

@@ -42,7 +42,7 @@ func (k *keptModels) file(name string, source *store.Snapshot) (sealedfile.File,
 // keepAlone replaces the model that was trained alone. It reports false if such a model cannot be
 // kept, so that another training would not help.
 func (e *Evaluator) keepAlone(name string, m *model.Model, source *store.Snapshot) bool {
-	k := &e.kept
+	k := e.kept
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	delete(k.byName, name)
@@ -68,7 +68,7 @@ func (e *Evaluator) keepAlone(name string, m *model.Model, source *store.Snapsho
 
 // AloneOf returns the model that the node has trained alone beside a release, or nil.
 func (e *Evaluator) AloneOf(release *model.Model) *model.Model {
-	name, k := release.Name, &e.kept
+	name, k := release.Name, e.kept
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if r := e.results.of(name); !e.TrainAlone || r.Trained == "" || r.Unkept {

@@ -36,12 +36,17 @@ type history struct {
 // outline changes a few times a day, whenever something is to be saved that cannot be measured
 // again.
 func (h *history) outline() (o struct {
-	mark                      examples.Mark
-	release, withheld         uint64
-	periods, figures, columns int
+	mark                               examples.Mark
+	release, withheld                  uint64
+	periods, figures, columns, drifted int
 }) {
 	o.mark, o.release, o.periods, o.figures = h.Mark, h.Release, len(h.Periods), len(h.Figures)
 	o.columns, o.withheld = len(h.Columns), h.Withheld
+	for _, of := range h.Columns {
+		for _, c := range of.Columns {
+			o.drifted += min(len(c.How), 1)
+		}
+	}
 	return o
 }
 

@@ -16,6 +16,7 @@ import (
 type Quality struct {
 	Model  string `json:"model"`
 	Figure string `json:"figure"` // the metric, such as AUC
+	Metric string `json:"metric"` // its name for programs, such as auc
 	Days   []Day  `json:"days"`   // with new rows, oldest first
 	// of the last 30 days, oldest first
 	Columns []Columns `json:"columns"`
@@ -40,7 +41,7 @@ func (w *Watch) Qualities() (all []Quality) {
 	w.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(byModel)) {
 		h := byModel[name]
-		q := Quality{name, h.Title, h.days(), h.Columns, h.newestColumns(w.Now())}
+		q := Quality{name, h.Title, h.Metric, h.days(), h.Columns, h.newestColumns(w.Now())}
 		if len(q.Days)+len(q.Columns) > 0 && (w.Server == nil || w.served(name) != nil) {
 			all = append(all, q)
 		}

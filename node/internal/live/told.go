@@ -13,8 +13,9 @@ import (
 // figure is a score that may leave the node. No two have a row in common, so their differences tell
 // nothing.
 type figure struct {
-	Day   time.Time     `json:"day"` // on which its last row came
-	Score quality.Score `json:"score"`
+	Day     time.Time     `json:"day"` // on which its last row came
+	Score   quality.Score `json:"score"`
+	Release uint64        `json:"release"` // that was served then
 }
 
 // pendingWith returns the pending figure with a period's rows. Those that have no say in the
@@ -23,7 +24,7 @@ func (h *history) pendingWith(p Period) figure {
 	if p.Shared.Weight == 0 || p.Release <= h.Withheld {
 		return h.Pending
 	}
-	return figure{p.Day, h.Pending.Score.Plus(p.Shared)}
+	return figure{p.Day, h.Pending.Score.Plus(p.Shared), p.Release}
 }
 
 // Withhold keeps the figures of a model's releases up to a version on the node for good.
@@ -61,6 +62,7 @@ func (w *Watch) Condition(name string) *choirv1.ModelCondition {
 	m := &choirv1.ModelCondition{Model: name, Metric: h.Metric}
 	for _, f := range h.Figures {
 		quality.AddFigure(m, quality.DayOf(f.Day), f.Score)
+		m.Release = f.Release
 	}
 	for _, of := range h.newestColumns(w.Now()) {
 		for _, c := range of.Columns {

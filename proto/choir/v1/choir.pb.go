@@ -16821,6 +16821,7 @@ type ModelCondition struct {
 	Values        []float32        `protobuf:"fixed32,5,rep,packed,name=values,proto3" json:"values,omitempty"`  // of the task's first metric, rounded
 	Metric        string           `protobuf:"bytes,6,opt,name=metric,proto3" json:"metric,omitempty"`           // its key, as in Figure
 	Drifted       []*DriftedColumn `protobuf:"bytes,7,rep,name=drifted,proto3" json:"drifted,omitempty"`         // at most 8
+	Release       uint64           `protobuf:"varint,8,opt,name=release,proto3" json:"release,omitempty"`        // that the last rows of the last figure were measured on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16902,6 +16903,13 @@ func (x *ModelCondition) GetDrifted() []*DriftedColumn {
 		return x.Drifted
 	}
 	return nil
+}
+
+func (x *ModelCondition) GetRelease() uint64 {
+	if x != nil {
+		return x.Release
+	}
+	return 0
 }
 
 // DriftedColumn names a column whose newest values, at least 50, are unlike those that the release has
@@ -17133,11 +17141,12 @@ type ModelOverview struct {
 	Live          *Figure                `protobuf:"bytes,10,opt,name=live,proto3" json:"live,omitempty"`                              // the same on the nodes' newest later rows; absent if they tell none
 	LiveRows      uint64                 `protobuf:"varint,11,opt,name=live_rows,json=liveRows,proto3" json:"live_rows,omitempty"`
 	LiveNodes     uint32                 `protobuf:"varint,12,opt,name=live_nodes,json=liveNodes,proto3" json:"live_nodes,omitempty"`
-	Blind         string                 `protobuf:"bytes,13,opt,name=blind,proto3" json:"blind,omitempty"`       // why live is absent, or lacks some nodes; for people
-	Serving       uint32                 `protobuf:"varint,14,opt,name=serving,proto3" json:"serving,omitempty"`  // nodes that have the release that is meant for them
-	Due           uint32                 `protobuf:"varint,15,opt,name=due,proto3" json:"due,omitempty"`          // nodes that should have one
-	Curve         []*LivePoint           `protobuf:"bytes,16,rep,name=curve,proto3" json:"curve,omitempty"`       // by day, ascending
-	Releases      []*ReleasePoint        `protobuf:"bytes,17,rep,name=releases,proto3" json:"releases,omitempty"` // of the curve's days, ascending
+	LiveRelease   uint64                 `protobuf:"varint,18,opt,name=live_release,json=liveRelease,proto3" json:"live_release,omitempty"` // the newest release that live has rows of; 0 if unknown
+	Blind         string                 `protobuf:"bytes,13,opt,name=blind,proto3" json:"blind,omitempty"`                                 // why live is absent, or lacks some nodes; for people
+	Serving       uint32                 `protobuf:"varint,14,opt,name=serving,proto3" json:"serving,omitempty"`                            // nodes that have the release that is meant for them
+	Due           uint32                 `protobuf:"varint,15,opt,name=due,proto3" json:"due,omitempty"`                                    // nodes that should have one
+	Curve         []*LivePoint           `protobuf:"bytes,16,rep,name=curve,proto3" json:"curve,omitempty"`                                 // by day, ascending
+	Releases      []*ReleasePoint        `protobuf:"bytes,17,rep,name=releases,proto3" json:"releases,omitempty"`                           // of the curve's days, ascending
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17252,6 +17261,13 @@ func (x *ModelOverview) GetLiveRows() uint64 {
 func (x *ModelOverview) GetLiveNodes() uint32 {
 	if x != nil {
 		return x.LiveNodes
+	}
+	return 0
+}
+
+func (x *ModelOverview) GetLiveRelease() uint64 {
+	if x != nil {
+		return x.LiveRelease
 	}
 	return 0
 }
@@ -18922,7 +18938,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"refused_ms\x18\x05 \x01(\x03R\trefusedMs\x12\x18\n" +
 	"\arefusal\x18\x06 \x01(\tR\arefusal\x12#\n" +
-	"\rstill_refused\x18\a \x01(\bR\fstillRefused\"\xcb\x01\n" +
+	"\rstill_refused\x18\a \x01(\bR\fstillRefused\"\xe5\x01\n" +
 	"\x0eModelCondition\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x12\n" +
 	"\x04days\x18\x02 \x03(\rR\x04days\x12\x12\n" +
@@ -18930,7 +18946,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aweights\x18\x04 \x03(\rR\aweights\x12\x16\n" +
 	"\x06values\x18\x05 \x03(\x02R\x06values\x12\x16\n" +
 	"\x06metric\x18\x06 \x01(\tR\x06metric\x121\n" +
-	"\adrifted\x18\a \x03(\v2\x17.choir.v1.DriftedColumnR\adrifted\"\x81\x01\n" +
+	"\adrifted\x18\a \x03(\v2\x17.choir.v1.DriftedColumnR\adrifted\x12\x18\n" +
+	"\arelease\x18\b \x01(\x04R\arelease\"\x81\x01\n" +
 	"\rDriftedColumn\x12\x16\n" +
 	"\x06column\x18\x01 \x01(\tR\x06column\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\bR\brequests\x12\x10\n" +
@@ -18947,7 +18964,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\apresent\x18\x06 \x01(\rR\apresent\x12\x18\n" +
 	"\aresting\x18\a \x01(\rR\aresting\x12\x1f\n" +
 	"\vblind_spots\x18\b \x03(\tR\n" +
-	"blindSpots\"\x98\x04\n" +
+	"blindSpots\"\xbb\x04\n" +
 	"\rModelOverview\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\x04R\arelease\x12\x1f\n" +
@@ -18963,7 +18980,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	" \x01(\v2\x10.choir.v1.FigureR\x04live\x12\x1b\n" +
 	"\tlive_rows\x18\v \x01(\x04R\bliveRows\x12\x1d\n" +
 	"\n" +
-	"live_nodes\x18\f \x01(\rR\tliveNodes\x12\x14\n" +
+	"live_nodes\x18\f \x01(\rR\tliveNodes\x12!\n" +
+	"\flive_release\x18\x12 \x01(\x04R\vliveRelease\x12\x14\n" +
 	"\x05blind\x18\r \x01(\tR\x05blind\x12\x18\n" +
 	"\aserving\x18\x0e \x01(\rR\aserving\x12\x10\n" +
 	"\x03due\x18\x0f \x01(\rR\x03due\x12)\n" +

@@ -17,7 +17,8 @@ func (s *Submission) MasksNote() string {
 	case jobspec.Declare(s.Spec).Masks.On:
 		return s.costOfMasks()
 	case s.file.Privacy.Updates == "" && s.couldBeMasked():
-		return "coordinators can read each node's update; privacy: {updates: masked} shows them only sums"
+		return "coordinators can read each node's update; privacy: {updates: masked} shows them only " +
+			"sums, but its nodes then tell no live quality and answer no queries, for good"
 	}
 	return ""
 }

@@ -21,24 +21,25 @@ type overviewView struct {
 }
 
 type modelView struct {
-	Model     string        `json:"model"`
-	Release   uint64        `json:"release"`
-	Released  string        `json:"released,omitempty"`
-	Canary    bool          `json:"canary"`
-	Job       string        `json:"job"`
-	JobState  string        `json:"job_state,omitempty"`
-	LastRun   string        `json:"last_run,omitempty"`
-	NextRun   string        `json:"next_run,omitempty"`
-	Metric    string        `json:"metric,omitempty"`
-	Promised  *float64      `json:"promised"`
-	Live      *float64      `json:"live"`
-	LiveRows  uint64        `json:"live_rows"`
-	LiveNodes uint32        `json:"live_nodes"`
-	Blind     string        `json:"blind,omitempty"`
-	Serving   uint32        `json:"serving"`
-	Due       uint32        `json:"due"`
-	Curve     []pointView   `json:"curve"`
-	Releases  []releaseView `json:"releases"`
+	Model       string        `json:"model"`
+	Release     uint64        `json:"release"`
+	Released    string        `json:"released,omitempty"`
+	Canary      bool          `json:"canary"`
+	Job         string        `json:"job"`
+	JobState    string        `json:"job_state,omitempty"`
+	LastRun     string        `json:"last_run,omitempty"`
+	NextRun     string        `json:"next_run,omitempty"`
+	Metric      string        `json:"metric,omitempty"`
+	Promised    *float64      `json:"promised"`
+	Live        *float64      `json:"live"`
+	LiveRows    uint64        `json:"live_rows"`
+	LiveNodes   uint32        `json:"live_nodes"`
+	LiveRelease uint64        `json:"live_release,omitempty"` // the newest that Live has rows of
+	Blind       string        `json:"blind,omitempty"`
+	Serving     uint32        `json:"serving"`
+	Due         uint32        `json:"due"`
+	Curve       []pointView   `json:"curve"`
+	Releases    []releaseView `json:"releases"`
 }
 
 type pointView struct {
@@ -83,7 +84,8 @@ func newModelView(m *choirv1.ModelOverview) modelView {
 		Canary: m.Canary, Job: m.Job, JobState: m.JobState, LastRun: cli.Timestamp(m.LastRunMs),
 		NextRun: cli.Timestamp(m.NextRunMs), Metric: m.Promised.GetKey(), Promised: value(m.Promised),
 		Live: value(m.Live), LiveRows: m.LiveRows, LiveNodes: m.LiveNodes, Blind: m.Blind,
-		Serving: m.Serving, Due: m.Due, Curve: []pointView{}, Releases: []releaseView{}}
+		LiveRelease: m.LiveRelease,
+		Serving:     m.Serving, Due: m.Due, Curve: []pointView{}, Releases: []releaseView{}}
 	if m.Live != nil {
 		v.Metric = m.Live.Key
 	}

@@ -93,6 +93,9 @@ func modelTable(models []*choirv1.ModelOverview, nowMs int64) *cli.Table {
 		}
 		if m.Live != nil {
 			live += " on " + format.Count(m.LiveNodes, "node")
+			if m.LiveRelease > 0 && m.LiveRelease != m.Release {
+				live += fmt.Sprintf(", release %d", m.LiveRelease)
+			}
 		}
 		tab.Add(m.Model, release, age, overview.Relative(m.LastRunMs, nowMs),
 			overview.NextRun(m, nowMs), figure(m.Promised), live, served)
