@@ -103,6 +103,7 @@ def check_measure(got: dict[str, Any], cell: pd.DataFrame) -> float:
         assert got["sum"] == total and float(got["mean"]) == float(Fraction(total) / len(rows)), (got, total)
     worst, values = 0.0, texts.map(float)
     assert all(min(p, 100 - p) * len(rows) < 500 for p in got.get("withheld_percents", [])), got
+    assert "coarse_percents" not in got, got
     for q in got.get("quantiles", []):
         x, share = float(q["value"]), float(q["percent"]) / 100
         worst = max(worst, (values < x).mean() - share, share - (values <= x).mean())

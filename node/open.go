@@ -153,6 +153,7 @@ func (n *Node) openOutbox(dataKey *seal.Box) (err error) {
 		return err
 	}
 	n.trainer.Ledger.SentPlain = n.outbox.Journal.PlainJobs
+	n.trainer.Ledger.Answered = n.outbox.Journal.QueryNames
 	return nil
 }
 

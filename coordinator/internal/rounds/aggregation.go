@@ -87,10 +87,14 @@ func (p plain) collect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if n := p.now().Count; n < p.spec.MinimumCohort {
+	switch n := p.now().Count; {
+	case n >= p.spec.MinimumCohort:
+		return nil
+	case p.declared.Query:
+		return p.tooFewAnswers(ctx, n, end.within)
+	default:
 		return p.tooFew(ctx, fmt.Sprintf("%d of %d updates%s", n, r.Goal, end.within))
 	}
-	return nil
 }
 
 func accepted(r *state.Round, node string) bool {

@@ -13,6 +13,7 @@ import (
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/format"
 	"choir.example/internal/job/query"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -22,11 +23,19 @@ const queryWait = 10 * time.Second
 
 // tooFewToAsk says why a query has opened no round.
 func tooFewToAsk(nodes selection) string {
-	text := fmt.Sprintf("%d nodes can be asked, and the query needs %d", len(nodes.free), nodes.need)
+	text := fmt.Sprintf("%s can be asked, and the query needs %d",
+		format.Count(len(nodes.free), "node"), nodes.need)
 	for _, n := range nodes.leftOut[:min(len(nodes.leftOut), 3)] {
 		text += fmt.Sprintf("; %s: %s", n.Node, n.Reason)
 	}
 	return text
+}
+
+// tooFewAnswers is tooFew for a query.
+func (a ledAttempt) tooFewAnswers(ctx context.Context, n uint32, within string) *abandonError {
+	return &abandonError{fmt.Sprintf("%s answered%s, and the query needs %d%s",
+		format.Count(n, "node"), within, a.spec.MinimumCohort,
+		a.presence.WhyDeclined(ctx, a.Replica.State(), attempt.Of(a.key())))}
 }
 
 // storeAnswer turns the sum of a query's round into its answer, and stores that.

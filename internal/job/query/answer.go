@@ -55,6 +55,8 @@ type Measured struct {
 	Quantiles []Quantile `json:"quantiles,omitempty"`
 	// percents that have no quantile, because it would be among the cell's most extreme values
 	Withheld []float64 `json:"withheld_percents,omitempty"`
+	// percents whose quantiles DropCoarse has removed
+	Coarse []float64 `json:"coarse_percents,omitempty"`
 }
 
 // leastTail is how many values a quantile must lie from both ends of its cell. Otherwise p99 of a
@@ -162,4 +164,22 @@ func (q *Question) Refined(a *Answer) *Question {
 // value.
 func (m Measured) Misses(q Quantile) bool {
 	return q.RankError > Tolerance && q.RankError > .5/float64(m.Values)
+}
+
+// DropCoarse removes the quantiles that miss their rank, since their values can be far from any
+// row's. Refined needs them, so call it first.
+func (a *Answer) DropCoarse() {
+	for _, t := range a.Tables {
+		for _, c := range t.Cells {
+			for i := range c.Measures {
+				m := &c.Measures[i]
+				for _, q := range m.Quantiles {
+					if m.Misses(q) {
+						m.Coarse = append(m.Coarse, q.Percent)
+					}
+				}
+				m.Quantiles = slices.DeleteFunc(m.Quantiles, m.Misses)
+			}
+		}
+	}
 }

@@ -60,6 +60,9 @@ func allow(c *data.Column, rule string, kinds ...data.Kind) error {
 		return fmt.Errorf("column %s names the owners of rows, and no query reads those", c.Name)
 	case c.Key:
 		return fmt.Errorf("column %s belongs to the key of rows, and no query reads that", c.Name)
+	case !slices.Contains([]string{"", data.PartWeekday, data.PartMonth}, c.Part):
+		return fmt.Errorf("column %s is the %s of a time, and queries take only whole days",
+			c.Name, c.Part)
 	case !slices.Contains(kinds, c.Kind):
 		return fmt.Errorf("column %s is of kind %s, and %s", c.Name, c.Kind, rule)
 	}

@@ -177,6 +177,29 @@ func TestNoQuestionReadsWhatSinglesOut(t *testing.T) {
 	}
 }
 
+func TestNoQuestionDividesDays(t *testing.T) {
+	listed := data.Column{Name: "x", Kind: data.Category, Categories: []string{"a"}}
+	for part, allowed := range map[string]bool{
+		data.PartHour: false, data.PartWeekday: true, data.PartMonth: true,
+	} {
+		c := listed
+		c.Part, c.Of = part, "at"
+		for _, q := range []*Question{{Parts: []Part{{By: []string{"x"}}}},
+			{Parts: []Part{{}}, Where: []Filter{{"x", []string{"a"}}}}} {
+			if _, err := Parse(q.Encode(), orders(c)); (err == nil) != allowed {
+				t.Errorf("%s of the %s: %v", q.Encode(), part, err)
+			}
+			if must(q.Plan(orders(listed))).Check(orders(c)) == nil {
+				t.Errorf("%s passes the %s off as a category", q.Encode(), part)
+			}
+		}
+		described := must((&Question{Parts: Describe(orders(c)), Days: &Days{}}).Plan(orders(c)))
+		if slices.Contains(described.Columns(), "x") != allowed {
+			t.Errorf("with the %s, a description reads %v", part, described.Columns())
+		}
+	}
+}
+
 func TestSumsAreExact(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	q := &Question{Parts: []Part{{Measures: []Measure{{Column: "amount", Sum: true}}}}}

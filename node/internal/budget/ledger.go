@@ -29,6 +29,8 @@ type Ledger struct {
 	// SentPlain returns the latest jobs to which the node has sent updates without noise. It may be
 	// nil.
 	SentPlain func() []string
+	// Answered returns those of them that are queries. It may be nil.
+	Answered func() []string
 
 	file     mend.File
 	estate   mend.File // see estateFile
@@ -47,7 +49,7 @@ type ledgerState struct {
 	Days       dp.Account            `json:"days,omitzero"`
 	HonestDays dp.Account            `json:"honest_days,omitzero"`
 	Jobs       map[string]JobAccount `json:"jobs"` // by AccountKey
-	// jobs without protection that the journal may forget
+	// jobs without protection that the journal may forget; see queryMark
 	Unprotected []string `json:"unprotected,omitempty"`
 	Estate      Estate   `json:"estate,omitzero"`
 }

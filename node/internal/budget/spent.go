@@ -19,6 +19,8 @@ type Spent struct {
 	// private ones that are not known to protect the policy's user
 	Unprotected int `json:"unprotected_jobs"`
 	OtherUnit   int `json:"other_unit_jobs"`
+	// exact queries that the node has answered, as far as it remembers; Epsilon covers none
+	Queries int `json:"queries,omitempty"`
 	// Epsilon if pinned peers were honest; 0 unless the owner's consent to shared noise lowered it
 	HonestPeers float64 `json:"epsilon_honest_peers,omitempty"`
 	// nil without jobs that have a window. With them, Epsilon is that of the day that has spent most
@@ -52,7 +54,14 @@ func (l *Ledger) Spent(p policy.Rules) *Spent {
 	t := b.totals()
 	s := &Spent{Epsilon: min(t.alone.Epsilon(p.DeltaOrDefault()), math.MaxFloat32),
 		Delta: p.DeltaOrDefault(),
-		Jobs:  b.countJobs(), Policy: policy.Policy(p), Unprotected: len(l.unprotected())}
+		Jobs:  b.countJobs(), Policy: policy.Policy(p)}
+	for _, name := range l.unprotected() {
+		if strings.HasPrefix(name, queryMark) {
+			s.Queries++
+		} else {
+			s.Unprotected++
+		}
+	}
 	if honest := min(t.honest.Epsilon(p.DeltaOrDefault()), math.MaxFloat32); honest < s.Epsilon {
 		s.HonestPeers = honest
 	}
@@ -81,11 +90,21 @@ func (b ledgerState) countJobs() int {
 	return len(union(names, nil))
 }
 
+// queryMark precedes the name of a query among the unprotected jobs. No job's name has a blank.
+const queryMark = "query "
+
 // unprotected returns the jobs to which the node has sent updates without noise.
 func (l *Ledger) unprotected() []string {
 	jobs := slices.Clone(l.current().Unprotected)
 	if l != nil && l.SentPlain != nil {
-		for _, job := range l.SentPlain() {
+		sent, queries := l.SentPlain(), []string(nil)
+		if l.Answered != nil {
+			queries = l.Answered()
+		}
+		for _, job := range sent {
+			if slices.Contains(queries, job) {
+				job = queryMark + job
+			}
 			if !slices.Contains(jobs, job) {
 				jobs = append(jobs, job)
 			}

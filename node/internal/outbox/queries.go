@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -27,6 +28,9 @@ func (j *Journal) Queries() Queries {
 	}
 	return asked
 }
+
+// QueryNames returns the names of the queries that the node has answered.
+func (j *Journal) QueryNames() []string { return slices.Sorted(maps.Keys(j.Queries())) }
 
 // Forget forgets old queries, and removes them from a list of finished attempts.
 func (q Queries) Forget(finished []*choirv1.RoundKey, now time.Time) []*choirv1.RoundKey {

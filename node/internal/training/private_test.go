@@ -376,12 +376,13 @@ func TestPrivateRowsAreNotDealt(t *testing.T) {
 func TestSpentNamesWhatItLeavesOut(t *testing.T) {
 	t.Parallel()
 	b := newPrivateTrainer(t, 300, .5)
-	b.Ledger.SentPlain = func() []string { return []string{"plain", "plain"} }
+	b.Ledger.SentPlain = func() []string { return []string{"plain", "plain", "q1", "q2"} }
+	b.Ledger.Answered = func() []string { return []string{"q1", "q2"} }
 	b.do(b.round(1, 0))
 	b.restart()
 	for user, other := range map[string]int{"": 0, "customer": 1} {
 		if s := b.Ledger.Spent(policy.Rules{Epsilon: 8, User: user}); s.Unprotected != 1 ||
-			s.OtherUnit != other {
+			s.Queries != 2 || s.OtherUnit != other {
 			t.Errorf("user %q: %+v", user, s)
 		}
 	}

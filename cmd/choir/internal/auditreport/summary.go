@@ -53,7 +53,7 @@ func (r *reader) requireOfficer() {
 func (r *reader) activity() Finding {
 	f := Finding{Topic: "Training", Section: "jobs", Text: "No job had a round."}
 	ran, tookPart := r.ran(func(j *Job) bool { return !j.isQuery() }), map[string]bool{}
-	for _, j := range slices.DeleteFunc(slices.Clone(r.Jobs), (*Job).isQuery) {
+	for _, j := range r.trainings() {
 		for _, round := range j.Rounds {
 			for _, node := range round.Sent {
 				tookPart[node] = true
@@ -82,6 +82,22 @@ func (r *reader) ran(is func(*Job) bool) (names []string) {
 
 func (j *Job) isQuery() bool { return j.Terms != nil && j.Terms.Question != "" }
 
+// wasAnswered reports whether the job is a query that some node answered in the period.
+func (j *Job) wasAnswered() bool {
+	hasAnswers := func(r *Round) bool { return len(r.Sent) > 0 }
+	return j.isQuery() && slices.ContainsFunc(j.Rounds, hasAnswers)
+}
+
+func (r *reader) trainings() []*Job {
+	return slices.DeleteFunc(slices.Clone(r.Jobs), (*Job).isQuery)
+}
+
+func (r *reader) queries() []*Job {
+	return slices.DeleteFunc(slices.Clone(r.Jobs), func(j *Job) bool { return !j.isQuery() })
+}
+
+func countQueries(n int) string { return format.Plural(fmt.Sprint(n), "query", "queries") }
+
 func someJobs(names []string) string {
 	return fmt.Sprintf("%s (%s)", format.Count(len(names), "job"), oversight.Some(names, mostNamed))
 }
@@ -105,11 +121,14 @@ func (r *reader) protection() Finding {
 			f.Attention = f.Attention || kind.attention
 		}
 	}
-	if queries := r.ran((*Job).isQuery); len(queries) > 0 {
-		sentences = append(sentences, fmt.Sprintf("Nodes were asked %s (%s): differences of exact "+
-			"answers may reveal rows.", format.Count(len(queries), "question"),
-			oversight.Some(queries, mostNamed)))
-		f.Attention = true
+	if queries := r.queries(); len(queries) > 0 {
+		text := "Nodes answered none of " + countQueries(len(queries)) + "."
+		if answered := r.ran((*Job).wasAnswered); len(answered) > 0 {
+			f.Attention = true
+			text = fmt.Sprintf("Nodes answered %d of %s (%s): differences of exact answers may reveal "+
+				"rows.", len(answered), countQueries(len(queries)), oversight.Some(answered, mostNamed))
+		}
+		sentences = append(sentences, text)
 	}
 	f.Text = cmp.Or(strings.Join(sentences, " "), "No job needed any.")
 	return f
@@ -117,24 +136,37 @@ func (r *reader) protection() Finding {
 
 func (r *reader) approvals() Finding {
 	f := Finding{Topic: "Approvals", Section: "jobs"}
-	var officers, sentences []string
+	trainings, queries := r.trainings(), r.queries()
+	sentences := whoApproved(trainings, format.Count(len(trainings), "job"))
+	if jobs := r.ran(func(j *Job) bool { return j.unapproved && !j.isQuery() }); len(jobs) > 0 {
+		f.Attention = true
+		sentences = append(sentences, someJobs(jobs)+" ran on terms that no officer had approved.")
+	}
+	sentences = append(sentences, whoApproved(queries, countQueries(len(queries)))...)
+	// The finding on protection asks for attention to all answered queries.
+	if names := r.ran(func(j *Job) bool { return j.unapproved && j.wasAnswered() }); len(names) > 0 {
+		sentences = append(sentences, fmt.Sprintf("Nodes answered %s (%s) without an approval.",
+			countQueries(len(names)), oversight.Some(names, mostNamed)))
+	}
+	f.Text = cmp.Or(strings.Join(sentences, " "), "None.")
+	return f
+}
+
+// whoApproved returns a sentence on the approvals of some jobs, if they have any. all counts them.
+func whoApproved(jobs []*Job, all string) []string {
+	var officers []string
 	approved := 0
-	for _, j := range r.Jobs {
+	for _, j := range jobs {
 		approved += min(1, len(j.ApprovedBy))
 		for _, officer := range j.ApprovedBy {
 			officers = including(officers, officer)
 		}
 	}
-	if approved > 0 {
-		sentences = append(sentences, fmt.Sprintf("%s approved %d of %s.",
-			oversight.Some(officers, mostNamed), approved, format.Count(len(r.Jobs), "job")))
+	if approved == 0 {
+		return nil
 	}
-	if jobs := r.ran(func(j *Job) bool { return j.unapproved }); len(jobs) > 0 {
-		f.Attention = true
-		sentences = append(sentences, someJobs(jobs)+" ran on terms that no officer had approved.")
-	}
-	f.Text = cmp.Or(strings.Join(sentences, " "), "None.")
-	return f
+	return []string{fmt.Sprintf("%s approved %d of %s.", oversight.Some(officers, mostNamed),
+		approved, all)}
 }
 
 func (r *reader) spending() Finding {

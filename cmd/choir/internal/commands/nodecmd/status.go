@@ -287,6 +287,10 @@ func printSpent(t *cli.Terminal, p *node.Spent) {
 		fmt.Fprintf(t.Out, "; this does not cover %s without protection",
 			format.Count(p.Unprotected, "job"))
 	}
+	if p.Queries > 0 {
+		fmt.Fprintf(t.Out, "; no epsilon covers its exact answers to %s",
+			format.Plural(fmt.Sprint(p.Queries), "query", "queries"))
+	}
 	if p.OtherUnit > 0 {
 		fmt.Fprintf(t.Out, "; this is no bound for one %s, because %s protected another or an "+
 			"unknown unit",

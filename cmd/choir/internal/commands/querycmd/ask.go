@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/format/plaintext"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/query"
 	"choir.example/internal/pause"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
@@ -42,17 +44,25 @@ func ask(
 	spec.Name = "query-" + time.Now().UTC().Format("20060102-") + strings.ToLower(rand.Text()[:6])
 	spec.Model = spec.Name
 	if _, err := f.Queries().Ask(ctx, &choirv1.AskRequest{Spec: spec}); err != nil {
-		return nil, client.Explain(err)
+		if ctx.Err() != nil {
+			return nil, cli.WithHint(errInterrupted, "if the query has arrived, "+howToResume(spec.Name))
+		}
+		return nil, explain(err)
 	}
-	return await(ctx, f, spec.Name, talk)
+	return await(ctx, f, watcher{name: spec.Name, talk: talk, mayRefine: hasQuantiles(spec)})
+}
+
+func hasQuantiles(spec *choirv1.JobSpec) bool {
+	q, err := query.Decode(spec.Query)
+	return err == nil && slices.ContainsFunc(q.Parts, func(p query.Part) bool {
+		return slices.ContainsFunc(p.Measures, func(m query.Measure) bool { return len(m.Percents) > 0 })
+	})
 }
 
 // await waits until a query has ended, and fetches its answer.
-func await(
-	ctx context.Context, f *client.Federation, name string, talk io.Writer,
-) (*result, error) {
+func await(ctx context.Context, f *client.Federation, w watcher) (*result, error) {
 	var status *choirv1.JobStatus
-	w := watcher{name: name, talk: talk}
+	name := w.name
 	for look := 10 * time.Millisecond; ; look = min(look+look/4, 2*time.Second) {
 		err := patiently(ctx, func() (err error) {
 			status, err = f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: name, Last: 1})
@@ -68,21 +78,24 @@ func await(
 		if err == nil {
 			err = pause.For(ctx, look)
 		}
+		if err != nil && ctx.Err() != nil {
+			err = errInterrupted
+		}
 		if err != nil {
-			return nil, cli.WithHint(client.Explain(err), "the query goes on; choir query --resume "+
-				name+" prints its answer, and choir job stop "+name+" ends it")
+			return nil, cli.WithHint(client.Explain(err), "the query goes on; "+howToResume(name))
 		}
 	}
 	if status.State == "failed" {
-		return nil, cli.WithHint(fmt.Errorf("query %s failed: %s", name, status.Reason),
-			"a node answers if it runs and its owner has set queries: exact; "+
-				"choir cluster nodes lists the nodes, and --minimum-cohort says how many must answer")
+		return nil, failure(name, status.Reason)
 	}
 	var r *result
 	err := patiently(ctx, func() (err error) {
 		r, err = fetch(ctx, f, name)
 		return err
 	})
+	if err != nil && ctx.Err() != nil {
+		return nil, cli.WithHint(errInterrupted, "choir query --resume "+name+" prints the answer")
+	}
 	if err != nil {
 		return nil, client.Explain(err)
 	}
@@ -94,6 +107,8 @@ type watcher struct {
 	name string
 	talk io.Writer
 	said string
+
+	mayRefine bool // queries with finer bins may follow
 }
 
 func (w *watcher) hasEnded(s *choirv1.JobStatus) bool {
@@ -105,6 +120,9 @@ func (w *watcher) hasEnded(s *choirv1.JobStatus) bool {
 		why = "is paused: choir job resume " + w.name
 	case strings.Contains(s.Reason, "choir job approve"):
 		why = s.Reason
+		if w.mayRefine {
+			why += "; quantiles may need further queries with finer bins, each with its own approval"
+		}
 	}
 	if why != "" && why != w.said {
 		fmt.Fprintf(w.talk, "choir: the query %s\nchoir: if you do not wait, choir query --resume %s "+

@@ -22,7 +22,12 @@ const short = "cells may be short: a node leaves out those with fewer than ten o
 	"or ten rows if its table has no owners"
 
 func (c *Command) print(t *cli.Terminal, r *result) (err error) {
-	notes := r.notes()
+	cure := "fewer cells get finer bins"
+	if r.plan.Refined(r.Answer) != nil {
+		cure = "choir query --resume " + r.Name + " --finer asks again with finer bins"
+	}
+	r.DropCoarse()
+	notes := r.notes(cure)
 	switch c.Output {
 	case "json":
 		return printJSON(t.Out, r, notes)
@@ -41,8 +46,8 @@ func (c *Command) print(t *cli.Terminal, r *result) (err error) {
 	return err
 }
 
-// notes says where the figures are not what they seem.
-func (r *result) notes() []string {
+// notes says where the figures are not what they seem. cure says how to get coarse quantiles.
+func (r *result) notes(cure string) []string {
 	notes := []string{short}
 	add := func(text string, args ...any) {
 		if note := fmt.Sprintf(text, args...); !slices.Contains(notes, note) {
@@ -66,9 +71,9 @@ func (r *result) notes() []string {
 					add("some quantiles of %s are withheld: they would lie within five values of a "+
 						"cell's end; quartiles need 20 values, and p99 needs 500", m.Column)
 				}
-				if slices.ContainsFunc(m.Quantiles, m.Misses) {
-					add("some quantiles of %s may be off by more than 1 %% of rank; -o json has their "+
-						"errors, and fewer cells get finer bins", m.Column)
+				if len(m.Coarse) > 0 {
+					add("some quantiles of %s are left out: they may be off by more than 1 %% of rank; %s",
+						m.Column, cure)
 				}
 			}
 		}

@@ -31,9 +31,10 @@ type Command struct {
 	From      string    `help:"Count only rows from this day on, such as 2026-03-01." placeholder:"DAY"`
 	To        string    `help:"Count only rows up to and including this day." placeholder:"DAY"`
 
-	MinimumCohort uint32 `help:"Fewest nodes that must answer." default:"2" placeholder:"N"`
+	MinimumCohort uint32 `help:"Fewest nodes that must answer; default: 2." default:"2" placeholder:"N"`
 	Purpose       string `help:"Why you ask, for officers and auditors." placeholder:"TEXT"`
-	Resume        string `help:"Wait for an earlier query and print its answer, in place of a question." placeholder:"NAME"`
+	Resume        string `help:"Wait for an earlier query and print its answer, in place of a question. It asks nothing." placeholder:"NAME"`
+	Finer         bool   `help:"With --resume: ask again with finer bins, if quantiles need them."`
 }
 
 // Help is the text of --help.
@@ -63,21 +64,22 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	var r *result
 	if spec == nil {
-		r, err = await(ctx, f, c.Resume, t.Err)
+		r, err = await(ctx, f, watcher{name: c.Resume, talk: t.Err})
 	} else {
 		r, err = ask(ctx, f, spec, t.Err)
 	}
 	if err != nil {
 		return err
 	}
-	if r, err = refine(ctx, f, r, t.Err); err != nil {
-		return err
+	if spec != nil || c.Finer {
+		if r, err = refine(ctx, f, r, t.Err); err != nil {
+			return err
+		}
 	}
 	return c.print(t, r)
 }
 
-// refine asks again until all quantiles are near enough. If that fails, it returns the last answer,
-// whose notes name the quantiles that may be off.
+// refine asks again until all quantiles are near enough. If that fails, it returns the last answer.
 func refine(ctx context.Context, f *client.Federation, r *result, talk io.Writer) (*result, error) {
 	for range query.MaxRefinements {
 		finer := r.plan.Refined(r.Answer)

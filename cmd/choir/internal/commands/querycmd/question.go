@@ -23,6 +23,8 @@ func (c *Command) spec(now time.Time) (*choirv1.JobSpec, error) {
 	switch asks := !c.describes() || len(c.Where) > 0 || c.Schema+c.From+c.To+c.Purpose != ""; {
 	case c.Resume != "" && asks:
 		return nil, cli.Usage("--resume takes no question", "the query has one already")
+	case c.Resume == "" && c.Finer:
+		return nil, cli.Usage("--finer is for --resume", "a new question gets finer bins by itself")
 	case c.Resume != "":
 		return nil, nil
 	case c.Schema == "":
