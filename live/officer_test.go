@@ -43,7 +43,7 @@ func TestOfficersYear(t *testing.T) {
 			`rank offers`, `other days: 0\.000`,
 			`ticket 88\s+<td class="word">0 of 2<td>n1 \(no answer yet\), n2 \(no longer a member\)`,
 			`recall release 1 of purchase: complaint 17\s+<td class="word">2 of 2<td>none`,
-			`node n2 withdrew`, `<h2>Incidents</h2>\s+<p>Nothing`,
+			`node n2 withdrew`, `<h2 id="incidents">Incidents</h2>\s+<p>Nothing`,
 		}},
 	} {
 		for _, want := range c.wants {
