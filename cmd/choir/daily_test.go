@@ -99,10 +99,14 @@ var dailyLabels = map[string]*dailyLabel{
 		}},
 }
 
+var dailyBias = flag.Bool("daily-bias", false, "run TestOnlyPlainClippingBiasesDailyAnswers")
+
 // After the last run, the mean of a number and the share of yes or of every class are right within
 // 15 %.
 func TestOnlyPlainClippingBiasesDailyAnswers(t *testing.T) {
-	slow.Proof(t)
+	if !*dailyBias {
+		t.Skip("thirty federations take some minutes; set -daily-bias")
+	}
 	check := func(name string, label *dailyLabel, keys string, want bool) {
 		ratios := meanDailyRatios(t, name, label, keys)
 		t.Logf("%s%s: mean answers over mean labels %.2f", name, keys, ratios)

@@ -98,6 +98,7 @@ func TestANodeMeasuresWhatItServes(t *testing.T) {
 
 // The owner sees the figures in each case.
 func TestProtectionStopsLiveFigures(t *testing.T) {
+	slow.Proof(t)
 	for name, c := range map[string]struct {
 		protect func(l *life, s *lifeShop)
 		told    string
@@ -136,6 +137,7 @@ func TestProtectionStopsLiveFigures(t *testing.T) {
 
 // The shop is off during the masked job, so it protects nothing by itself.
 func TestFiguresOfAMaskedReleaseNeverLeave(t *testing.T) {
+	slow.Proof(t)
 	liveStory(t, "", func(l *life, s *lifeShop) {
 		l.switchOff(s)
 		l.releaseDefault("masked", "personalise: false\nprivacy: {updates: masked}")

@@ -98,7 +98,7 @@ var steadyDays = flag.Int("steady.days", 0, "run TestASteadyYear for so many day
 // weekend, and every tenth imports once a week. The job runs each night.
 func TestASteadyYear(t *testing.T) {
 	if *steadyDays == 0 {
-		t.Skip("a year takes some twenty minutes; set -steady.days 365")
+		t.Skip("a year takes some twenty minutes of a processor; set -steady.days 365")
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	tell(t, 50, yearSchema("car, van"), "personalise: false", func(s *story) {
