@@ -137,9 +137,12 @@ func (s *shops) records() []audit.Record {
 	return records
 }
 
-func (s *shops) job(name string) *choirv1.JobStatus {
-	job, err := s.Operator().GetJob(s.t.Context(), &choirv1.GetJobRequest{Name: name})
-	s.must(err)
+// job outlasts an election.
+func (s *shops) job(name string) (job *choirv1.JobStatus) {
+	s.must(s.Retry(s.t.Context(), func(ctx context.Context) (err error) {
+		job, err = s.Operator().GetJob(ctx, &choirv1.GetJobRequest{Name: name})
+		return err
+	}))
 	return job
 }
 
