@@ -55,7 +55,8 @@ func TestANodeMeasuresWhatItServes(t *testing.T) {
 		q, told = l.live(s)
 		l.expect(told, fmt.Sprintf("model m, shared auc: %s0 on 150 rows (",
 			fmt.Sprintf("%.2f", math.Round(*q.Days[0].Shared*100)/100)[1:]))
-		l.expect(strings.Join(q.Lines(false), "\n"), "156 new rows up to 2040-01-01: no column has drifted")
+		l.expect(strings.Join(q.Lines(false), "\n"),
+			"156 new rows up to 2040-01-01: no column has drifted")
 		l.importRows(s, store.Train, 60, true)
 		if _, again := l.live(s); !strings.HasSuffix(again, told[strings.Index(told, "model m"):]) {
 			l.failf(rulePrinted, "a second figure on one day: %s", again)

@@ -62,7 +62,7 @@ func (h *history) setMetric(f task.Figure) {
 	}
 }
 
-// moveMark never goes back: rows that are hidden or gone for now may return.
+// moveMark never goes back: hidden rows may be shown again, and lost ones restored.
 func (h *history) moveMark(to examples.Mark) {
 	if to.Compare(h.Mark) > 0 {
 		h.Mark = to

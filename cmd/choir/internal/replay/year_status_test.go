@@ -94,8 +94,8 @@ func (y *year) statusIsQuiet(t *testing.T) {
 
 var steadyDays = flag.Int("steady.days", 0, "run TestASteadyYear for so many days")
 
-// Fifty shops sell from 5 to 150 trips a day, at fares of their own. Every other one is off over the
-// weekend, and every tenth imports once a week. The job runs each night.
+// Fifty shops sell from 5 to 150 trips a day, at fares of their own. Every other one is off over
+// the weekend, and every tenth imports once a week. The job runs each night.
 func TestASteadyYear(t *testing.T) {
 	if *steadyDays == 0 {
 		t.Skip("a year takes some twenty minutes of a processor; set -steady.days 365")
