@@ -1,0 +1,109 @@
+// Package shopsfile reads and writes shops.yaml, which says which file holds the rows of which
+// shop, and how that file is written. choir try writes it, and choir up makes a node of each shop.
+package shopsfile
+
+import (
+	"bytes"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/model/data"
+	"choir.example/privacy/seal"
+)
+
+// The files of a folder that choir try has written and choir up reads.
+const (
+	Name   = "shops.yaml"
+	Schema = "schema.yaml"
+	Job    = "job.yaml"
+)
+
+// File is shops.yaml.
+type File struct {
+	Shops []Shop `yaml:"shops"`
+}
+
+// Shop is one shop with its rows.
+type Shop struct {
+	Name string       `yaml:"name"` // of its node: letters, digits, ., _ and -
+	File string       `yaml:"file"` // its rows; the path is relative to shops.yaml
+	Read data.Options `yaml:"read"` // how the file is written
+}
+
+// Read reads the shops of a folder. It resolves the paths of their files.
+func Read(dir string) ([]Shop, error) {
+	var f File
+	path := filepath.Join(dir, Name)
+	if err := yamlfile.Read(path, &f); err != nil {
+		return nil, err
+	}
+	if len(f.Shops) == 0 {
+		return nil, fmt.Errorf("%s lists no shop", path)
+	}
+	seen := map[string]bool{}
+	for i := range f.Shops {
+		s := &f.Shops[i]
+		if err := s.check(); err != nil {
+			return nil, fmt.Errorf("%s: shop %d: %w", path, i+1, err)
+		}
+		folded := strings.ToLower(s.Name) // names become paths, and some disks ignore case
+		if seen[folded] {
+			return nil, fmt.Errorf("%s: two shops are called %s", path, s.Name)
+		}
+		seen[folded] = true
+		yamlfile.ResolvePaths(path, &s.File)
+	}
+	return f.Shops, nil
+}
+
+func (s Shop) check() error {
+	if err := seal.CheckName(seal.RoleNode, s.Name); err != nil {
+		return err
+	}
+	if s.File == "" {
+		return fmt.Errorf("%s has no file", s.Name)
+	}
+	_, _, err := s.Read.How()
+	return err
+}
+
+// Encode returns the shops.yaml of a folder. The shops' paths are as seen from the working
+// directory.
+func Encode(dir string, shops []Shop) ([]byte, error) {
+	text := bytes.NewBufferString("# choir up runs a node for each shop, and imports its file. " +
+		"read says how the file is written.\nshops:\n")
+	for _, s := range shops {
+		var err error
+		if s.File, err = seenFrom(dir, s.File); err != nil {
+			return nil, err
+		}
+		line, err := yamlfile.Inline(s)
+		if err != nil {
+			return nil, fmt.Errorf("write %s: %w", Name, err)
+		}
+		fmt.Fprintf(text, "  - %s\n", line)
+	}
+	return text.Bytes(), nil
+}
+
+// seenFrom returns the way from a directory to a file. An absolute path stays as it is.
+func seenFrom(dir, file string) (string, error) {
+	if filepath.IsAbs(file) {
+		return file, nil
+	}
+	from, err := filepath.Abs(dir)
+	if err != nil {
+		return "", err
+	}
+	to, err := filepath.Abs(file)
+	if err != nil {
+		return "", err
+	}
+	way, err := filepath.Rel(from, to)
+	if err != nil { // on another drive
+		return to, nil
+	}
+	return filepath.ToSlash(way), nil
+}

@@ -1,0 +1,53 @@
+package shopsfile
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/model/data"
+)
+
+func write(t *testing.T, dir string, text []byte) {
+	t.Helper()
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, Name), text, 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestShopsComeBackAsTheyWereWritten(t *testing.T) {
+	t.Chdir(t.TempDir())
+	shops := []Shop{{Name: "north", File: "north: 1, #2.csv"},
+		{Name: "007", File: filepath.Join("exports", "west.xlsx"),
+			Read: data.Options{Numbers: "1.249,5", Zone: "+08:00", Sheet: "yes", SkipBad: 1}}}
+	text, err := Encode("chain", shops)
+	if err != nil {
+		t.Fatal(err)
+	}
+	write(t, "chain", text)
+	if got, err := Read("chain"); err != nil || !slices.Equal(got, shops) {
+		t.Errorf("read %+v, %v from\n%s", got, err, text)
+	}
+}
+
+func TestWrongShopsAreNamed(t *testing.T) {
+	for shops, want := range map[string]string{
+		`[]`:                     "lists no shop",
+		`[{name: a/b, file: a}]`: `shop 1: name "a/b"`,
+		`[{name: a}]`:            "a has no file",
+		`[{name: a, files: a}]`:  "files",
+		`[{name: a, file: a}, {name: A, file: b}]`: "two shops are called A",
+		`[{name: a, file: a, read: {dates: odd}}]`: "odd",
+	} {
+		dir := t.TempDir()
+		write(t, dir, []byte("shops: "+shops))
+		if _, err := Read(dir); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: error %v, want %q", shops, err, want)
+		}
+	}
+}
