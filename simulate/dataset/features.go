@@ -72,7 +72,7 @@ func (d *Dataset) with(inputs string, mayBatch bool) (*Dataset, error) {
 		return d, nil
 	case same && d.ByBatch():
 		return d.expand(view)
-	case mayBatch && large && d.TrainRows != nil && (f != nil || !same):
+	case mayBatch && large && d.TrainRows != nil && (f != nil || !same || d.Train.Len() == 0):
 		return d.unexpanded(view)
 	case f == nil:
 		return d.again(view)
@@ -93,10 +93,10 @@ func (d *Dataset) with(inputs string, mayBatch bool) (*Dataset, error) {
 	return made, nil
 }
 
-// again is WithInputs for a data set that has features.
+// again is WithInputs for a data set that no loader shares.
 func (d *Dataset) again(view *data.Schema) (*Dataset, error) {
 	switch {
-	case view.Inputs() == d.Schema.Inputs():
+	case view.Inputs() == d.Schema.Inputs() && (d.Train.Len() > 0 || d.TrainRows == nil):
 		return d, nil
 	case d.TrainRows != nil:
 		return d.expand(view)

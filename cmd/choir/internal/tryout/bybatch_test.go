@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"testing"
 
+	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/model/data"
 )
 
@@ -16,10 +17,11 @@ func TestFeaturesByBatchGiveTheSameFigures(t *testing.T) {
 	for i := range 200 {
 		csv = fmt.Appendf(csv, "%d,%v\n", i, i+i%7*20 > 150)
 	}
-	c := Config{File: filepath.Join(t.TempDir(), "rows.csv"), Schema: &data.Schema{Name: "rows",
+	file := filepath.Join(t.TempDir(), "rows.csv")
+	c := Config{Shops: []shopsfile.Shop{{File: file}}, Schema: &data.Schema{Name: "rows",
 		Unit: "row", Label: "y", Columns: []data.Column{{Name: "n", Kind: data.Numeric, Max: 200},
 			{Name: "y", Kind: data.Boolean}}}}
-	if err := os.WriteFile(c.File, csv, 0o600); err != nil {
+	if err := os.WriteFile(file, csv, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	f, err := deal(c)

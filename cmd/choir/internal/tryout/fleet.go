@@ -2,7 +2,9 @@ package tryout
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 
 	"choir.example/model/data"
@@ -13,7 +15,7 @@ const (
 	defaultNodes = 10  // if no column names them
 	mostNodes    = 100 // with more values in that column, several share a node
 	leastRows    = 30  // fewer rows leave too few to compare models on
-	nodeRows     = 50  // fewest training rows for each node, if no column names the nodes
+	nodeRows     = 70  // fewest rows for each node, if no column names the nodes
 )
 
 // fleet is a data set whose rows all belong to a node.
@@ -28,54 +30,66 @@ type node struct {
 	train, validation, test []int
 }
 
-// deal reads the rows and deals them to nodes: by the column that the user names, or else at
-// random. The rows of one owner, such as a customer, stay together.
+// deal reads the rows and deals them to nodes: each shop's to its own, or those of a single file by
+// the column that the user names, or else at random. The rows of one owner, such as a customer,
+// stay together.
 func deal(c Config) (*fleet, error) {
-	named := c.NodesBy != ""
-	d, err := c.read()
+	by := cmp.Or(c.NodesBy, ownerColumn(c.Schema))
+	groups, err := c.read(by)
 	if err != nil {
 		return nil, err
 	}
-	if n := len(d.TrainRows) + len(d.ValidationRows) + len(d.TestRows); n < leastRows {
-		return nil, fmt.Errorf("%d rows are too few to compare models; want at least %d", n, leastRows)
+	rows := 0
+	for _, g := range groups {
+		rows += len(g.rows)
 	}
-	owners := [3][]int32{d.Columns[d.Natural], d.ValidationOwners, d.TestOwners}
-	if d.Natural == "" { // the parts are shuffled
-		owners = [3][]int32{counting(len(d.TrainRows)), counting(len(d.ValidationRows)),
-			counting(len(d.TestRows))}
+	switch {
+	case rows < leastRows:
+		return nil, fmt.Errorf("%d rows are too few to compare models; want at least %d", rows, leastRows)
+	case len(groups) < 2:
+		return nil, fmt.Errorf("column %s has one value, and a federation needs two nodes", by)
+	case len(c.Shops) > 1:
+	case c.NodesBy == "":
+		rng := rand.New(rand.NewPCG(c.Seed, 0))
+		rng.Shuffle(len(groups), func(i, j int) { groups[i], groups[j] = groups[j], groups[i] })
+		groups = merge(groups, min(len(groups), defaultNodes, max(2, rows/nodeRows)))
+	case len(groups) > mostNodes:
+		groups = merge(groups, mostNodes)
 	}
-	groups, most := int(slices.Max(slices.Concat(owners[:]...)))+1, mostNodes
-	if !named {
-		most = min(defaultNodes, max(2, len(d.TrainRows)/nodeRows))
-	}
-	if groups < 2 {
-		return nil, fmt.Errorf("column %s has one value, and a federation needs two nodes", d.Natural)
-	}
-	f := &fleet{data: d, nodes: make([]node, min(groups, most))}
-	for i := range f.nodes {
-		f.nodes[i].name = fmt.Sprintf("node %d", i+1)
-		if named && groups <= most {
-			f.nodes[i].name = cmp.Or(d.GroupName(d.Natural, int32(i)), f.nodes[i].name)
-		}
-	}
-	for part, of := range owners {
-		for row, group := range of {
-			n := &f.nodes[int(group)%len(f.nodes)]
-			rows := [3]*[]int{&n.train, &n.validation, &n.test}[part]
-			*rows = append(*rows, row)
-		}
-	}
-	return f, nil
+	return divide(c.Schema, groups, c.Seed)
 }
 
-// read reads the rows, with the nodes or the owners as their natural column.
-func (c Config) read() (*dataset.Dataset, error) {
-	l := dataset.Loader{Schema: func(string) (*data.Schema, error) { return c.Schema, nil }}
-	if c.Skipped != nil {
-		l.Doubtful = func(_ string, s data.Skipped) { c.Skipped(s) }
+// merge deals groups to so many nodes.
+func merge(groups []group, nodes int) []group {
+	merged := make([]group, nodes)
+	for i, g := range groups {
+		m := &merged[i%nodes]
+		m.name, m.rows = fmt.Sprintf("node %d", i%nodes+1), append(m.rows, g.rows...)
 	}
-	return l.LoadRows(dataset.DataSettings{Path: c.File, Schema: c.Schema.Name, Read: c.Read,
-		By: cmp.Or(c.NodesBy, ownerColumn(c.Schema))}, c.Seed)
+	return merged
+}
+
+// divide makes a node of each group, and divides its rows into the parts of a data set.
+func divide(s *data.Schema, groups []group, seed uint64) (*fleet, error) {
+	d := &dataset.Dataset{Schema: s, Tables: s.Tables()}
+	f := &fleet{data: d}
+	place := func(all *[]data.Row, rows []data.Row) (places []int) {
+		for _, row := range rows {
+			places, *all = append(places, len(*all)), append(*all, row)
+		}
+		return places
+	}
+	for _, g := range groups {
+		p := data.Split(s, g.rows, seed)
+		f.nodes = append(f.nodes, node{name: g.name, train: place(&d.TrainRows, p.Train),
+			validation: place(&d.ValidationRows, p.Validation), test: place(&d.TestRows, p.Held)})
+	}
+	if len(d.TrainRows) == 0 {
+		return nil, errors.New("no node has enough rows to train on")
+	}
+	owned := data.NewHoldings(s, slices.Concat(d.TrainRows, d.ValidationRows, d.TestRows))
+	d.ValidationHas, d.TestHas = owned.Before(d.ValidationRows), owned.Before(d.TestRows)
+	return f, nil
 }
 
 // ownerColumn returns the column that says whose a row is, if every row has it.
@@ -86,14 +100,6 @@ func ownerColumn(s *data.Schema) string {
 		}
 	}
 	return ""
-}
-
-func counting(n int) []int32 {
-	all := make([]int32, n)
-	for i := range all {
-		all[i] = int32(i)
-	}
-	return all
 }
 
 // together returns the data set with the nodes as its natural column.

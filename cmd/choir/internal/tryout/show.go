@@ -17,7 +17,9 @@ import (
 // Setting says in a sentence how the rows were used.
 func (r *Result) Setting() string {
 	dealt := "dealt at random"
-	if r.NodesBy != "" {
+	if r.files {
+		dealt = "dealt by file"
+	} else if r.NodesBy != "" {
 		dealt = "dealt by " + r.NodesBy
 	}
 	return fmt.Sprintf("%s: %d rows for training, %d for validation and %d for testing, %s to %s",

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 
+	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/simulate"
@@ -18,10 +19,10 @@ import (
 
 // Config says what to try.
 type Config struct {
-	File    string
-	Read    data.Options
+	// Several shops are a node each. The rows of a single one are dealt to nodes.
+	Shops   []shopsfile.Shop
 	Schema  *data.Schema
-	NodesBy string // column that says which node holds a row; may be empty
+	NodesBy string // column that says which node holds a row of a single shop; may be empty
 	Seed    uint64
 	Skipped func(data.Skipped) // called if rows were left out or are doubtful; may be nil
 	// called when a training or a round of the federation ends, never concurrently; may be nil
@@ -47,8 +48,9 @@ type Result struct {
 	// models that could not be trained, each with the reason
 	Failed []string `json:"failed,omitempty"`
 
-	task task.Task
-	best *Model
+	task  task.Task
+	files bool // whether each node is a file
+	best  *Model
 }
 
 // Model is the outcome for one model. Its figures are those on the test rows.
@@ -89,6 +91,7 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 		return nil, err
 	}
 	r := &Result{Label: f.data.Schema.Label, Nodes: len(f.nodes), NodesBy: c.NodesBy, Seed: c.Seed}
+	r.files = len(c.Shops) > 1
 	r.Rows.Train, r.Rows.Test = len(f.data.TrainRows), len(f.data.TestRows)
 	r.Rows.Validation = len(f.data.ValidationRows)
 	var failures []error

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/testutil/slow"
 	"choir.example/model/data"
 )
@@ -31,7 +32,7 @@ func config(t *testing.T, schema, header string, rows int, row func(i int) strin
 	if err != nil || wrong != nil {
 		t.Fatal(err, wrong)
 	}
-	return Config{File: file, Schema: s}
+	return Config{Shops: []shopsfile.Shop{{File: file}}, Schema: s}
 }
 
 // parcels returns rows of three shops, whose postage follows from the weight and the shop.
@@ -155,9 +156,9 @@ func TestRunRefuses(t *testing.T) {
 	t.Parallel()
 	linear := func(kg float64, _ int) float64 { return kg }
 	one := parcels(t, 60, linear)
-	text, _ := os.ReadFile(one.File)
+	text, _ := os.ReadFile(one.Shops[0].File)
 	text = []byte(strings.NewReplacer("<s1>", "<s0>", "<s2>", "<s0>").Replace(string(text)))
-	if err := os.WriteFile(one.File, text, 0o600); err != nil {
+	if err := os.WriteFile(one.Shops[0].File, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for want, c := range map[string]Config{"20 rows are too few": parcels(t, 20, linear),

@@ -11,6 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/tryout"
 	"choir.example/internal/format"
 	"choir.example/model/data"
@@ -86,7 +87,8 @@ func (c *Command) compare(
 	if err != nil {
 		return nil, err
 	}
-	cfg := tryout.Config{File: c.File, Read: read, Schema: schema, NodesBy: c.NodesBy, Seed: c.Seed}
+	cfg := tryout.Config{Shops: []shopsfile.Shop{{File: c.File, Read: read}}, Schema: schema,
+		NodesBy: c.NodesBy, Seed: c.Seed}
 	if c.Schema != "" { // otherwise the draft has said the same
 		cfg.Skipped = func(s data.Skipped) { rowsfile.PrintSkipped(t, s) }
 	}
