@@ -82,9 +82,15 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 			err)
 		return exitUsage
 	}
+	if command, ok := k.Selected().Target.Addr().Interface().(nodeChooser); ok {
+		command.ChooseNode(t)
+	}
 	k.BindTo(ctx, (*context.Context)(nil))
 	return printError(t.Err, k.Run(t, cli.Version(version)))
 }
+
+// nodeChooser is a command about one node of this machine.
+type nodeChooser interface{ ChooseNode(*cli.Terminal) }
 
 // joinNegative turns `--nodes -1` into `--nodes=-1`. No flag is a digit, so the parser would not
 // take -1 as the value.

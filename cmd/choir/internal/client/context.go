@@ -14,6 +14,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
+	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/rpc"
@@ -22,13 +23,19 @@ import (
 
 // ContextFlag is the flag --context.
 type ContextFlag struct {
-	Context string `help:"Directory with the cluster's addresses and your credential. Default: ~/.config/choir." placeholder:"DIR" env:"CHOIR_CONTEXT"`
+	Context string `help:"Directory with the cluster's addresses and your credential. Default: the one of choir up inside its folder, else ~/.config/choir." placeholder:"DIR" env:"CHOIR_CONTEXT"`
 }
 
 // Dir is the context's directory.
 func (c ContextFlag) Dir() (string, error) {
 	if c.Context != "" {
 		return c.Context, nil
+	}
+	switch folder, err := upfolder.Find(); {
+	case err != nil:
+		return "", err
+	case folder != "":
+		return folder.Context(), nil
 	}
 	base, err := os.UserConfigDir()
 	if err != nil {
@@ -78,7 +85,7 @@ type Federation struct {
 }
 
 const contextHint = "choir coordinator --bootstrap writes a context; copy one, or give its " +
-	"directory with --context DIR or CHOIR_CONTEXT"
+	"directory with --context DIR or CHOIR_CONTEXT. After choir up, change to its folder"
 
 // Open reads a context without its credential.
 func Open(dir string) (*Federation, error) {

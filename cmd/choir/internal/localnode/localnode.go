@@ -40,15 +40,25 @@ func RememberConfig(c client.ContextFlag, config string) error {
 			"--join-file.\nconfig: %q\n", config))
 }
 
-// Flag is the flag --config, which finds the node of this machine.
+// Flag has the flags --config and --node, which find a node of this machine.
 type Flag struct {
 	client.ContextFlag
 	Config string `help:"The node's configuration. Default: the one that the context names." placeholder:"FILE" env:"CHOIR_NODE"`
+	Node   string `help:"In the folder of choir up: the shop whose node is meant. Default: the first." placeholder:"NAME"`
 }
 
 // ReadConfig reads the node's configuration.
 func (n Flag) ReadConfig() (File, error) {
-	if n.Config != "" {
+	switch shop, err := n.shopConfig(); {
+	case err != nil:
+		return File{}, err
+	case shop != "":
+		f, err := ReadConfig(shop)
+		if errors.Is(err, os.ErrNotExist) {
+			return f, cli.WithHint(err, "choir up makes a node for each shop of shops.yaml")
+		}
+		return f, err
+	case n.Config != "":
 		return ReadConfig(n.Config)
 	}
 	dir, err := n.Dir()

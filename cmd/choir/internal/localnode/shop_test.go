@@ -1,0 +1,100 @@
+package localnode
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+)
+
+// chain makes the folder of choir up for some shops, and changes to a directory below it.
+func chain(t *testing.T, shops ...string) (dir string) {
+	dir = t.TempDir()
+	list := "shops:\n"
+	for _, name := range shops {
+		list += "  - {name: " + name + ", file: exports/of-" + strings.ToUpper(name) + "S}\n"
+		put(t, filepath.Join(dir, "nodes", name+".yaml"), "name: "+name+"\ndir: "+name)
+	}
+	put(t, filepath.Join(dir, "shops.yaml"), list)
+	put(t, filepath.Join(dir, "coordinator.yaml"), "")
+	t.Chdir(filepath.Join(dir, "nodes"))
+	t.Setenv("CHOIR_NODE", "")
+	t.Setenv("CHOIR_NAME", "")
+	return dir
+}
+
+func put(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestFlagsChooseAShop(t *testing.T) {
+	dir := chain(t, "north", "south")
+	own := client.ContextFlag{Context: filepath.Join(dir, "context")}
+	other := client.ContextFlag{Context: t.TempDir()}
+	for _, c := range []struct {
+		flag Flag
+		want string // the node's name, or a part of the error
+	}{
+		{Flag{}, "north"},
+		{Flag{Node: "South"}, "south"},
+		{Flag{Config: "south.yaml"}, "south"},
+		{Flag{ContextFlag: own, Node: "south"}, "south"},
+		{Flag{Node: "../nodes/south"}, "no node of"},
+		{Flag{Node: "north", Config: "south.yaml"}, "cannot be used together"},
+		{Flag{ContextFlag: other, Node: "south"}, "is in none"},
+	} {
+		f, err := c.flag.ReadConfig()
+		if err == nil && f.Name != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%+v gives node %q, error %v; want %s", c.flag, f.Name, err, c.want)
+		}
+	}
+	t.Setenv("CHOIR_NODE", "north.yaml")
+	if f, err := (Flag{Config: "north.yaml", Node: "south"}).ReadConfig(); f.Name != "south" {
+		t.Errorf("the environment beats --node: %q, %v", f.Name, err)
+	}
+}
+
+// The output of choir try may be meant for a federation elsewhere.
+func TestOnlyAStartedFolderGivesTheContext(t *testing.T) {
+	dir := chain(t, "north")
+	if got, err := (Flag{}).Dir(); got != filepath.Join(dir, "context") {
+		t.Errorf("the context is %s, %v", got, err)
+	}
+	if err := os.Remove(filepath.Join(dir, "coordinator.yaml")); err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := (Flag{}).Dir(); strings.HasPrefix(got, dir) {
+		t.Errorf("before choir up the context is %s", got)
+	}
+}
+
+func TestAFileGoesToTheShopThatItIsNamedAfter(t *testing.T) {
+	dir := chain(t, "north", "south", "south-west", "shop1", "shop12")
+	for file, want := range map[string]string{
+		"exports/of-SOUTHS":       "south", // listed
+		"south2.csv":              "south",
+		"Orders South 12-30.xlsx": "south",
+		"south_west.csv":          "south-west",
+		"southwest.csv":           "north",
+		"shop1-2026.csv":          "shop1",
+		"shop12.csv":              "shop12",
+		"shop13.csv":              "north",
+	} {
+		var flag Flag
+		var said strings.Builder
+		put(t, filepath.Join(dir, file), "")
+		flag.ChooseNodeFor(&cli.Terminal{Err: &said}, filepath.Join(dir, file))
+		if flag.Node != want || !strings.Contains(said.String(), "node "+want+";") {
+			t.Errorf("%s goes to %s, want %s: %s", file, flag.Node, want, said.String())
+		}
+	}
+}
