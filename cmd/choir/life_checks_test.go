@@ -67,6 +67,8 @@ type lifeJob struct {
 	growth int // of its schema
 	recurs bool
 	masked bool
+	// a recommender offers what a customer has already; otherwise such a purchase only trains
+	repeats bool
 	// digest of a model that cannot be compared with the job's, and that a person submitted it to replace
 	replaces string
 	public   []*rawRow // that measure it instead of the nodes' rows
@@ -229,7 +231,7 @@ func (l *life) withOrigin(r lifeRelease) lifeRelease {
 		}
 		for _, row := range s.judged() {
 			value, listed := row.label.(string)
-			repeated := slices.Contains(row.history, value) // such a purchase only trains
+			repeated := !job.repeats && slices.Contains(row.history, value)
 			if !repeated && (!listed || slices.Contains(l.values[job.growth], value)) {
 				r.rows = append(r.rows, row)
 			}

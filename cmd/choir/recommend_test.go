@@ -31,7 +31,7 @@ func (l *life) train(keys string) (job string) {
 	l.tell("%s: %s", job, strings.ReplaceAll(keys, "\n", "; "))
 	l.write("job.yaml", "name: %s\nmodel: m\nschema: schema-%d.yaml\n%s\n", job, l.growth(), keys)
 	l.choir("job submit ./job.yaml")
-	l.jobs[job] = lifeJob{growth: l.growth()}
+	l.jobs[job] = lifeJob{growth: l.growth(), repeats: strings.Contains(keys, "repeats: true")}
 	l.settle()
 	if l.release(l.serving(l.shops[0]).Version).Job != job {
 		l.failf(ruleServes, "job %s is not served: %+v", job, l.states[job])
