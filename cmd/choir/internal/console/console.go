@@ -86,6 +86,16 @@ func (p *Proxy) Check(ctx context.Context) error {
 	return nil
 }
 
+// Listen opens a free port on loopback for Serve.
+func (p *Proxy) Listen() (net.Listener, error) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, fmt.Errorf("open the console: %w", err)
+	}
+	p.ServeAt(l.Addr().String())
+	return l, nil
+}
+
 // ServeAt sets the host and port that the browser must ask for.
 func (p *Proxy) ServeAt(host string) { p.host = host }
 

@@ -4,10 +4,13 @@ package coordinatorfile
 
 import (
 	"cmp"
+	"crypto/rand"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/coordinator"
@@ -93,4 +96,10 @@ func (f File) Config() coordinator.Config {
 	c.Health, c.EpochLife, c.Metrics = f.Health, f.EpochLife, scrape.Config(f.Metrics)
 	c.OfficerRequired, c.Memory = f.Officer == "required", f.Memory
 	return c
+}
+
+// Deps returns what a deployed coordinator works with.
+func (f File) Deps(t *cli.Terminal, log *slog.Logger, version cli.Version) coordinator.Deps {
+	return coordinator.Deps{Log: log, Dial: daemon.DialTCP, Now: clock.Now, Rand: rand.Reader,
+		Keys: daemon.NewKeyring(t, f.UnsealKeys).Open, Version: string(version)}
 }

@@ -2,7 +2,9 @@ package localnode
 
 import (
 	"cmp"
+	"crypto/rand"
 	"fmt"
+	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
@@ -12,6 +14,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/metrics/scrape"
@@ -179,4 +182,16 @@ func (f File) LimitMemory() (undo func()) {
 	before := debug.SetMemoryLimit(-1)
 	debug.SetMemoryLimit(min(before, f.Config().SoftLimit()))
 	return func() { debug.SetMemoryLimit(before) }
+}
+
+// Deps returns what a deployed node works with.
+func (f File) Deps(t *cli.Terminal, log *slog.Logger, version cli.Version) (node.Deps, error) {
+	deps := node.Deps{Trainer: f.Trainer, Log: log, Dial: daemon.DialOut, Now: clock.Now,
+		Rand: rand.Reader, Keys: daemon.NewKeyring(t, f.UnsealKeys).Open, Version: string(version),
+		KeepTables: f.KeepTables}
+	if f.Replies == "" {
+		return deps, nil
+	}
+	err := yamlfile.Read(f.Replies, &deps.Replies)
+	return deps, cli.FileError("replies", err)
 }

@@ -5,7 +5,6 @@ package consolecmd
 import (
 	"context"
 	"fmt"
-	"net"
 	"os/exec"
 	"runtime"
 
@@ -50,11 +49,10 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := p.Check(ctx); err != nil {
 		return err
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := p.Listen()
 	if err != nil {
-		return fmt.Errorf("open the console: %w", err)
+		return err
 	}
-	p.ServeAt(l.Addr().String())
 	fmt.Fprintf(t.Err, "console of %s, for %s %s; Ctrl-C ends it\n", f.Cluster, f.Role, f.Name)
 	if err := c.Tell(t, t.Out, map[string]any{"url": p.URL()}, "%s", p.URL()); err != nil {
 		return err

@@ -3,7 +3,6 @@ package coordinatorcmd
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"net"
 	"runtime/debug"
@@ -56,9 +55,7 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 		return err
 	}
 	log = log.With("coordinator", file.Name)
-	cfg, deps := file.Config(), coordinator.Deps{Log: log, Dial: daemon.DialTCP, Now: clock.Now,
-		Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open,
-		Version: string(version)}
+	cfg, deps := file.Config(), file.Deps(t, log, version)
 	if !coordinator.Furnished(cfg.Dir) && (c.Bootstrap || c.Join != "") {
 		// Listen before anything is written or sent that fixes the address.
 		if deps.Listener, err = net.Listen("tcp", cmp.Or(cfg.Listen, cfg.Address)); err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/tableimport"
 	"choir.example/internal/format"
 	"choir.example/node/store"
 )
@@ -18,7 +19,7 @@ type deleteCommand struct {
 	cli.OutputFlag
 	ID  string `arg:"" help:"The import's id, from choir data list."`
 	Yes bool   `help:"Do not ask for confirmation."`
-	tableFlag
+	tableimport.TableFlag
 }
 
 // Help is the text of --help.
@@ -41,7 +42,7 @@ func (c *deleteCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	defer func() { err = errors.Join(err, done()) }()
 	gone, err := h.WithTable(cmp.Or(c.Table, tableOfImport(ctx, h, c.ID))).Delete(ctx, c.ID)
 	if errors.Is(err, store.ErrWhichTable) {
-		return tableHint(err)
+		return tableimport.TableHint(err)
 	} else if err != nil {
 		return cli.WithHint(err, "choir data list shows the imports")
 	}

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/tableimport"
 	"choir.example/internal/format"
 )
 
@@ -49,7 +50,7 @@ func (c *dropCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		_, err = fmt.Fprintf(t.Out, "table %s is dropped\n", gone.Name)
 	default:
 		_, err = fmt.Fprintf(t.Out, "table %s is dropped: %s\n", gone.Name,
-			format.Count(rowsIn(gone), "row"))
+			format.Count(tableimport.RowsIn(gone), "row"))
 	}
 	return err
 }

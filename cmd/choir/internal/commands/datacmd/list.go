@@ -9,6 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/tableimport"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/node"
 	"choir.example/node/store"
@@ -33,7 +34,7 @@ func listData(
 		func(t store.Table) bool { return only != "" && t.Name != only })
 	if only != "" && len(tables) == 0 {
 		_, err := h.WithTable(only).List(ctx) // its error lists the tables
-		return nil, nil, tableHint(err)
+		return nil, nil, tableimport.TableHint(err)
 	}
 	for _, table := range tables {
 		one := h
@@ -112,7 +113,7 @@ func printData(
 	}
 	view.PrintTableRows(t.Out, tables)
 	view.PrintZones(t.Out, tables)
-	printDialects(t.Out, tables)
+	tableimport.PrintDialects(t.Out, tables)
 	for _, table := range tables {
 		if table.Damaged != "" {
 			fmt.Fprintf(t.Err, "warning: table %s is damaged: %s\n", table.Name, table.Damaged)

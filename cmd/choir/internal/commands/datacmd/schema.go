@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/tableimport"
 	"choir.example/internal/format"
 	"choir.example/internal/timezone"
 	"choir.example/model/data"
@@ -21,7 +22,7 @@ type schemaCommand struct {
 	localnode.Flag
 	cli.OutputFlag
 	File string `arg:"" optional:"" help:"Set this schema, in YAML or JSON. If its table holds rows, it may only add to the old one." type:"path"`
-	tableFlag
+	tableimport.TableFlag
 	All    bool   `help:"Also show the rare and personal values that a table with grow has taken from its rows."`
 	Draft  string `help:"Print a draft schema for this file of rows: CSV, JSON lines, Parquet or .xlsx; or for a folder of Parquet parts or of images. It needs no node." placeholder:"FILE" type:"path"`
 	Format string `help:"Format of the file for --draft: csv or jsonl. Default: detected." enum:"csv,jsonl," default:""`
@@ -76,12 +77,12 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	h, schema, err := c.schemaOf(ctx, t, h, c.File, false)
+	h, schema, err := c.SchemaOf(ctx, t, h, c.File, false)
 	if err == nil && schema != nil && c.Zone != "" {
-		schema, err = setZone(ctx, t.Err, h, c.Zone)
+		schema, err = tableimport.SetZone(ctx, t.Err, h, c.Zone)
 	}
 	if err != nil {
-		return tableHint(err)
+		return tableimport.TableHint(err)
 	}
 	if schema == nil {
 		return cli.WithHint(errors.New("the store has no schema yet"),

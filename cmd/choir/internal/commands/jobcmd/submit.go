@@ -8,7 +8,6 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/job/protect"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -48,41 +47,15 @@ func (c *submitCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	if err := req.Fit(ctx, f, t.Err); err != nil {
-		return client.Explain(err)
-	}
-	var reply *choirv1.SubmitJobReply
-	if req.Model == nil {
-		reply, err = f.Operators().SubmitJob(ctx, req.SubmitJobRequest)
-	} else {
-		reply, err = f.Push(ctx, req.SubmitJobRequest, req.Model)
-	}
-	if err != nil {
-		return client.JobError(req.Spec.Name, err)
-	}
-	if s, err := jobspec.Settings(req.Spec); err == nil {
-		if caveat := protect.Of(s.Privacy).Caveat(reply.Name); caveat != "" {
-			fmt.Fprintln(t.Err, "choir:", caveat)
-		}
-	}
-	if note := req.WindowNote(); note != "" {
-		fmt.Fprintln(t.Err, "choir: note:", note)
-	}
-	if note := req.ZoneNote(); note != "" {
-		fmt.Fprintln(t.Err, "choir: warning:", note)
-	}
-	if note := req.MasksNote(); note != "" {
-		fmt.Fprintln(t.Err, "choir: note:", note)
-	}
-	if note := req.BytesNote(); note != "" {
-		fmt.Fprintln(t.Err, "choir:", note)
+	if err := req.Submit(ctx, f, t.Err); err != nil {
+		return err
 	}
 	spec := req.Spec
 	plan := newPlanView(&choirv1.JobStatus{Algorithm: spec.Algorithm, LastRound: spec.Rounds,
 		Patience: spec.Patience, MinGainPpm: spec.MinGainPpm, ReleasesBest: jobspec.ReleasesBest(spec),
 		Personalise: spec.Personalise})
 	if c.JSON() {
-		return cli.PrintJSON(t.Out, map[string]any{"name": reply.Name, "plan": plan})
+		return cli.PrintJSON(t.Out, map[string]any{"name": spec.Name, "plan": plan})
 	}
 	if req.Resolved {
 		fmt.Fprintln(t.Err, "choir: with defaults, the job's settings are", plan)
@@ -93,6 +66,6 @@ func (c *submitCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	_, err = fmt.Fprintf(t.Out,
 		"job %s is submitted with %s%d rounds; follow it with choir job watch %s\n",
-		reply.Name, most, spec.Rounds, reply.Name)
+		spec.Name, most, spec.Rounds, spec.Name)
 	return err
 }

@@ -12,7 +12,6 @@ import (
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/format/plaintext"
-	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -60,19 +59,9 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return client.JobError(c.Name, err)
 	}
-	if present.Spec == nil {
-		return cli.WithHint(fmt.Errorf("updates of jobs need protocol %d, and this coordinator is older",
-			protocol.V4), "upgrade all coordinators")
-	}
-	if err := file.FitUpdate(ctx, f, present.Spec, t.Err); err != nil {
-		return client.Explain(err)
-	}
-	req := file.SubmitJobRequest
-	req.Spec, req.Update, req.RenewStatistics = nil, req.Spec, c.RenewStatistics
-	req.Narrow = c.Narrow
-	reply, err := f.Operators().SubmitJob(ctx, req)
+	reply, err := file.Replace(ctx, f, present, c.RenewStatistics, c.Narrow, t.Err)
 	if err != nil {
-		return client.JobError(c.Name, err)
+		return err
 	}
 	v := newUpdateView(reply.Update)
 	if c.Schema != "" && v.Pending {

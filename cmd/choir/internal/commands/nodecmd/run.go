@@ -2,16 +2,13 @@ package nodecmd
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"os"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/localnode"
-	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/mend"
 	"choir.example/internal/rpc/tunnel"
 	"choir.example/node"
@@ -38,14 +35,6 @@ many nodes can share one file.
 Example: choir node --join-file n1.token --config n1.yaml`
 }
 
-// readReplies reads the owner's texts for the labels that models name.
-func readReplies(path string) (replies map[string]string, err error) {
-	if path != "" {
-		err = cli.FileError("replies", yamlfile.Read(path, &replies))
-	}
-	return replies, err
-}
-
 // Run runs the node until it is told to stop.
 func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Version) (err error) {
 	file, err := localnode.ReadConfig(c.Config)
@@ -60,15 +49,11 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	if err := tunnel.Check(); err != nil { // predictions do not need the proxy, so the node starts
 		log.Error("the proxy cannot be used", "error", err)
 	}
-	replies, err := readReplies(file.Replies)
+	cfg := file.Config()
+	deps, err := file.Deps(t, log, version)
 	if err != nil {
 		return err
 	}
-	cfg, deps := file.Config(),
-		node.Deps{Replies: replies, Trainer: file.Trainer, Log: log, Dial: daemon.DialOut, Now: clock.Now,
-			Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open,
-			Version:    string(version),
-			KeepTables: file.KeepTables}
 	defer file.LimitMemory()()
 	if c.Join != "" {
 		switch err := c.Enrol(ctx, cfg, deps); {

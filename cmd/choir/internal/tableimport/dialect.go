@@ -1,4 +1,4 @@
-package datacmd
+package tableimport
 
 import (
 	"cmp"
@@ -30,7 +30,7 @@ func readAs(
 // because shops share one schema file.
 func zoneFor(w io.Writer, all []store.Table, table string, schema *data.Schema) *data.Schema {
 	for _, t := range all {
-		if zone := schema.Zone(); t.Name == table && rowsIn(t) > 0 && zone != "" && zone != t.Zone {
+		if zone := schema.Zone(); t.Name == table && RowsIn(t) > 0 && zone != "" && zone != t.Zone {
 			if timezone.IsUTC(zone) { // a draft writes it if it knows no other
 				return schema.WithZone(t.Zone)
 			}
@@ -46,8 +46,8 @@ func zoneFor(w io.Writer, all []store.Table, table string, schema *data.Schema) 
 	return schema
 }
 
-// setZone gives a table another zone, and returns its new schema.
-func setZone(
+// SetZone gives a table another zone, and returns its new schema.
+func SetZone(
 	ctx context.Context, w io.Writer, h localnode.Data, zone string,
 ) (*data.Schema, error) {
 	old, err := h.DeclaredSchema(ctx) // words that it sets would outlive their rows
@@ -69,8 +69,8 @@ func setZone(
 	return h.Schema(ctx)
 }
 
-// printDialects says what the tables remember about their files.
-func printDialects(w io.Writer, tables []store.Table) {
+// PrintDialects says what the tables remember about their files.
+func PrintDialects(w io.Writer, tables []store.Table) {
 	for _, t := range tables {
 		if flags := t.Dialect.String(); flags != "" {
 			fmt.Fprintf(w, "table %s remembers: %s\n", t.Name, flags)

@@ -1,4 +1,4 @@
-package datacmd
+package tableimport
 
 import (
 	"cmp"
@@ -18,7 +18,7 @@ import (
 
 // noteRefusal tells the import's table of a refusal, if it is clear which table that is. The
 // command has a better error to report than any from here.
-func (c *importCommand) noteRefusal(ctx context.Context, h localnode.Data, kind importlog.Kind) {
+func (c *Command) noteRefusal(ctx context.Context, h localnode.Data, kind importlog.Kind) {
 	if c.DryRun || ctx.Err() != nil {
 		return
 	}
@@ -34,7 +34,7 @@ func (c *importCommand) noteRefusal(ctx context.Context, h localnode.Data, kind 
 }
 
 // noteUnreadable is noteRefusal for a file that cannot be opened.
-func (c *importCommand) noteUnreadable(ctx context.Context, t *cli.Terminal) {
+func (c *Command) noteUnreadable(ctx context.Context, t *cli.Terminal) {
 	if c.DryRun || c.File == "-" { // standard input is a terminal, so a person reads the error
 		return
 	}

@@ -1,4 +1,6 @@
-package datacmd
+// Package tableimport brings a file of rows and its schema into a table of the node on this
+// machine, for choir data import, choir up and choir join.
+package tableimport
 
 import (
 	"cmp"
@@ -20,14 +22,14 @@ import (
 	"choir.example/node/store"
 )
 
-// importCommand is `choir data import`.
-type importCommand struct {
+// Command is `choir data import`.
+type Command struct {
 	localnode.Flag
 	cli.OutputFlag
 	File   string `arg:"" help:"File of rows, folder of Parquet parts or of images, or an IDX file of images with --labels. - is standard input." type:"path"`
 	Format string `help:"Format of the file: idx, csv, jsonl or text. Default: idx with --labels, otherwise detected, as Parquet and .xlsx always are." enum:"idx,csv,jsonl,text," default:""`
 	Schema string `help:"The schema: what the columns mean, in YAML or JSON. It names the table, and makes a new one." placeholder:"FILE" type:"path"`
-	tableFlag
+	TableFlag
 	Part   string `help:"Put all rows into one part: train, validation or held. Default: divide them." enum:"train,validation,held," default:""`
 	Shares string `help:"Percentages of rows for train/validation/held. Default: 80/20/0." placeholder:"N/N/N"`
 	Labels string `help:"idx: the file of labels. FILE is then the file of images." placeholder:"FILE" type:"path"`
@@ -36,10 +38,12 @@ type importCommand struct {
 
 	AllowOverlap bool `help:"Import a file that repeats earlier rows without a key, although the node has a privacy policy."`
 	DryRun       bool `help:"Show what the import would do, or why it would be refused, and change nothing."`
+
+	RefuseOverlap bool `kong:"-"` // also without a privacy policy
 }
 
 // Help is the text of --help.
-func (importCommand) Help() string {
+func (Command) Help() string {
 	return `Imports all rows or none: a bad row is an error that names its line and column. An empty field is
 a missing value.
 
@@ -69,10 +73,10 @@ Example: choir data import --schema shop.yaml sessions.csv`
 }
 
 // ChooseNode takes the shop that the file is named after.
-func (c *importCommand) ChooseNode(t *cli.Terminal) { c.ChooseNodeFor(t, c.File) }
+func (c *Command) ChooseNode(t *cli.Terminal) { c.ChooseNodeFor(t, c.File) }
 
 // idx reports whether the flags describe an IDX file of images.
-func (c *importCommand) idx() (bool, error) {
+func (c *Command) idx() (bool, error) {
 	rows := c.Flags
 	rows.Positive = ""
 	switch {
@@ -92,13 +96,15 @@ func (c *importCommand) idx() (bool, error) {
 }
 
 // source returns how to read the file.
-func (c *importCommand) source() (node.Source, error) {
+func (c *Command) source() (node.Source, error) {
 	src := node.Source{Name: filepath.Base(c.File), Part: node.Part(c.Part)}
 	if c.File == "-" {
 		src.Name = "standard input"
 	}
 	if c.AllowOverlap {
 		src.Overlap = store.OverlapAllow
+	} else if c.RefuseOverlap {
+		src.Overlap = store.OverlapRefuse
 	}
 	idx, err := c.idx()
 	switch {
@@ -128,7 +134,7 @@ func (c *importCommand) source() (node.Source, error) {
 }
 
 // Run imports a file.
-func (c *importCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
+func (c *Command) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	src, err := c.source()
 	if err != nil {
 		return err
@@ -156,7 +162,7 @@ func (c *importCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	table, schema, err := c.choose(ctx, t, h)
 	if err != nil {
 		c.noteRefusal(ctx, h, importlog.OtherColumns)
-		return tableHint(err)
+		return TableHint(err)
 	}
 	judged := &verdict{Data: table}
 	if file == nil || schema.ImageInput() != "" && c.Labels == "" && src.Size > 0 && c.File != "-" {
@@ -176,7 +182,7 @@ func (c *importCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 }
 
 // load imports the file into a table.
-func (c *importCommand) load(
+func (c *Command) load(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, schema *data.Schema, file io.ReadSeeker,
 	src node.Source,
 ) (err error) {
@@ -217,7 +223,7 @@ func (c *importCommand) load(
 
 // report prints the result and the node's name, because the context may name another node than the
 // user thinks.
-func (c *importCommand) report(
+func (c *Command) report(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, table string, got node.Imported,
 ) error {
 	file, err := c.ReadConfig()
@@ -235,7 +241,7 @@ func (c *importCommand) report(
 	where := "node " + file.Name
 	all, _ := h.Tables(ctx) // an error here does not undo the import
 	if slices.ContainsFunc(all,
-		func(t store.Table) bool { return t.Name != table && rowsIn(t) > 0 }) {
+		func(t store.Table) bool { return t.Name != table && RowsIn(t) > 0 }) {
 		where += ", table " + table
 	}
 	if c.DryRun {
@@ -247,7 +253,7 @@ func (c *importCommand) report(
 
 // listBad reads the file before the import and lists its bad rows. It returns an error if there are
 // too many.
-func (c *importCommand) listBad(
+func (c *Command) listBad(
 	t *cli.Terminal, file io.ReadSeeker, schema *data.Schema, src node.Source,
 ) error {
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
@@ -273,7 +279,7 @@ func (c *importCommand) listBad(
 	return err
 }
 
-func (c *importCommand) importIDX(
+func (c *Command) importIDX(
 	ctx context.Context, h localnode.Data, images io.Reader, size int64, src node.Source,
 ) (node.Imported, error) {
 	labels, _, err := rowsfile.Open(c.Labels)
@@ -291,7 +297,7 @@ func importHint(err error) error {
 	case errors.As(err, new(*cli.Hinted)):
 		return err
 	case errors.Is(err, store.ErrWhichTable):
-		return tableHint(err)
+		return TableHint(err)
 	case errors.Is(err, node.ErrDiskFull):
 		cure = "free disk space and import the file again"
 	case errors.Is(err, store.ErrTooLarge):
@@ -312,10 +318,10 @@ func importHint(err error) error {
 }
 
 // choose returns the table of an import, and its schema.
-func (c *importCommand) choose(
+func (c *Command) choose(
 	ctx context.Context, t *cli.Terminal, h localnode.Data,
 ) (localnode.Data, *data.Schema, error) {
-	h, schema, err := c.schemaOf(ctx, t, h, c.Schema, true)
+	h, schema, err := c.SchemaOf(ctx, t, h, c.Schema, true)
 	if err == nil && schema == nil {
 		err = cli.Usage("the store has no schema yet",
 			"say what the columns mean with --schema FILE; deploy/local/shop.yaml is an example")

@@ -1,4 +1,4 @@
-package datacmd
+package tableimport
 
 import (
 	"cmp"
@@ -15,13 +15,13 @@ import (
 	"choir.example/node/store"
 )
 
-// tableFlag is the flag --table.
-type tableFlag struct {
+// TableFlag is the flag --table.
+type TableFlag struct {
 	Table string `help:"The table. Needed if the node has several, unless a schema names one." placeholder:"NAME"`
 }
 
-// tableHint adds a hint to an error about the choice of a table.
-func tableHint(err error) error {
+// TableHint adds a hint to an error about the choice of a table.
+func TableHint(err error) error {
 	switch {
 	case errors.As(err, new(*cli.Hinted)):
 	case errors.Is(err, store.ErrWhichTable):
@@ -32,11 +32,11 @@ func tableHint(err error) error {
 	return err
 }
 
-// schemaOf returns the chosen table and its schema, which is nil if the node has none. If path is
+// SchemaOf returns the chosen table and its schema, which is nil if the node has none. If path is
 // not empty, it first sets the schema in that file, and the schema's name chooses the table unless
 // --table does. With widen, a schema with another name only adds categories and ranges, and one
 // with the name of a growing table takes nothing away from it.
-func (f tableFlag) schemaOf(
+func (f TableFlag) SchemaOf(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, path string, widen bool,
 ) (localnode.Data, *data.Schema, error) {
 	h = h.WithTable(f.Table)
@@ -53,7 +53,7 @@ func (f tableFlag) schemaOf(
 	return h, schema, err
 }
 
-func (f tableFlag) setSchema(
+func (f TableFlag) setSchema(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, schema *data.Schema, widen bool,
 ) (localnode.Data, error) {
 	all, err := h.Tables(ctx)
@@ -142,7 +142,7 @@ func reportNewTable(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, name string, before []store.Table,
 	failed bool,
 ) {
-	filled := func(table store.Table) bool { return rowsIn(table) > 0 }
+	filled := func(table store.Table) bool { return RowsIn(table) > 0 }
 	switch {
 	case len(before) == 0 || hasTable(before, name):
 	case failed && slices.ContainsFunc(before, filled):
@@ -161,9 +161,10 @@ func hasTable(all []store.Table, name string) bool {
 
 func hasRows(all []store.Table, name string) bool {
 	return slices.ContainsFunc(all,
-		func(table store.Table) bool { return table.Name == name && rowsIn(table) > 0 })
+		func(table store.Table) bool { return table.Name == name && RowsIn(table) > 0 })
 }
 
-func rowsIn(table store.Table) int {
+// RowsIn counts the rows of all parts.
+func RowsIn(table store.Table) int {
 	return table.Rows[node.Train] + table.Rows[node.Validation] + table.Rows[node.Held]
 }

@@ -1,4 +1,4 @@
-package datacmd
+package tableimport
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 )
 
 // loadImages is load for a folder, or for a file that may name images by their paths.
-func (c *importCommand) loadImages(
+func (c *Command) loadImages(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, schema *data.Schema, src node.Source,
 ) error {
 	file, err := src.CSV.Open(c.File, schema)

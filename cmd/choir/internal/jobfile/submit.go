@@ -1,0 +1,70 @@
+package jobfile
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Submit fits the job to a federation and submits it. It prints notes and warnings to talk.
+func (s *Submission) Submit(ctx context.Context, f *client.Federation, talk io.Writer) (err error) {
+	if err := s.Fit(ctx, f, talk); err != nil {
+		return client.Explain(err)
+	}
+	var reply *choirv1.SubmitJobReply
+	if s.Model == nil {
+		reply, err = f.Operators().SubmitJob(ctx, s.SubmitJobRequest)
+	} else {
+		reply, err = f.Push(ctx, s.SubmitJobRequest, s.Model)
+	}
+	if err != nil {
+		return client.JobError(s.Spec.Name, err)
+	}
+	if settings, err := jobspec.Settings(s.Spec); err == nil {
+		if caveat := protect.Of(settings.Privacy).Caveat(reply.Name); caveat != "" {
+			fmt.Fprintln(talk, "choir:", caveat)
+		}
+	}
+	if note := s.WindowNote(); note != "" {
+		fmt.Fprintln(talk, "choir: note:", note)
+	}
+	if note := s.ZoneNote(); note != "" {
+		fmt.Fprintln(talk, "choir: warning:", note)
+	}
+	if note := s.MasksNote(); note != "" {
+		fmt.Fprintln(talk, "choir: note:", note)
+	}
+	if note := s.BytesNote(); note != "" {
+		fmt.Fprintln(talk, "choir:", note)
+	}
+	return nil
+}
+
+// Replace submits the job as an update of the present one. renew and narrow are as in
+// choirv1.SubmitJobRequest.
+func (s *Submission) Replace(
+	ctx context.Context, f *client.Federation, present *choirv1.JobStatus, renew, narrow bool,
+	talk io.Writer,
+) (*choirv1.SubmitJobReply, error) {
+	if present.Spec == nil {
+		return nil, cli.WithHint(fmt.Errorf("updates of jobs need protocol %d, and this coordinator "+
+			"is older", protocol.V4), "upgrade all coordinators")
+	}
+	if err := s.FitUpdate(ctx, f, present.Spec, talk); err != nil {
+		return nil, client.Explain(err)
+	}
+	req := s.SubmitJobRequest
+	req.Spec, req.Update, req.RenewStatistics, req.Narrow = nil, req.Spec, renew, narrow
+	reply, err := f.Operators().SubmitJob(ctx, req)
+	if err != nil {
+		return nil, client.JobError(present.Name, err)
+	}
+	return reply, nil
+}
