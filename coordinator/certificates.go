@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/x509"
@@ -45,13 +46,14 @@ func newCertificates(
 // key is the identity's private key.
 func (p *certificates) key() ed25519.PrivateKey { return p.credential.Key }
 
-// takeOver installs the certificates that the federation has agreed on for this coordinator
-// whenever they differ from its own: first on disk, then in memory.
+// takeOver installs the certificates and the address that the federation has agreed on for this
+// coordinator whenever they differ from its own: first on disk, then in memory.
 func (c *Coordinator) takeOver(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := c.replica.Changed()
-		if err := c.takeOverOnce(c.replica.State()); err != nil {
-			c.deps.Log.Error("new certificates not installed; trying again", "error", err)
+		s := c.replica.State()
+		if err := cmp.Or(c.takeOverOnce(s), c.saveAddress(s)); err != nil {
+			c.deps.Log.Error("new certificates or address not installed; trying again", "error", err)
 			pause.For(ctx, epochAgain)
 			continue
 		}
@@ -94,13 +96,19 @@ func (c *Coordinator) takeOverOnce(s *state.State) error {
 
 // save writes the certificates into the identity's file.
 func (p *certificates) save(dir string, box *seal.Box) error {
+	return editIdentity(dir, box, func(id *identity) {
+		id.Root, id.Chain, id.IssuerCert = p.root.Raw, p.credential.Chain, p.issuer.Certificate
+		id.Since = p.since
+	})
+}
+
+func editIdentity(dir string, box *seal.Box, edit func(*identity)) error {
 	id := &identity{}
 	path := filepath.Join(dir, identityFile)
 	if ok, err := readSealed(path, identityFile, box, id); err != nil || !ok {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
-	id.Root, id.Chain, id.IssuerCert, id.Since = p.root.Raw, p.credential.Chain, p.issuer.Certificate,
-		p.since
+	edit(id)
 	return id.save(dir, box)
 }
 

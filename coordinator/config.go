@@ -32,6 +32,9 @@ type Config struct {
 	Listen  string // host:port to listen on, where that differs; default: Address
 	Health  string // loopback host:port for /healthz, /readyz and /metrics; empty: none
 
+	// lets the only coordinator of a federation take Address, although it is known at another one
+	MayMove bool
+
 	// where a collector on another machine reads /metrics; the zero value: nowhere
 	Metrics scrape.Config
 

@@ -68,7 +68,9 @@ type Coordinator struct {
 	logDamage damage
 
 	// Its identity, and whom it trusts.
-	onDisk       bool             // the identity lies in the directory
+	onDisk bool // the identity lies in the directory
+	// the address in the file identity; after the start only takeOver uses it
+	savedAddress string
 	founder      bool             // it starts raft's log with the founding voters
 	epochs       *keyring.Keyring // open what nodes seal to this voter
 	certificates atomic.Pointer[certificates]
@@ -154,9 +156,9 @@ func open(cfg Config, deps Deps) (*Coordinator, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open coordinator %s: %w", cfg.Name, err)
 	}
-	founder, onDisk, since := true, deps.Credential == nil, uint64(0)
+	id, onDisk := &identity{Founder: true, Address: cfg.Address}, deps.Credential == nil
 	if onDisk {
-		if founder, since, err = openIdentity(&cfg, &deps, box); err != nil {
+		if id, err = openIdentity(&cfg, &deps, box); err != nil {
 			return nil, fmt.Errorf("open coordinator %s: %w", cfg.Name, err)
 		}
 	}
@@ -164,8 +166,9 @@ func open(cfg Config, deps Deps) (*Coordinator, error) {
 		return nil, err
 	}
 	c := &Coordinator{
-		cfg: cfg, deps: deps, box: box, founder: founder, started: deps.Now(),
-		replica: cluster.NewReplica(), assessments: monitor.NewAssessments(),
+		cfg: cfg, deps: deps, box: box, founder: id.Founder, started: deps.Now(),
+		savedAddress: id.Address,
+		replica:      cluster.NewReplica(), assessments: monitor.NewAssessments(),
 		gate: &disk.Gate{}, limits: newLimits(), usage: usage{dir: cfg.Dir},
 		damage:     damage{of: "blobs"},
 		logDamage:  damage{of: "parts of its log"},
@@ -173,7 +176,7 @@ func open(cfg Config, deps Deps) (*Coordinator, error) {
 		enrolments: make(chan struct{}, 4),
 		stopping:   make(chan struct{}),
 	}
-	own, err := newCertificates(deps.Root, deps.Credential, deps.Issuer, since)
+	own, err := newCertificates(deps.Root, deps.Credential, deps.Issuer, id.Since)
 	if err != nil {
 		return nil, fmt.Errorf("open coordinator %s: %w", cfg.Name, err)
 	}
@@ -290,6 +293,10 @@ func (c *Coordinator) start() (err error) {
 	if err != nil {
 		c.wire.Close()
 		return err
+	}
+	if c.savedAddress != c.cfg.Address && len(c.replica.ConfiguredCoordinators()) > 1 {
+		c.wire.Close()
+		return errors.Join(otherAddress(c.cfg, c.savedAddress), c.replica.Close(false))
 	}
 	c.wire.Start() // only now: admit reads the replica's state
 	if c.members, err = cluster.OpenMembers(c.cfg.Name, c.cfg.Address, c.voters, c.wire); err != nil {

@@ -210,44 +210,42 @@ func (id *identity) check(now time.Time) (*x509.Certificate, error) {
 
 // openIdentity fills in configuration and dependencies from the directory if the caller gives no
 // identity.
-func openIdentity(cfg *Config, deps *Deps, box *seal.Box) (founder bool, since uint64, err error) {
+func openIdentity(cfg *Config, deps *Deps, box *seal.Box) (*identity, error) {
 	if wasRemoved(cfg.Dir) {
-		return false, 0, errors.Join(ErrRemoved, destroyKeys(cfg.Dir))
+		return nil, errors.Join(ErrRemoved, destroyKeys(cfg.Dir))
 	}
 	id := &identity{}
 	ok, err := readSealed(filepath.Join(cfg.Dir, identityFile), identityFile, box, id)
 	if err != nil {
-		return false, 0, err
+		return nil, err
 	}
 	if !ok {
-		return false, 0, noIdentity(cfg.Dir)
+		return nil, noIdentity(cfg.Dir)
 	}
 	switch {
 	case cfg.Name != id.Name:
-		return false, 0, fmt.Errorf("%s belongs to coordinator %s, the configuration says %s; "+
+		return nil, fmt.Errorf("%s belongs to coordinator %s, the configuration says %s; "+
 			"set the name or the directory right", cfg.Dir, id.Name, cfg.Name)
 	case cfg.Cluster != "" && cfg.Cluster != id.Cluster:
-		return false, 0, fmt.Errorf("%s belongs to federation %s, the configuration says %s; "+
+		return nil, fmt.Errorf("%s belongs to federation %s, the configuration says %s; "+
 			"set the cluster or the directory right", cfg.Dir, id.Cluster, cfg.Cluster)
-	case cfg.Address != id.Address:
-		return false, 0, fmt.Errorf("coordinator %s is known to its federation at %s, the "+
-			"configuration says %s; set address back, and listen to where it listens now, or remove it "+
-			"and join again", id.Name, id.Address, cfg.Address)
+	case cfg.Address != id.Address && !cfg.MayMove:
+		return nil, otherAddress(*cfg, id.Address)
 	}
 	root, err := id.check(deps.Now())
 	if err != nil {
-		return false, 0, fmt.Errorf("%s: %w", filepath.Join(cfg.Dir, identityFile), err)
+		return nil, fmt.Errorf("%s: %w", filepath.Join(cfg.Dir, identityFile), err)
 	}
 	path := filepath.Join(cfg.Dir, cluster.LogFile)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
-		return false, 0, fmt.Errorf("raft log %s is missing, and with it the votes that this replica "+
+		return nil, fmt.Errorf("raft log %s is missing, and with it the votes that this replica "+
 			"gave: it must not vote again: %s", path, cluster.RejoinHint)
 	}
 	cfg.Cluster, cfg.Voters, cfg.Officers = id.Cluster, id.Voters, id.Officers
 	deps.Root = root
 	deps.Credential = &seal.Credential{Chain: id.Chain, Key: ed25519.NewKeyFromSeed(id.Key)}
 	deps.Issuer = &seal.Issuer{Certificate: id.IssuerCert, Key: ed25519.NewKeyFromSeed(id.IssuerKey)}
-	return id.Founder, id.Since, nil
+	return id, nil
 }
 
 // checkSelf refuses a configuration with which a coordinator can neither found nor join.

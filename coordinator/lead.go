@@ -22,6 +22,7 @@ func (c *Coordinator) lead(ctx context.Context, term uint64) {
 	wg.Go(func() { c.reconcile(ctx) })
 	wg.Go(func() {
 		c.agree(ctx)
+		c.move(ctx)
 		c.rounds.RecordOlderWeights(ctx)
 	})
 	driven, ended := map[string]bool{}, make(chan string)

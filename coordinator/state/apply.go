@@ -146,6 +146,8 @@ func (t *transition) apply(c *choirv1.Command) error {
 		return t.rotateRoot(b.RotateRoot)
 	case *choirv1.Command_RenewCoordinator:
 		return t.renewCoordinator(b.RenewCoordinator)
+	case *choirv1.Command_MoveCoordinator:
+		return t.moveCoordinator(b.MoveCoordinator)
 	case *choirv1.Command_AdmitOfficer:
 		return t.admitOfficer(b.AdmitOfficer)
 	case *choirv1.Command_DeleteJob:

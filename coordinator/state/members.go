@@ -162,3 +162,23 @@ func (t *transition) removeCoordinator(c *choirv1.RemoveCoordinator) error {
 	t.record(&audit.CoordinatorRemoved{Name: c.Name})
 	return nil
 }
+
+// moveCoordinator gives the only coordinator another address. Its keys and certificates stay, so
+// nodes take the new roster by the usual rule. One of several cannot move: the others could not
+// reach it to agree.
+func (t *transition) moveCoordinator(c *choirv1.MoveCoordinator) error {
+	if err := cmp.Or(checkText("address", c.Address, maxText), checkTime(c.TimeMs)); err != nil {
+		return err
+	}
+	if len(t.Coordinators) != 1 || t.Coordinators[0].Name != c.Name {
+		return fmt.Errorf("move coordinator %q: %w: it is not the only one", c.Name, ErrState)
+	}
+	moved := t.Coordinators[0]
+	if moved.Address == c.Address {
+		return nil // moved before
+	}
+	moved.Address = c.Address
+	t.Coordinators, t.Voters = []Coordinator{moved}, t.index
+	t.record(&audit.CoordinatorMoved{Name: c.Name, Address: c.Address, TimeMS: c.TimeMs})
+	return nil
+}

@@ -236,6 +236,11 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 
 	"choir.v1.JobSpec.personalise": protocol.V4,
 
+	"choir.v1.Command.move_coordinator": protocol.V4,
+	"choir.v1.MoveCoordinator.name":     protocol.V4,
+	"choir.v1.MoveCoordinator.address":  protocol.V4,
+	"choir.v1.MoveCoordinator.time_ms":  protocol.V4,
+
 	"choir.v1.JobSpec.query":  protocol.V4,
 	"choir.v1.Reads.question": protocol.V4,
 

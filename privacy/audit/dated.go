@@ -57,6 +57,8 @@ func timeOf(r Record) (ms int64, ok bool) {
 		return r.TimeMS, true
 	case *CoordinatorRenewed:
 		return r.TimeMS, true
+	case *CoordinatorMoved:
+		return r.TimeMS, true
 	case *RootRotated:
 		return r.TimeMS, true
 	case *Restored:

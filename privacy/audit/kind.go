@@ -108,6 +108,8 @@ var kinds = [...]recordKind{
 
 	KindWeights: kindOf("weights", (*history).noteWeights),
 
+	KindCoordinatorMoved: kindOf("coordinator moved", (*history).move),
+
 	KindRunPlanned: kindOf("run planned", (*history).planRun),
 
 	KindOrder:           kindOf("order given", (*history).order),

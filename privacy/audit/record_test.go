@@ -81,6 +81,7 @@ var examples = []example{
 		"01 16 <aa> 0101 020203 02 0161 02 0103 020405 0106 0162 00 00 01 8001"},
 	{&CoordinatorRenewed{Certified{"a", [][]byte{{3}}, []byte{6}}, 64},
 		"01 17 0161 01 0103 0106 8001"},
+	{&CoordinatorMoved{"a", "b", 64}, "01 3d 0161 0162 8001"},
 	{&OfficerAdmitted{Key: dig(0xaa), Replaces: dig(0xbb), Name: "o", Signature: []byte{9}},
 		"01 18 <aa> <bb> 016f 0109"},
 	{&Restored{Cluster: "shop", Number: 1, Records: 200, Root: dig(0xaa),

@@ -70,6 +70,12 @@ func (r *Replica) AlignVoters(
 				return true, fmt.Errorf("give %s a vote: %w", v.Name, err)
 			}
 			r.log.Info("coordinator has a vote", "voter", v.Name)
+		case string(servers[i].Address) != v.Address:
+			pending = true
+			if err := r.Raft.AddVoter(raft.ServerID(v.Name), raft.ServerAddress(v.Address), 0,
+				votersTimeout).Error(); err != nil {
+				return true, fmt.Errorf("move %s: %w", v.Name, err)
+			}
 		}
 	}
 	return pending, nil

@@ -10912,6 +10912,7 @@ type Command struct {
 	//	*Command_GiveOrder
 	//	*Command_ConfirmOrders
 	//	*Command_WithdrawNode
+	//	*Command_MoveCoordinator
 	//	*Command_RecordWeights
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	Act           *Act           `protobuf:"bytes,50,opt,name=act,proto3" json:"act,omitempty"`         // who asked for it; absent if no person did, and before protocol 3
@@ -11315,6 +11316,15 @@ func (x *Command) GetWithdrawNode() *WithdrawNode {
 	return nil
 }
 
+func (x *Command) GetMoveCoordinator() *MoveCoordinator {
+	if x != nil {
+		if x, ok := x.Body.(*Command_MoveCoordinator); ok {
+			return x.MoveCoordinator
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetRecordWeights() *Weights {
 	if x != nil {
 		if x, ok := x.Body.(*Command_RecordWeights); ok {
@@ -11498,6 +11508,10 @@ type Command_WithdrawNode struct {
 	WithdrawNode *WithdrawNode `protobuf:"bytes,60,opt,name=withdraw_node,json=withdrawNode,proto3,oneof"`
 }
 
+type Command_MoveCoordinator struct {
+	MoveCoordinator *MoveCoordinator `protobuf:"bytes,92,opt,name=move_coordinator,json=moveCoordinator,proto3,oneof"`
+}
+
 type Command_RecordWeights struct {
 	RecordWeights *Weights `protobuf:"bytes,90,opt,name=record_weights,json=recordWeights,proto3,oneof"` // of model files from before protocol 4
 }
@@ -11579,6 +11593,8 @@ func (*Command_GiveOrder) isCommand_Body() {}
 func (*Command_ConfirmOrders) isCommand_Body() {}
 
 func (*Command_WithdrawNode) isCommand_Body() {}
+
+func (*Command_MoveCoordinator) isCommand_Body() {}
 
 func (*Command_RecordWeights) isCommand_Body() {}
 
@@ -14637,6 +14653,67 @@ func (x *RenewCoordinator) GetTimeMs() int64 {
 	return 0
 }
 
+// MoveCoordinator gives the only coordinator of a federation another address.
+type MoveCoordinator struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	TimeMs        int64                  `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoveCoordinator) Reset() {
+	*x = MoveCoordinator{}
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoveCoordinator) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoveCoordinator) ProtoMessage() {}
+
+func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
+func (*MoveCoordinator) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+}
+
+func (x *MoveCoordinator) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *MoveCoordinator) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *MoveCoordinator) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
 // AdmitOfficer accepts an officer's key. It may replace another key.
 type AdmitOfficer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -14650,7 +14727,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14662,7 +14739,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14675,7 +14752,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -14717,7 +14794,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14729,7 +14806,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14742,7 +14819,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -14771,7 +14848,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14783,7 +14860,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14796,7 +14873,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -14833,7 +14910,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14845,7 +14922,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14858,7 +14935,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *RollBack) GetModel() string {
@@ -14902,7 +14979,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14914,7 +14991,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14927,7 +15004,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -14969,7 +15046,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14981,7 +15058,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14994,7 +15071,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -15021,7 +15098,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15033,7 +15110,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15046,7 +15123,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -15069,7 +15146,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15081,7 +15158,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15094,7 +15171,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -15124,7 +15201,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15136,7 +15213,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15149,7 +15226,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -15184,7 +15261,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15196,7 +15273,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15209,7 +15286,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -15236,7 +15313,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15248,7 +15325,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15261,7 +15338,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -15286,7 +15363,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15298,7 +15375,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15311,7 +15388,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 type ListOrdersRequest struct {
@@ -15324,7 +15401,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15336,7 +15413,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15349,7 +15426,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -15376,7 +15453,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15388,7 +15465,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15401,7 +15478,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -15430,7 +15507,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15442,7 +15519,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15455,7 +15532,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -15498,7 +15575,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15510,7 +15587,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15523,7 +15600,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -15567,7 +15644,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15579,7 +15656,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15592,7 +15669,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -15634,7 +15711,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15646,7 +15723,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15659,7 +15736,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -15693,7 +15770,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15705,7 +15782,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15718,7 +15795,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -15745,7 +15822,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15757,7 +15834,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15770,7 +15847,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -15796,7 +15873,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15808,7 +15885,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15821,7 +15898,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -15842,7 +15919,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15854,7 +15931,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15867,7 +15944,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -15887,7 +15964,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15899,7 +15976,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15912,7 +15989,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -15935,7 +16012,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15947,7 +16024,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15960,7 +16037,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -16003,7 +16080,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16015,7 +16092,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16028,7 +16105,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -16060,7 +16137,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16072,7 +16149,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16085,7 +16162,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -16150,7 +16227,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16162,7 +16239,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16175,7 +16252,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -16254,7 +16331,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16266,7 +16343,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16279,7 +16356,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -16329,7 +16406,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16341,7 +16418,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16354,7 +16431,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -16390,7 +16467,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16402,7 +16479,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16415,7 +16492,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -16459,7 +16536,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16471,7 +16548,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16484,7 +16561,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -16525,7 +16602,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16537,7 +16614,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16550,7 +16627,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *OddNode) GetNode() string {
@@ -16584,7 +16661,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16596,7 +16673,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16609,7 +16686,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -16666,7 +16743,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16678,7 +16755,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16691,7 +16768,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -16732,7 +16809,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16744,7 +16821,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16757,7 +16834,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -16828,7 +16905,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16840,7 +16917,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16853,7 +16930,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -16927,7 +17004,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16939,7 +17016,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16952,7 +17029,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -16998,7 +17075,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17010,7 +17087,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17023,7 +17100,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 type Overview struct {
@@ -17042,7 +17119,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17054,7 +17131,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17067,7 +17144,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *Overview) GetCluster() string {
@@ -17153,7 +17230,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17165,7 +17242,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17178,7 +17255,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -17319,7 +17396,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17331,7 +17408,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17344,7 +17421,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -17386,7 +17463,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17398,7 +17475,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17411,7 +17488,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -17452,7 +17529,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17464,7 +17541,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17477,7 +17554,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *Concern) GetKind() string {
@@ -18459,7 +18536,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05chain\x18\x02 \x03(\fR\x05chain\"\x12\n" +
 	"\x10CommittedRequest\"&\n" +
 	"\x0eCommittedReply\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\"\xcf\x13\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\"\x97\x14\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12-\n" +
 	"\agenesis\x18\x02 \x01(\v2\x11.choir.v1.GenesisH\x00R\agenesis\x12@\n" +
@@ -18512,7 +18589,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"give_order\x187 \x01(\v2\x13.choir.v1.GiveOrderH\x00R\tgiveOrder\x12@\n" +
 	"\x0econfirm_orders\x188 \x01(\v2\x17.choir.v1.ConfirmOrdersH\x00R\rconfirmOrders\x12=\n" +
-	"\rwithdraw_node\x18< \x01(\v2\x16.choir.v1.WithdrawNodeH\x00R\fwithdrawNode\x12:\n" +
+	"\rwithdraw_node\x18< \x01(\v2\x16.choir.v1.WithdrawNodeH\x00R\fwithdrawNode\x12F\n" +
+	"\x10move_coordinator\x18\\ \x01(\v2\x19.choir.v1.MoveCoordinatorH\x00R\x0fmoveCoordinator\x12:\n" +
 	"\x0erecord_weights\x18Z \x01(\v2\x11.choir.v1.WeightsH\x00R\rrecordWeights\x12\x1f\n" +
 	"\x03act\x182 \x01(\v2\r.choir.v1.ActR\x03act\x12+\n" +
 	"\aweights\x18[ \x01(\v2\x11.choir.v1.WeightsR\aweightsB\x06\n" +
@@ -18780,7 +18858,11 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06issuer\x18\x03 \x01(\fR\x06issuer\"m\n" +
 	"\x10RenewCoordinator\x12@\n" +
 	"\vcoordinator\x18\x01 \x01(\v2\x1e.choir.v1.CertifiedCoordinatorR\vcoordinator\x12\x17\n" +
-	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"n\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\"X\n" +
+	"\x0fMoveCoordinator\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x17\n" +
+	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\"n\n" +
 	"\fAdmitOfficer\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x1a\n" +
 	"\breplaces\x18\x02 \x01(\fR\breplaces\x12\x12\n" +
@@ -19128,7 +19210,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 233)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 234)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -19318,54 +19400,55 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*RotateRoot)(nil),                // 185: choir.v1.RotateRoot
 	(*CertifiedCoordinator)(nil),      // 186: choir.v1.CertifiedCoordinator
 	(*RenewCoordinator)(nil),          // 187: choir.v1.RenewCoordinator
-	(*AdmitOfficer)(nil),              // 188: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 189: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 190: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 191: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 192: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 193: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 194: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 195: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 196: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 197: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 198: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 199: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 200: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 201: choir.v1.ListOrdersReply
-	(*OrderStatus)(nil),               // 202: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 203: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 204: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 205: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 206: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 207: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 208: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 209: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 210: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 211: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 212: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 213: choir.v1.RunPlan
-	(*Review)(nil),                    // 214: choir.v1.Review
-	(*ModelReview)(nil),               // 215: choir.v1.ModelReview
-	(*Moments)(nil),                   // 216: choir.v1.Moments
-	(*ColumnReview)(nil),              // 217: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 218: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 219: choir.v1.OddNode
-	(*Condition)(nil),                 // 220: choir.v1.Condition
-	(*NodeCondition)(nil),             // 221: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 222: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 223: choir.v1.ModelCondition
-	(*DriftedColumn)(nil),             // 224: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 225: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 226: choir.v1.Overview
-	(*ModelOverview)(nil),             // 227: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 228: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 229: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 230: choir.v1.Concern
-	nil,                               // 231: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 232: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 233: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 234: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 235: choir.v1.CreateToken.LabelsEntry
+	(*MoveCoordinator)(nil),           // 188: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 189: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 190: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 191: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 192: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 193: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 194: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 195: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 196: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 197: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 198: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 199: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 200: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 201: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 202: choir.v1.ListOrdersReply
+	(*OrderStatus)(nil),               // 203: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 204: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 205: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 206: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 207: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 208: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 209: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 210: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 211: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 212: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 213: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 214: choir.v1.RunPlan
+	(*Review)(nil),                    // 215: choir.v1.Review
+	(*ModelReview)(nil),               // 216: choir.v1.ModelReview
+	(*Moments)(nil),                   // 217: choir.v1.Moments
+	(*ColumnReview)(nil),              // 218: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 219: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 220: choir.v1.OddNode
+	(*Condition)(nil),                 // 221: choir.v1.Condition
+	(*NodeCondition)(nil),             // 222: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 223: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 224: choir.v1.ModelCondition
+	(*DriftedColumn)(nil),             // 225: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 226: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 227: choir.v1.Overview
+	(*ModelOverview)(nil),             // 228: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 229: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 230: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 231: choir.v1.Concern
+	nil,                               // 232: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 233: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 234: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 235: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 236: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	47,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
@@ -19378,7 +19461,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	22,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
 	151, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	27,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	231, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	232, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	27,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	34,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	27,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -19386,18 +19469,18 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	29,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	30,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	32,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	220, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	221, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	27,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	31,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	218, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	219, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	27,  // 23: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
 	42,  // 24: choir.v1.PollReply.task:type_name -> choir.v1.Task
 	40,  // 25: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
 	41,  // 26: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	39,  // 27: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	41,  // 28: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	204, // 29: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	205, // 29: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
 	38,  // 30: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
 	27,  // 31: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
 	27,  // 32: choir.v1.Task.key:type_name -> choir.v1.RoundKey
@@ -19406,8 +19489,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	26,  // 35: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
 	25,  // 36: choir.v1.Task.signatures:type_name -> choir.v1.Signature
 	27,  // 37: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	212, // 38: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	212, // 39: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	213, // 38: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	213, // 39: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
 	27,  // 40: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
 	2,   // 41: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
 	2,   // 42: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
@@ -19429,18 +19512,18 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	25,  // 58: choir.v1.Release.signatures:type_name -> choir.v1.Signature
 	62,  // 59: choir.v1.Release.canary:type_name -> choir.v1.Canary
 	79,  // 60: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	212, // 61: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	212, // 62: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	213, // 61: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	213, // 62: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
 	63,  // 63: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
 	63,  // 64: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
 	65,  // 65: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
 	66,  // 66: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
 	66,  // 67: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	232, // 68: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	233, // 68: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
 	71,  // 69: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	233, // 70: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	234, // 70: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
 	76,  // 71: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	234, // 72: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	235, // 72: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
 	80,  // 73: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	30,  // 74: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
 	78,  // 75: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
@@ -19464,9 +19547,9 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	140, // 93: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
 	64,  // 94: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
 	121, // 95: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	213, // 96: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	214, // 97: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	219, // 98: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	214, // 96: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	215, // 97: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	220, // 98: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
 	47,  // 99: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
 	117, // 100: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
 	29,  // 101: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
@@ -19486,7 +19569,7 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	139, // 115: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
 	138, // 116: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
 	136, // 117: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	221, // 118: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	222, // 118: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
 	32,  // 119: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
 	29,  // 120: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
 	30,  // 121: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
@@ -19514,205 +19597,206 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	183, // 143: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
 	185, // 144: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
 	187, // 145: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	188, // 146: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	195, // 147: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	189, // 148: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	190, // 149: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	189, // 146: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	196, // 147: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	190, // 148: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	191, // 149: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
 	149, // 150: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	191, // 151: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	192, // 152: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	193, // 153: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	194, // 154: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	192, // 151: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	193, // 152: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	194, // 153: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	195, // 154: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
 	14,  // 155: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
 	182, // 156: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
 	159, // 157: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
 	163, // 158: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	196, // 159: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	197, // 160: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	197, // 159: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	198, // 160: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
 	175, // 161: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	146, // 162: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	148, // 163: choir.v1.Command.act:type_name -> choir.v1.Act
-	146, // 164: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	147, // 165: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	151, // 166: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	26,  // 167: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	235, // 168: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	47,  // 169: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	157, // 170: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	211, // 171: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	156, // 172: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	27,  // 173: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 174: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	159, // 175: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	27,  // 176: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	161, // 177: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	160, // 178: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	27,  // 179: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	27,  // 180: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	165, // 181: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	27,  // 182: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	27,  // 183: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	27,  // 184: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	65,  // 185: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	169, // 186: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	162, // 187: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	214, // 188: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	27,  // 189: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	27,  // 190: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	64,  // 191: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	65,  // 192: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	27,  // 193: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	211, // 194: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	213, // 195: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	186, // 196: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	186, // 197: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	202, // 198: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	203, // 199: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	18,  // 200: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	207, // 201: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	204, // 202: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	212, // 203: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	212, // 204: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	215, // 205: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	217, // 206: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	216, // 207: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	216, // 208: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	218, // 209: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	222, // 210: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	223, // 211: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	224, // 212: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	227, // 213: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	230, // 214: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	66,  // 215: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	66,  // 216: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	228, // 217: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	229, // 218: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	66,  // 219: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	15,  // 220: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	17,  // 221: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	23,  // 222: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	18,  // 223: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	28,  // 224: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	50,  // 225: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	53,  // 226: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	57,  // 227: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	60,  // 228: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	43,  // 229: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	67,  // 230: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	69,  // 231: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	72,  // 232: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	74,  // 233: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	81,  // 234: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	83,  // 235: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	85,  // 236: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	88,  // 237: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	92,  // 238: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	96,  // 239: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	98,  // 240: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	100, // 241: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	90,  // 242: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	102, // 243: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	104, // 244: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	113, // 245: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	115, // 246: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	119, // 247: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	119, // 248: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	60,  // 249: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	57,  // 250: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	125, // 251: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	128, // 252: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	106, // 253: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	108, // 254: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	208, // 255: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	112, // 256: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	111, // 257: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	110, // 258: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	129, // 259: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	131, // 260: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	198, // 261: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	200, // 262: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	205, // 263: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	3,   // 264: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	5,   // 265: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	7,   // 266: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	176, // 267: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	209, // 268: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	20,  // 269: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	12,  // 270: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	36,  // 271: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	133, // 272: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	58,  // 273: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	57,  // 274: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	135, // 275: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	141, // 276: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	143, // 277: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	45,  // 278: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	225, // 279: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	16,  // 280: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	16,  // 281: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	24,  // 282: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	19,  // 283: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	35,  // 284: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	52,  // 285: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	54,  // 286: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	58,  // 287: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	61,  // 288: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	44,  // 289: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	68,  // 290: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	70,  // 291: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	73,  // 292: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	75,  // 293: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	82,  // 294: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	84,  // 295: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	86,  // 296: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	89,  // 297: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	93,  // 298: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	97,  // 299: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	99,  // 300: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	101, // 301: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	91,  // 302: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	103, // 303: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	105, // 304: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	114, // 305: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	116, // 306: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	120, // 307: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	120, // 308: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	61,  // 309: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	58,  // 310: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	126, // 311: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	58,  // 312: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	107, // 313: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	109, // 314: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	58,  // 315: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	61,  // 316: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	61,  // 317: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	116, // 318: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	130, // 319: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	132, // 320: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	199, // 321: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	201, // 322: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	206, // 323: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	4,   // 324: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	6,   // 325: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	8,   // 326: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	177, // 327: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	210, // 328: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	21,  // 329: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	13,  // 330: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	37,  // 331: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	134, // 332: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	59,  // 333: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	58,  // 334: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	137, // 335: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	142, // 336: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	144, // 337: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	46,  // 338: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	226, // 339: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	280, // [280:340] is the sub-list for method output_type
-	220, // [220:280] is the sub-list for method input_type
-	220, // [220:220] is the sub-list for extension type_name
-	220, // [220:220] is the sub-list for extension extendee
-	0,   // [0:220] is the sub-list for field type_name
+	188, // 162: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	146, // 163: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	148, // 164: choir.v1.Command.act:type_name -> choir.v1.Act
+	146, // 165: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	147, // 166: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	151, // 167: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	26,  // 168: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	236, // 169: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	47,  // 170: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	157, // 171: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	212, // 172: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	156, // 173: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	27,  // 174: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 175: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	159, // 176: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	27,  // 177: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	161, // 178: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	160, // 179: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	27,  // 180: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	27,  // 181: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	165, // 182: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	27,  // 183: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	27,  // 184: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	27,  // 185: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	65,  // 186: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	169, // 187: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	162, // 188: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	215, // 189: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	27,  // 190: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	27,  // 191: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	64,  // 192: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	65,  // 193: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	27,  // 194: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	212, // 195: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	214, // 196: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	186, // 197: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	186, // 198: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	203, // 199: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	204, // 200: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	18,  // 201: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	208, // 202: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	205, // 203: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	213, // 204: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	213, // 205: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	216, // 206: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	218, // 207: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	217, // 208: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	217, // 209: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	219, // 210: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	223, // 211: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	224, // 212: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	225, // 213: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	228, // 214: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	231, // 215: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	66,  // 216: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	66,  // 217: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	229, // 218: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	230, // 219: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	66,  // 220: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	15,  // 221: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	17,  // 222: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	23,  // 223: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	18,  // 224: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	28,  // 225: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	50,  // 226: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	53,  // 227: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	57,  // 228: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	60,  // 229: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	43,  // 230: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	67,  // 231: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	69,  // 232: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	72,  // 233: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	74,  // 234: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	81,  // 235: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	83,  // 236: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	85,  // 237: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	88,  // 238: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	92,  // 239: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	96,  // 240: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	98,  // 241: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	100, // 242: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	90,  // 243: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	102, // 244: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	104, // 245: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	113, // 246: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	115, // 247: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	119, // 248: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	119, // 249: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	60,  // 250: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	57,  // 251: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	125, // 252: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	128, // 253: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	106, // 254: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	108, // 255: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	209, // 256: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	112, // 257: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	111, // 258: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	110, // 259: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	129, // 260: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	131, // 261: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	199, // 262: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	201, // 263: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	206, // 264: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	3,   // 265: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	5,   // 266: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	7,   // 267: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	176, // 268: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	210, // 269: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	20,  // 270: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	12,  // 271: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	36,  // 272: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	133, // 273: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	58,  // 274: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	57,  // 275: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	135, // 276: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	141, // 277: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	143, // 278: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	45,  // 279: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	226, // 280: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	16,  // 281: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	16,  // 282: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	24,  // 283: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	19,  // 284: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	35,  // 285: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	52,  // 286: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	54,  // 287: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	58,  // 288: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	61,  // 289: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	44,  // 290: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	68,  // 291: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	70,  // 292: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	73,  // 293: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	75,  // 294: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	82,  // 295: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	84,  // 296: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	86,  // 297: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	89,  // 298: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	93,  // 299: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	97,  // 300: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	99,  // 301: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	101, // 302: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	91,  // 303: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	103, // 304: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	105, // 305: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	114, // 306: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	116, // 307: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	120, // 308: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	120, // 309: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	61,  // 310: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	58,  // 311: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	126, // 312: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	58,  // 313: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	107, // 314: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	109, // 315: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	58,  // 316: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	61,  // 317: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	61,  // 318: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	116, // 319: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	130, // 320: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	132, // 321: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	200, // 322: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	202, // 323: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	207, // 324: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	4,   // 325: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	6,   // 326: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	8,   // 327: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	177, // 328: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	211, // 329: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	21,  // 330: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	13,  // 331: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	37,  // 332: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	134, // 333: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	59,  // 334: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	58,  // 335: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	137, // 336: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	142, // 337: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	144, // 338: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	46,  // 339: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	227, // 340: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	281, // [281:341] is the sub-list for method output_type
+	221, // [221:281] is the sub-list for method input_type
+	221, // [221:221] is the sub-list for extension type_name
+	221, // [221:221] is the sub-list for extension extendee
+	0,   // [0:221] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -19779,6 +19863,7 @@ func file_choir_v1_choir_proto_init() {
 		(*Command_GiveOrder)(nil),
 		(*Command_ConfirmOrders)(nil),
 		(*Command_WithdrawNode)(nil),
+		(*Command_MoveCoordinator)(nil),
 		(*Command_RecordWeights)(nil),
 	}
 	type x struct{}
@@ -19787,7 +19872,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   233,
+			NumMessages:   234,
 			NumExtensions: 0,
 			NumServices:   18,
 		},
