@@ -22,6 +22,7 @@ import (
 	"choir.example/cmd/choir/internal/commands/tokencmd"
 	"choir.example/cmd/choir/internal/commands/traincmd"
 	"choir.example/cmd/choir/internal/commands/trycmd"
+	"choir.example/cmd/choir/internal/commands/upcmd"
 )
 
 // commandLine lists the commands. Each group has a package in internal/commands, with a file for
@@ -29,6 +30,9 @@ import (
 type commandLine struct {
 	Demo        democmd.Command            `cmd:"" help:"Run a whole federation on this machine."`
 	Try         trycmd.Command             `cmd:"" help:"Find out whether a federation pays for a file of rows."`
+	Up          upcmd.Command              `cmd:"" help:"Run the federation of a folder that choir try has written."`
+	Invite      upcmd.InviteCommand        `cmd:"" help:"Write the file with which another machine joins."`
+	Join        upcmd.JoinCommand          `cmd:"" help:"Enrol this machine with an invitation, and run its node."`
 	Status      statuscmd.Command          `cmd:"" help:"Show how the models do, and what needs a person."`
 	Coordinator coordinatorcmd.Command     `cmd:"" help:"Run a coordinator."`
 	Node        nodecmd.Command            `cmd:"" help:"Run an edge node, or show its status."`

@@ -17,6 +17,13 @@ func (f *Flags) Options(format string) (data.Options, error) {
 	return read, err
 }
 
+// FlagsFor returns the flags that read a file as the options say, apart from its format.
+func FlagsFor(read data.Options) Flags {
+	return Flags{Separator: read.Separator, Numbers: read.Numbers, Dates: read.Dates, Zone: read.Zone,
+		Missing: read.Missing, Positive: read.Positive, Encoding: read.Encoding, Sheet: read.Sheet,
+		SkipBad: read.SkipBad, AsIs: read.AsIs}
+}
+
 // FlagsOf is the reverse of Options. Each flag has a blank before it.
 func FlagsOf(read data.Options) (flags string) {
 	for _, f := range [][2]string{{"format", read.Format}, {"separator", read.Separator},

@@ -1,0 +1,176 @@
+package upcmd
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/daemon"
+	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/internal/format/plaintext"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/rpc"
+	"choir.example/model/data"
+	"choir.example/node"
+	"choir.example/privacy/seal"
+)
+
+// chain is the federation of one folder while choir up runs it.
+type chain struct {
+	t       *cli.Terminal
+	version cli.Version
+	folder  upfolder.Folder
+	shops   []*shop
+	job     *jobfile.Submission
+	model   string // the job's
+	schema  *data.Schema
+	done    progress
+	parts   parts
+	started func() // lets the commands go on that wait for the start
+
+	address  string             // of the coordinator, as others know it
+	dial     rpc.Dialer         // takes the shortest way to that coordinator
+	operator *client.Federation // nil until a coordinator has answered
+}
+
+// shop is a shop with its node.
+type shop struct {
+	shopsfile.Shop
+	config localnode.File
+	node   *node.Node
+}
+
+// openChain reads what choir try has written. It changes nothing.
+func openChain(dir string, t *cli.Terminal, version cli.Version) (*chain, error) {
+	for _, name := range []string{"CHOIR_NAME", "CHOIR_ADDRESS"} {
+		if os.Getenv(name) != "" {
+			return nil, cli.Usage(name+" is set, and would apply to all parts of the federation",
+				"unset it")
+		}
+	}
+	ch := &chain{t: t, version: version, folder: upfolder.Folder(dir)}
+	if dir == "" {
+		ch.folder = upfolder.Folder(shortPath(cmp.Or(string(upfolder.Nearest()), ".")))
+	}
+	if !cli.Exists(ch.folder.Path(shopsfile.Name)) {
+		return nil, cli.WithHint(fmt.Errorf("there is no %s", ch.folder.Path(shopsfile.Name)),
+			"name the folder that choir try has written: choir try FILE... --label COLUMN --out chain, "+
+				"then choir up chain")
+	}
+	listed, err := shopsfile.Read(ch.dir())
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range listed {
+		ch.shops = append(ch.shops, &shop{Shop: s})
+	}
+	return ch, ch.readJob()
+}
+
+func (ch *chain) dir() string { return string(ch.folder) }
+
+// shortPath returns a path as seen from the working directory.
+func shortPath(path string) string {
+	here, _ := os.Getwd() // without it, the path stays
+	if short, err := filepath.Rel(here, path); err == nil {
+		return short
+	}
+	return path
+}
+
+// ignored keeps keys and rows out of git.
+const ignored = `# Keys and rows, which choir up keeps out of git.
+/context/
+/coordinator/
+/logs/
+/nodes/*/
+/up.json
+/.*.lock
+.new-*
+*.key
+*.passphrase
+*.invite
+*.token
+*.csv
+*.tsv
+*.jsonl
+*.parquet
+*.xlsx
+`
+
+// prepareFolder needs the folder's lock.
+func (ch *chain) prepareFolder() (err error) {
+	if err := ignoreInGit(ch.folder.Path(".gitignore"), ignored); err != nil {
+		return err
+	}
+	if ch.done, err = readProgress(ch.folder); err != nil {
+		return err
+	}
+	return errors.Join(osfile.MkdirAll(ch.folder.Path("nodes")),
+		osfile.MkdirAll(ch.folder.Path("logs")))
+}
+
+// ignoreInGit appends lines to a .gitignore, unless it has the first of them.
+func ignoreInGit(path, lines string) error {
+	text, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	if first, _, _ := strings.Cut(lines, "\n"); bytes.Contains(text, []byte(first)) {
+		return nil
+	}
+	if len(text) > 0 {
+		text = append(text, '\n')
+	}
+	return seal.WriteFile(path, append(text, lines...))
+}
+
+// maxLog is the size in bytes from which a start sets a log aside, in place of the one before.
+const maxLog = 16 << 20
+
+// openLog opens the log of a part. Its file is closed when all parts have ended.
+func (ch *chain) openLog(name string, keys daemon.LogKeys) (*slog.Logger, error) {
+	path := ch.folder.Path("logs", name+".log")
+	if info, err := os.Stat(path); err == nil && info.Size() > maxLog {
+		if err := osfile.Rename(path, path+".old"); err != nil {
+			return nil, err
+		}
+	}
+	file, err := osfile.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND)
+	if err != nil {
+		return nil, err
+	}
+	ch.parts.closeAtEnd(file)
+	log, _, err := keys.Start(file)
+	return log, err
+}
+
+func (ch *chain) say(format string, args ...any) { fmt.Fprintf(ch.t.Err, format+"\n", args...) }
+
+// warn prints an error that does not end the command.
+func (ch *chain) warn(err error) {
+	ch.say("choir: warning: %s", plaintext.ShowBidi([]byte(err.Error())))
+	if hint := hintOf(err); hint != "" {
+		ch.say("hint: %s", hint)
+	}
+}
+
+func hintOf(err error) string {
+	if cure, is := errors.AsType[*cli.Hinted](err); is {
+		return cure.Hint
+	}
+	if wrong, is := errors.AsType[*cli.UsageError](err); is {
+		return wrong.Hint
+	}
+	return ""
+}

@@ -1,0 +1,194 @@
+package upcmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/model/data"
+	"choir.example/node"
+	"choir.example/node/store"
+	"choir.example/privacy/seal"
+)
+
+// invitation is the file that choir invite writes and choir join reads, in JSON.
+type invitation struct {
+	Name     string       `json:"name"` // of the node
+	Token    string       `json:"token"`
+	Model    string       `json:"model"`
+	Schema   string       `json:"schema"` // the text of its file
+	Spelling data.Dialect `json:"spelling"`
+}
+
+// InviteCommand is `choir invite`.
+type InviteCommand struct {
+	cli.OutputFlag
+	Name   string        `arg:"" help:"The name of the new machine's node."`
+	Like   string        `help:"The shop whose files are written like the new one's. Default: the first." placeholder:"SHOP"`
+	Expiry time.Duration `help:"How long the invitation is valid, at most 30d." default:"7d" aliases:"expires"`
+	Out    string        `help:"The file to write. Default: NAME.invite." placeholder:"FILE"`
+}
+
+// Help is the text of --help.
+func (InviteCommand) Help() string {
+	return `Run it in the folder of choir up, while that runs with --address. The file has a token for one
+machine, the schema, and how the shops write numbers and dates. It holds no rows. Anybody who has
+it can join, so send it by a way you trust. On that machine, run choir join with it.
+
+Example: choir invite east`
+}
+
+// Run writes an invitation.
+func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	if err := seal.CheckName(seal.RoleNode, c.Name); err != nil {
+		return cli.Usage(err.Error(), "")
+	}
+	if c.Expiry < time.Millisecond || c.Expiry > 30*24*time.Hour {
+		return cli.Usage(fmt.Sprintf("--expiry is %v, want more than 0 and at most 30d", c.Expiry), "")
+	}
+	out := cmp.Or(c.Out, c.Name+".invite")
+	if _, err := readInvitation(out); err != nil && cli.Exists(out) {
+		return cli.WithHint(fmt.Errorf("%s exists, and is no invitation", out),
+			"name another file with --out")
+	}
+	ch, err := c.openChain(ctx, t)
+	if err != nil {
+		return err
+	}
+	inv, err := c.describe(ctx, ch)
+	if err != nil {
+		return err
+	}
+	f, err := client.ContextFlag{Context: ch.folder.Context()}.Open(t)
+	if err != nil {
+		return err
+	}
+	if inv.Token, err = newToken(ctx, f, c.Expiry); err != nil {
+		return err
+	}
+	text, err := json.MarshalIndent(inv, "", "  ")
+	if err != nil {
+		return err
+	}
+	if err := seal.WriteFile(out, append(text, '\n')); err != nil {
+		return err
+	}
+	return c.report(t, out, inv)
+}
+
+// openChain returns the running federation around the working directory, if others can reach it.
+func (c *InviteCommand) openChain(ctx context.Context, t *cli.Terminal) (*chain, error) {
+	folder := upfolder.Nearest()
+	if folder == "" {
+		return nil, cli.WithHint(errors.New("this is not the folder of choir up"),
+			"change to it; in other federations, choir token create admits a node")
+	}
+	ch, err := openChain(string(folder), t, "")
+	if err != nil {
+		return nil, err
+	}
+	runsApart := func() bool {
+		_, err := ch.tableOf(ctx, ch.shops[0].Name)
+		return err == nil
+	}
+	if err := folder.Await(ctx, t.Err, runsApart); err != nil {
+		return nil, err
+	}
+	if ch.done, err = readProgress(folder); err != nil {
+		return nil, err
+	}
+	if !ch.done.Opened {
+		return nil, cli.WithHint(errors.New("no other machine can reach this federation"),
+			"stop choir up with Ctrl-C, start it with choir up --address HOST:PORT, and invite again")
+	}
+	return ch, nil
+}
+
+// describe returns the invitation without its token.
+func (c *InviteCommand) describe(ctx context.Context, ch *chain) (inv invitation, err error) {
+	var names []string
+	for _, s := range ch.shops {
+		if strings.EqualFold(s.Name, c.Name) {
+			return inv, cli.WithHint(fmt.Errorf("shop %s has its node on this machine", s.Name),
+				"names are not reused, so invite another, such as "+s.Name+"-2; see docs/how-to/grow.md")
+		}
+		names = append(names, s.Name)
+	}
+	like := cmp.Or(c.Like, names[0])
+	if !slices.Contains(names, like) {
+		return inv, cli.Usage(fmt.Sprintf("--like: there is no shop %q", like), cli.Suggest(like, names))
+	}
+	table, err := ch.tableOf(ctx, like)
+	if err != nil {
+		return inv, err
+	}
+	schema, err := os.ReadFile(ch.job.SchemaFile)
+	inv = invitation{Name: c.Name, Model: ch.model, Schema: string(schema), Spelling: table.Dialect}
+	inv.Spelling.Odd = data.Dialect{}.Odd
+	return inv, err
+}
+
+// tableOf asks a shop's running node for its table.
+func (ch *chain) tableOf(ctx context.Context, shop string) (store.Table, error) {
+	file, err := localnode.ReadConfig(ch.folder.NodeConfig(shop))
+	if err != nil {
+		return store.Table{}, err
+	}
+	control, err := node.Control(ctx, file.Dir)
+	if err != nil {
+		return store.Table{}, err
+	}
+	tables, err := control.Tables(ctx)
+	for _, table := range tables {
+		if table.Name == ch.schema.Name {
+			return table, nil
+		}
+	}
+	return store.Table{}, cmp.Or(err, fmt.Errorf("node %s has no table %s", shop, ch.schema.Name))
+}
+
+func (c *InviteCommand) report(t *cli.Terminal, out string, inv invitation) error {
+	token, err := seal.ParseToken(inv.Token)
+	if err != nil {
+		return fmt.Errorf("the coordinator's answer: %w", err)
+	}
+	if !slices.ContainsFunc(token.Addresses, func(a string) bool { return !isLoopback(a) }) {
+		fmt.Fprintf(t.Err, "choir: warning: only this machine can reach %s\nhint: for others, start "+
+			"choir up with another --address, and invite again\n", token.Addresses[0])
+	}
+	expires := token.Expires.UTC().Format(time.RFC3339)
+	return c.Tell(t, t.Out, map[string]any{"name": c.Name, "file": out, "id": token.ID,
+		"expires": expires, "addresses": token.Addresses},
+		"%s admits one machine until %s; send it by a way you trust, and run there:\n"+
+			"  choir join %s [FILE OF ROWS]", out, expires, cli.ShellWord(filepath.Base(out)))
+}
+
+// maxInvitation is the largest file in bytes. Schemas may list many ids.
+const maxInvitation = 16 << 20
+
+func readInvitation(path string) (inv invitation, err error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return inv, cli.FileError("invitation", err)
+	}
+	defer file.Close()
+	err = json.NewDecoder(io.LimitReader(file, maxInvitation)).Decode(&inv)
+	if err != nil || !strings.HasPrefix(inv.Token, "choir-token-") || inv.Schema == "" ||
+		seal.CheckName(seal.RoleNode, inv.Name) != nil {
+		return inv, cli.WithHint(fmt.Errorf("%s is no invitation, or is damaged", path),
+			"choir invite writes one; for a bare token, use choir node --join-file")
+	}
+	return inv, nil
+}

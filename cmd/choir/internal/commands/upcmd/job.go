@@ -1,0 +1,210 @@
+package upcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/cmd/choir/internal/view"
+	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/coordinator/state"
+	"choir.example/internal/format"
+	"choir.example/internal/format/plaintext"
+	"choir.example/internal/job"
+	"choir.example/internal/pause"
+	"choir.example/internal/present/jobwatch"
+	choirv1 "choir.example/proto/choir/v1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// patience is how long a start waits for something that makes no progress, before it says so.
+const patience = 15 * time.Second
+
+// readJob reads job.yaml and its schema. A single shop trains alone, unless the file forbids that.
+func (ch *chain) readJob() (err error) {
+	path := ch.folder.Path(shopsfile.Job)
+	ch.job, err = jobfile.Read(path, jobfile.Overrides{Adapt: func(j *job.Description) {
+		if ch.trainsAlone() {
+			j.MinimumCohort = 1
+		}
+	}}, ch.t.Err)
+	if err != nil {
+		return err
+	}
+	if ch.job.SchemaFile == "" {
+		return cli.WithHint(fmt.Errorf("%s: schema is missing", path), "write schema: schema.yaml")
+	}
+	ch.model = ch.job.Spec.Model
+	ch.schema, err = rowsfile.ReadTableSchema(ch.job.SchemaFile)
+	return err
+}
+
+func (ch *chain) trainsAlone() bool {
+	path := ch.folder.Path(shopsfile.Job)
+	return len(ch.shops) == 1 && yamlfile.Position(path, "minimum_cohort") == path
+}
+
+// train brings the job up to date with its file, and follows it until the nodes serve or something
+// needs a person. It returns how the job stands, in words.
+func (ch *chain) train(ctx context.Context) (standing string, err error) {
+	f, err := ch.asOperator(ctx)
+	if err != nil {
+		return "", err
+	}
+	name, least := ch.job.Spec.Name, ch.job.Spec.MinimumCohort
+	if err := ch.applyJob(ctx, f); err != nil {
+		return "", fmt.Errorf("%s is not applied: %w", ch.folder.Path(shopsfile.Job), err)
+	}
+	last, since, told := "", time.Now(), time.Time{}
+	for retried := false; ; {
+		s, err := jobwatch.Get(ctx, f.Operators(), name, 1)
+		if err != nil && status.Code(err) != codes.Unavailable {
+			return "", client.JobError(name, err)
+		}
+		if now := stepOf(s); now != last {
+			last, since = now, time.Now()
+		}
+		failed := s.GetState() == state.JobFailed || s.GetState() == state.JobResting && s.FailedRuns > 0
+		switch {
+		case s == nil:
+		case len(ch.unserved()) == 0:
+			return standingOf(s), nil
+		case failed && !retried && told.IsZero() && !s.UpdatePending: // the cause may be gone by now
+			retried = true
+			ch.say("job %s has failed, and tries again: %s", name, s.Reason)
+			_, err := f.Operators().ControlJob(ctx,
+				&choirv1.ControlJobRequest{Name: name, Action: state.ActionContinue})
+			if err != nil {
+				return "", client.JobError(name, err)
+			}
+			since = time.Now()
+		case failed && s.Release == 0 && (!told.IsZero() || time.Since(since) > patience):
+			return "", cli.WithHint(fmt.Errorf("job %s: %s", name, s.Reason), "edit "+
+				ch.folder.Path(shopsfile.Job)+" or the rows, and run the same command again; "+
+				ch.folder.Path("logs")+" has the logs")
+		case s.State == state.JobPaused || s.State == state.JobStopped,
+			s.Release == 0 && int(least) > len(ch.shops) && s.Reason != "",
+			!isWorking(s) && time.Since(since) > patience:
+			return standingOf(s), nil
+		case isWorking(s) && time.Since(told) > 2*time.Second:
+			told = time.Now()
+			ch.say("training %s: %s", name, last)
+		}
+		if err := pause.For(ctx, askAgain); err != nil {
+			return "", err
+		}
+	}
+}
+
+// applyJob submits the job, or updates it if its files have been edited.
+func (ch *chain) applyJob(ctx context.Context, f *client.Federation) error {
+	name, before := ch.job.Spec.Name, ch.done.Job
+	file, err := digestOf(ch.folder.Path(shopsfile.Job))
+	if err != nil {
+		return err
+	}
+	schema, err := digestOf(ch.job.SchemaFile)
+	if err != nil {
+		return err
+	}
+	now := applied{name, fmt.Sprint(file, " ", schema, " ", ch.job.Spec.MinimumCohort)}
+	present, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: name, Last: 1})
+	switch {
+	case status.Code(err) == codes.NotFound:
+		ch.done.Job = now // before, so that a start that is killed takes it for no edit
+		if err := ch.saveProgress(); err != nil {
+			return err
+		}
+		return ch.submit(ctx, f, before.Name)
+	case err != nil:
+		return client.JobError(name, err)
+	case now == before:
+		return nil
+	}
+	if err := ch.update(ctx, f, present); err != nil {
+		return err
+	}
+	ch.done.Job = now
+	return ch.saveProgress()
+}
+
+func (ch *chain) submit(ctx context.Context, f *client.Federation, earlier string) error {
+	name := ch.job.Spec.Name
+	if err := ch.job.Submit(ctx, f, ch.t.Err); err != nil {
+		return err
+	}
+	ch.say("job %s is submitted", name)
+	if ch.trainsAlone() {
+		ch.say("its only shop trains alone, with minimum_cohort: 1; further shops go into %s, or "+
+			"join with choir invite", shopsfile.Name)
+	}
+	if earlier != "" && earlier != name {
+		ch.say("the earlier job goes on; choir job stop %s ends it", earlier)
+	}
+	return nil
+}
+
+func (ch *chain) update(ctx context.Context, f *client.Federation, to *choirv1.JobStatus) error {
+	if to.Spec == nil {
+		return cli.WithHint(fmt.Errorf("job %s does not recur, so it cannot change", to.Name),
+			fmt.Sprintf("to train anew, give the job another name, and write model: %s", ch.model))
+	}
+	reply, err := ch.job.Replace(ctx, f, to, false, false, ch.t.Err)
+	if err != nil {
+		return cli.WithHint(err, cmp.Or(hintOf(err), fmt.Sprintf("undo the edit, or try it with flags: "+
+			"choir job update %s %s", to.Name, shopsfile.Job)))
+	}
+	if len(reply.Update.GetChanges()) > 0 {
+		ch.say("job %s is updated for its next run:", to.Name)
+	}
+	for _, c := range reply.Update.GetChanges() {
+		ch.say("  %s", plaintext.Line(c.Key+": "+c.How))
+	}
+	if waits := reply.Update.GetWaits(); waits != "" {
+		ch.say("the update waits %s", waits)
+	}
+	return nil
+}
+
+// isWorking reports whether a job has a round under way.
+func isWorking(s *choirv1.JobStatus) bool {
+	return slices.ContainsFunc(s.Rounds,
+		func(r *choirv1.RoundStatus) bool { return r.State == "open" || r.State == "cut" })
+}
+
+// stepOf says where a job is. It may be nil.
+func stepOf(s *choirv1.JobStatus) string {
+	rounds := s.GetRounds()
+	if len(rounds) == 0 {
+		return s.GetState()
+	}
+	r := rounds[len(rounds)-1]
+	step := fmt.Sprintf("round %d", r.Round)
+	if r.Attempt > 1 {
+		step += fmt.Sprintf(", attempt %d", r.Attempt)
+	}
+	return step + " with " + format.Count(r.Invited, "node")
+}
+
+// standingOf says what a job does, and when it trains again.
+func standingOf(s *choirv1.JobStatus) string {
+	text := s.State
+	if s.Reason != "" {
+		text += " (" + s.Reason + ")"
+	}
+	if s.NextRunMs > 0 {
+		text += "; next run at " + time.UnixMilli(s.NextRunMs).UTC().Format("2006-01-02 15:04 MST")
+	}
+	for _, n := range s.LeftOut[:min(len(s.LeftOut), view.MaxNamedNodes)] {
+		text += "; " + n.Node + " is left out: " + n.Reason
+	}
+	return plaintext.Line(text)
+}

@@ -1,0 +1,229 @@
+package upcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/daemon"
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/cmd/choir/internal/tableimport"
+	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/rpc"
+	"choir.example/node"
+	"choir.example/node/store"
+	"choir.example/privacy/seal"
+	"google.golang.org/grpc/codes"
+)
+
+// JoinCommand is `choir join`.
+type JoinCommand struct {
+	client.ContextFlag
+	cli.OutputFlag
+	Invitation string `arg:"" help:"The file that choir invite has written."`
+	File       string `arg:"" optional:"" help:"A file of this shop's rows, to import at once."`
+	Dir        string `help:"The folder for the node's configuration, keys and rows. Default: the node's name, beside the invitation." placeholder:"DIR"`
+	rowsfile.Flags
+}
+
+// Help is the text of --help.
+func (JoinCommand) Help() string {
+	return `Enrols this machine, makes its table, and runs its node until Ctrl-C. The same command goes on
+where it was. The node serves the present release at once, and its rows count from the job's next
+run. choir data import and choir predict need no flags on this machine.
+
+The table expects numbers and dates as the inviting shops write them. If this shop's differ, give
+the flags with its first file; the table remembers them. The command also writes a unit for systemd,
+and says how to install it.
+
+Example: choir join east.invite east.csv`
+}
+
+// Run enrols this machine and runs its node until ctx ends.
+func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Version) error {
+	if c.File == "" && c.Flags != (rowsfile.Flags{}) {
+		return cli.Usage("flags about rows need a file of rows", "give them to choir data import")
+	}
+	inv, err := readInvitation(c.Invitation)
+	if err != nil {
+		return err
+	}
+	_ = osfile.Restrict(c.Invitation) // mail does not keep its mode; enrolling uses it up anyway
+	dir, err := filepath.Abs(cmp.Or(c.Dir, filepath.Join(filepath.Dir(c.Invitation), inv.Name)))
+	if err != nil {
+		return err
+	}
+	m := &member{t: t, invitation: inv, dir: dir}
+	return m.parts.run(ctx, func(ctx context.Context) error {
+		if err := m.start(ctx, version); err != nil {
+			return err
+		}
+		if err := c.fillTable(ctx, m); err != nil {
+			return err
+		}
+		return c.report(m)
+	})
+}
+
+// member is a machine that has joined by an invitation.
+type member struct {
+	t *cli.Terminal
+	invitation
+	dir    string
+	config localnode.File
+	parts  parts
+}
+
+func (m *member) configPath() string { return filepath.Join(m.dir, "node.yaml") }
+
+// start enrols the node unless it is enrolled, and runs it.
+func (m *member) start(ctx context.Context, version cli.Version) error {
+	token, err := daemon.ReadToken(m.Token)
+	if err != nil {
+		return err
+	}
+	if err := m.prepareFolder(ctx); err != nil {
+		return err
+	}
+	log, _, err := m.config.Start(m.t.Err)
+	if err != nil {
+		return err
+	}
+	deps, err := m.config.Deps(m.t, log, version)
+	if err != nil {
+		return err
+	}
+	if err := node.AwaitEnrolment(ctx, m.config.Config(), deps, token); err != nil {
+		return joinError(err)
+	}
+	started := make(chan struct{})
+	deps.Observe.Started = func() { close(started) }
+	n, err := openNode(m.configPath(), &m.config, deps, m.t.Err)
+	if err != nil {
+		return err
+	}
+	m.parts.closeAtEnd(n)
+	m.parts.spawn(ctx, func(ctx context.Context) error {
+		defer m.config.LimitMemory()()
+		return n.Run(ctx)
+	})
+	select {
+	case <-started:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// prepareFolder writes the configuration unless it is there, and reads it.
+func (m *member) prepareFolder(ctx context.Context) (err error) {
+	if err := osfile.MkdirAll(m.dir); err != nil {
+		return cli.WithHint(err, "name another folder with --dir")
+	}
+	err = ignoreInGit(filepath.Join(m.dir, ".gitignore"),
+		"# Keys and rows, which choir join keeps out of git.\n/node/\n")
+	if err != nil {
+		return err
+	}
+	if err := writeNodeConfig(m.configPath(), "join", m.Name, "node"); err != nil {
+		return err
+	}
+	if m.config, err = localnode.ReadConfig(m.configPath()); err != nil {
+		return err
+	}
+	if m.config.Name != m.Name {
+		return cli.WithHint(fmt.Errorf("%s belongs to node %s, and the invitation is for %s", m.dir,
+			m.config.Name, m.Name), "name another folder with --dir")
+	}
+	if err := checkStopped(ctx, m.config); err != nil {
+		return fmt.Errorf("node %s: %w", m.Name, err)
+	}
+	return nil
+}
+
+// joinError gives an error of enrolment the cure for a machine that was invited.
+func joinError(err error) error {
+	switch {
+	case rpc.HasCode(err, codes.AlreadyExists):
+		return cli.WithHint(err, "if this machine has joined before, name its folder with --dir; "+
+			"otherwise ask for an invitation with another name, because names are not reused")
+	case errors.Is(err, seal.ErrForeign):
+		return daemon.EnrolError(err)
+	case errors.Is(err, seal.ErrUnfitToken) || rpc.HasCode(err, codes.PermissionDenied):
+		return cli.WithHint(err, "an invitation admits one machine, for some days; ask for a new one: "+
+			"choir invite NAME. If this machine has joined before, name its folder with --dir")
+	}
+	return daemon.EnrolError(err)
+}
+
+// fillTable sets the invitation's schema, unless it has done so before, and imports the file.
+func (c *JoinCommand) fillTable(ctx context.Context, m *member) error {
+	flag := localnode.Flag{Config: m.configPath()}
+	path := filepath.Join(m.dir, shopsfile.Schema)
+	if had, _ := os.ReadFile(path); string(had) != m.Schema {
+		pending := filepath.Join(m.dir, "invited-"+shopsfile.Schema)
+		if err := seal.WriteFile(pending, []byte(m.Schema)); err != nil {
+			return err
+		}
+		if err := setSchema(ctx, m.t, flag, pending, &m.Spelling); err != nil {
+			return err
+		}
+		if err := osfile.Rename(pending, path); err != nil {
+			return err
+		}
+	}
+	if c.File == "" {
+		return nil
+	}
+	rows := tableimport.Command{Flag: flag, File: c.File, Flags: c.Flags, RefuseOverlap: true}
+	err := rows.Run(ctx, talking(m.t))
+	if errors.Is(err, store.ErrOverlap) {
+		return cli.WithHint(err, "nothing was imported; join without the file, and see choir data list")
+	}
+	return err
+}
+
+// remember makes the node the one that this user's commands mean. It returns the flag that they
+// need if they mean another.
+func (c *JoinCommand) remember(m *member) (flag string) {
+	flag = " --config " + cli.ShellWord(m.configPath())
+	if folder, err := upfolder.Find(); err != nil || folder != "" && c.Context == "" {
+		return flag // there commands mean the folder's shops
+	}
+	if err := localnode.RememberConfig(c.ContextFlag, m.configPath()); err != nil {
+		return flag
+	}
+	meant, err := localnode.Flag{ContextFlag: c.ContextFlag, Config: os.Getenv("CHOIR_NODE")}.
+		ReadConfig()
+	if err != nil || meant.Dir != m.config.Dir {
+		return flag
+	}
+	return ""
+}
+
+func (c *JoinCommand) report(m *member) error {
+	flag := c.remember(m)
+	unit, install, err := m.writeUnit()
+	if err != nil {
+		return err
+	}
+	spelling := ""
+	if flags := m.Spelling.String(); flags != "" && c.File == "" {
+		spelling = "Its first file is expected to be written as: " + flags + "\n"
+	}
+	return c.Tell(m.t, m.t.Out, map[string]any{"name": m.Name, "config": m.configPath(),
+		"url": urlOf(m.config), "model": m.Model, "unit": unit},
+		"\nNode %s has joined, and answers at %s. Its keys and rows are in %s.\n%s"+
+			"\nThis runs until Ctrl-C. In a second terminal:\n"+
+			"  choir data import%s FILE\n  choir predict%[5]s %s FILE > scored.csv\n"+
+			"\nTo make it a service, press Ctrl-C, and %s",
+		m.Name, urlOf(m.config), m.dir, spelling, flag, m.Model, install)
+}

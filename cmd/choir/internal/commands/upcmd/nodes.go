@@ -1,0 +1,206 @@
+package upcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/clock"
+	"choir.example/cmd/choir/internal/daemon"
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/rpc"
+	"choir.example/node"
+	"choir.example/privacy/seal"
+	"google.golang.org/grpc/codes"
+)
+
+const nodeConfig = `# A shop's node. choir %s runs it, and so does choir node --config with this file.
+# docs/reference/configuration.md explains all keys.
+name: %q
+dir: %q
+http: %q
+`
+
+// writeNodeConfig writes a node's configuration unless it is there. by is the command's name.
+func writeNodeConfig(path, by, name, dir string) error {
+	if cli.Exists(path) {
+		return nil
+	}
+	address, err := freeAddress()
+	if err != nil {
+		return err
+	}
+	return seal.WriteFile(path, fmt.Appendf(nil, nodeConfig, by, name, dir, address))
+}
+
+// openNode opens a node and its port. If the port has been taken, the configuration gets another.
+func openNode(
+	path string, file *localnode.File, deps node.Deps, talk io.Writer,
+) (n *node.Node, err error) {
+	moved, was := false, file.HTTP
+	if was != "" {
+		if deps.Listener, moved, err = listen(was); err != nil {
+			return nil, daemon.StartError(err)
+		}
+	}
+	if n, err = node.New(file.Config(), deps); err != nil {
+		if deps.Listener != nil {
+			_ = deps.Listener.Close()
+		}
+		return nil, daemon.StartError(daemon.InFile(path, *file, err))
+	}
+	if !moved {
+		return n, nil
+	}
+	file.HTTP = deps.Listener.Addr().String()
+	if err := setKeys(path, map[string]string{"http": file.HTTP}); err != nil {
+		return nil, errors.Join(err, n.Close())
+	}
+	fmt.Fprintf(talk, "node %s now answers at %s, because %s is taken\n", file.Name, file.HTTP, was)
+	return n, nil
+}
+
+// checkStopped returns an error if another process runs a node.
+func checkStopped(ctx context.Context, file localnode.File) error {
+	if _, err := node.Control(ctx, file.Dir); err == nil {
+		return cli.WithHint(errors.New("another process runs it already"), "stop that one first")
+	}
+	return nil
+}
+
+// startNodes enrols the shops' nodes as far as necessary, and runs them.
+func (ch *chain) startNodes(ctx context.Context) error {
+	ch.noteUnlisted()
+	started := make(chan struct{}, len(ch.shops))
+	var runs []func(context.Context) error
+	for _, s := range ch.shops {
+		if err := ch.openShop(ctx, s, func() { started <- struct{}{} }); err != nil {
+			return fmt.Errorf("node %s: %w", s.Name, err)
+		}
+		ch.parts.closeAtEnd(s.node)
+		runs = append(runs, s.node.Run)
+	}
+	ch.parts.spawn(ctx, runs...)
+	for range runs {
+		select {
+		case <-started:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// noteUnlisted names the nodes whose shops are gone from shops.yaml.
+func (ch *chain) noteUnlisted() {
+	configs, _ := fs.Glob(os.DirFS(ch.folder.Path("nodes")), "*.yaml") // the pattern is well-formed
+	for _, config := range configs {
+		name := strings.TrimSuffix(config, ".yaml")
+		if !slices.ContainsFunc(ch.shops, func(s *shop) bool { return s.Name == name }) {
+			ch.say("node %s is not started, because %s does not list it; its rows stay in %s", name,
+				shopsfile.Name, ch.folder.Path("nodes", name))
+		}
+	}
+}
+
+// openShop opens a shop's node. It enrols one that is new, or whose certificate has expired.
+func (ch *chain) openShop(ctx context.Context, s *shop, started func()) (err error) {
+	path := ch.folder.NodeConfig(s.Name)
+	if err := writeNodeConfig(path, "up", s.Name, s.Name); err != nil {
+		return err
+	}
+	if s.config, err = localnode.ReadConfig(path); err != nil {
+		return err
+	}
+	if err := checkStopped(ctx, s.config); err != nil {
+		return err
+	}
+	log, err := ch.openLog("node-"+s.Name, s.config.LogKeys)
+	if err != nil {
+		return err
+	}
+	deps, err := s.config.Deps(ch.t, log, ch.version)
+	if err != nil {
+		return err
+	}
+	deps.Dial, deps.Observe.Started = ch.dial, started
+	s.node, err = openNode(path, &s.config, deps, ch.t.Err)
+	expired := err == nil && hasExpired(s.node)
+	switch {
+	case expired:
+		err = s.node.Close()
+	case errors.Is(err, node.ErrNotEnrolled):
+		err = nil
+	default:
+		return err
+	}
+	if err == nil {
+		err = ch.enrol(ctx, s, deps)
+	}
+	if err != nil && !expired {
+		return err
+	} else if err != nil { // it can still answer predictions
+		ch.warn(fmt.Errorf("the certificate of node %s has expired: %w", s.Name, err))
+	}
+	s.node, err = openNode(path, &s.config, deps, ch.t.Err)
+	return err
+}
+
+func hasExpired(n *node.Node) bool {
+	s, _ := n.Status() // an error is about other fields
+	return s != nil && s.CertificateExpires.Before(clock.Now())
+}
+
+// ownTokenLife is for tokens that never leave this process.
+const ownTokenLife = 10 * time.Minute
+
+func (ch *chain) enrol(ctx context.Context, s *shop, deps node.Deps) error {
+	f, err := ch.asOperator(ctx)
+	if err != nil {
+		return err
+	}
+	text, err := newToken(ctx, f, ownTokenLife)
+	if err != nil {
+		return err
+	}
+	token, err := seal.ParseToken(text)
+	if err != nil {
+		return err
+	}
+	err = node.AwaitEnrolment(ctx, s.config.Config(), deps, token)
+	if rpc.HasCode(err, codes.AlreadyExists) {
+		return cli.WithHint(err, "another node has had this name, and names are not reused; give "+
+			"the shop another one in "+ch.folder.Path(shopsfile.Name))
+	}
+	return err
+}
+
+// release returns the version of the job's model that a shop's node serves, 0 if none.
+func (ch *chain) release(s *shop) uint64 {
+	if status, _ := s.node.Status(); status != nil {
+		for _, m := range status.Models {
+			if m.Name == ch.model {
+				return m.Version
+			}
+		}
+	}
+	return 0
+}
+
+// unserved names the shops whose nodes do not serve the job's model.
+func (ch *chain) unserved() (names []string) {
+	for _, s := range ch.shops {
+		if ch.release(s) == 0 {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}

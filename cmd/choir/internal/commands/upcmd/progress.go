@@ -1,0 +1,93 @@
+package upcmd
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/privacy/seal"
+)
+
+// progress is up.json: what earlier starts have done, where the parts themselves cannot tell.
+// Without the file a start imports and updates again, which changes nothing that is there.
+type progress struct {
+	// the coordinator's addresses so far, which nodes may still know it by
+	Addresses []string `json:"addresses"`
+	// whether --address has fixed the port, on which other machines may depend
+	Opened bool              `json:"opened,omitempty"`
+	Shops  map[string]loaded `json:"shops"`
+	Job    applied           `json:"job"`
+}
+
+// loaded has the digests of the files that a shop's node has last taken.
+type loaded struct {
+	Schema string `json:"schema"`
+	Rows   string `json:"rows"`
+}
+
+// applied is the job that was last submitted or updated, with the digest of its files.
+type applied struct {
+	Name   string `json:"name"`
+	Digest string `json:"digest"`
+}
+
+const progressFile = "up.json"
+
+func readProgress(folder upfolder.Folder) (p progress, err error) {
+	path := folder.Path(progressFile)
+	text, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(text, &p)
+	}
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return p, cli.WithHint(fmt.Errorf("read %s: %w", path, err),
+			"remove the file; choir up makes it again")
+	}
+	if p.Shops == nil {
+		p.Shops = map[string]loaded{}
+	}
+	return p, nil
+}
+
+func (ch *chain) saveProgress() error {
+	text, err := json.MarshalIndent(ch.done, "", "  ")
+	if err != nil {
+		return err
+	}
+	return seal.WriteFile(ch.folder.Path(progressFile), append(text, '\n'))
+}
+
+// digestOf returns the SHA-256 of a file, or of the names and contents of a folder's files.
+func digestOf(path string) (string, error) {
+	sum := sha256.New()
+	root, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return "", err
+	}
+	err = filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
+			return err
+		}
+		file, err := os.Open(name)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		fmt.Fprint(sum, strings.TrimPrefix(name, root))
+		_, err = io.Copy(sum, file)
+		return err
+	})
+	return hex.EncodeToString(sum.Sum(nil)), err
+}

@@ -1,0 +1,143 @@
+package upcmd
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/console"
+	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/cmd/choir/internal/tableimport"
+)
+
+// summary is what choir up prints when the start is done.
+type summary struct {
+	Folder      string     `json:"folder"`
+	Coordinator string     `json:"coordinator,omitempty"` // its address
+	Console     string     `json:"console,omitempty"`     // a URL that works once
+	Model       string     `json:"model"`
+	Job         string     `json:"job,omitempty"` // how it stands
+	Nodes       []nodeLine `json:"nodes"`
+	Prediction  *example   `json:"prediction,omitempty"`
+	RootKey     string     `json:"root_key,omitempty"` // absent once it has been taken away
+
+	opened bool
+}
+
+type nodeLine struct {
+	Name    string `json:"name"`
+	URL     string `json:"url,omitempty"`
+	Rows    int    `json:"rows"`
+	Release uint64 `json:"release"` // that it serves; 0: none
+}
+
+// summarise starts the console, and asks for a first prediction.
+func (ch *chain) summarise(ctx context.Context, standing string) summary {
+	sum := summary{Folder: ch.dir(), Coordinator: ch.address, Model: ch.model, Job: standing,
+		opened: ch.done.Opened}
+	if cli.Exists(ch.folder.RootKey()) {
+		sum.RootKey = ch.folder.RootKey()
+	}
+	var err error
+	if sum.Console, err = ch.startConsole(ctx); err != nil {
+		ch.warn(err)
+	}
+	for i, s := range ch.shops {
+		line := nodeLine{Name: s.Name, URL: urlOf(s.config), Release: ch.release(s)}
+		for _, table := range s.node.Tables().List() {
+			line.Rows += tableimport.RowsIn(table)
+		}
+		if i == 0 && line.Release > 0 {
+			if sum.Prediction, err = predictExample(ctx, s.config, ch.model, ch.schema); err != nil {
+				ch.warn(fmt.Errorf("no first prediction: %w", err))
+			}
+		}
+		sum.Nodes = append(sum.Nodes, line)
+	}
+	return sum
+}
+
+func urlOf(file localnode.File) string {
+	switch {
+	case file.HTTP == "":
+		return ""
+	case file.Certificate != "":
+		return "https://" + file.HTTP
+	}
+	return "http://" + file.HTTP
+}
+
+func (ch *chain) startConsole(ctx context.Context) (url string, err error) {
+	if ch.operator == nil { // the start has said why
+		return "", nil
+	}
+	p := console.New(ch.operator)
+	l, err := p.Listen()
+	if err != nil {
+		return "", err
+	}
+	ch.parts.spawn(ctx, func(ctx context.Context) error {
+		defer p.Close()
+		return p.Serve(ctx, l)
+	})
+	return p.URL(), nil
+}
+
+func (s summary) print(t *cli.Terminal, asJSON bool) error {
+	if asJSON {
+		return cli.PrintJSON(t.Out, s)
+	}
+	var b bytes.Buffer
+	b.WriteString("\n")
+	s.printNodes(&b)
+	b.WriteString("\n")
+	reach := "this machine only; --address HOST:PORT opens it"
+	if s.opened {
+		reach = "choir invite NAME adds a machine"
+	}
+	if s.Job != "" {
+		fmt.Fprintf(&b, "job          %s\n", s.Job)
+	}
+	if s.Coordinator != "" {
+		fmt.Fprintf(&b, "coordinator  %s (%s)\n", s.Coordinator, reach)
+	}
+	if s.Console != "" {
+		fmt.Fprintf(&b, "console      %s\n", s.Console)
+	}
+	if s.RootKey != "" {
+		fmt.Fprintf(&b, "root key     %s, with its passphrase in %s beside it\n"+
+			"             Whoever has both controls the federation. Daily work needs neither, so move\n"+
+			"             them to a drive that you lock away: mv %s DRIVE\n", s.RootKey, passphraseFile,
+			cli.ShellWord(filepath.Join(s.Folder, "root."))+"*")
+	}
+	if s.Prediction != nil {
+		fmt.Fprintf(&b, "\nA first prediction, for made-up values:\n  %s\n  %s\n",
+			s.Prediction.command(s.Model), s.Prediction.answer())
+	}
+	s.printNext(&b)
+	_, err := t.Out.Write(b.Bytes())
+	return err
+}
+
+func (s summary) printNodes(b *bytes.Buffer) {
+	tab := cli.NewTable("NODE", "ROWS", "SERVES", "PREDICTIONS AT")
+	for _, n := range s.Nodes {
+		serves := fmt.Sprintf("%s, release %d", s.Model, n.Release)
+		if n.Release == 0 {
+			serves = "nothing yet; see choir node status --node " + n.Name
+		}
+		tab.Add(n.Name, n.Rows, serves, n.URL)
+	}
+	_ = tab.Print(b, "") // a buffer does not fail
+}
+
+func (s summary) printNext(b *bytes.Buffer) {
+	b.WriteString("\nThis runs until Ctrl-C. In a second terminal:\n")
+	if dir, err := filepath.Abs(s.Folder); err == nil {
+		fmt.Fprintf(b, "  cd %s\n", cli.ShellWord(dir))
+	}
+	fmt.Fprintf(b, "  choir predict %s FILE > scored.csv\n"+
+		"  choir data import --node %s FILE\n  choir status\n", s.Model, s.Nodes[0].Name)
+}
