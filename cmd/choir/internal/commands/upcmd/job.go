@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -200,8 +201,9 @@ func standingOf(s *choirv1.JobStatus) string {
 	if s.Reason != "" {
 		text += " (" + s.Reason + ")"
 	}
-	if s.NextRunMs > 0 {
-		text += "; next run at " + time.UnixMilli(s.NextRunMs).UTC().Format("2006-01-02 15:04 MST")
+	next := time.UnixMilli(s.NextRunMs).UTC().Format("2006-01-02 15:04 MST")
+	if s.NextRunMs > 0 && !strings.Contains(text, next) {
+		text += "; next run at " + next
 	}
 	for _, n := range s.LeftOut[:min(len(s.LeftOut), view.MaxNamedNodes)] {
 		text += "; " + n.Node + " is left out: " + n.Reason
