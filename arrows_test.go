@@ -47,6 +47,7 @@ var layers = map[string][]string{
 	"fedavg":             {"model"},
 	"internal/predictor": {"model"},
 	"internal/personal":  {"model"},
+	"internal/scoring":   {"model", "internal/predictor"},
 	"internal/importlog": {"model"},
 	"internal/meanratio": {"model"},
 	"internal/quality":   {"model", "proto"},

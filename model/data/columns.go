@@ -65,7 +65,7 @@ func (f *csvFile) match(header []string) (err error) {
 			unknown = append(unknown, name)
 		case k >= 0 && has[k]:
 			return twice(header[slices.Index(f.columns, k)], name)
-		case k >= 0 && s.Columns[k].Of != "":
+		case k >= 0 && s.Columns[k].Of != "" && !f.fields.how.asking.takes(&s.Columns[k]):
 			return fmt.Errorf("column %q is gathered from column %q; the file must not have it",
 				name, s.Columns[k].Of)
 		case k >= 0:
@@ -91,6 +91,9 @@ func twice(first, second string) error {
 // ones, can be read. It returns the columns whose values the file's rows then lack. header may be nil.
 func (f *reading) judgeColumns(has []bool, unknown, header []string) (lacks []int, err error) {
 	s, how := f.schema, &f.fields.how
+	if how.asking != nil {
+		return f.judgeInputs(has, unknown, header)
+	}
 	found := slices.Contains(has, true)
 	has[f.label] = has[f.label] || how.Unlabelled
 	absent := absentColumns(s, has)

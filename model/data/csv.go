@@ -80,6 +80,7 @@ type CSV struct {
 	clues  *clues    // receives what shows the file's encoding; may be nil
 	wanted string    // an ignored column whose texts are needed
 	images fs.FS     // has the images that rows name by their paths; may be nil
+	asking *asking   // set if Bad is a written.Asker
 
 	zoneRecalled bool // whether Zone is from Earlier
 }
@@ -189,7 +190,9 @@ func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
 		}
 		return nil, fmt.Errorf("%s:%d: %w", name, t.last, err)
 	}
+	f.leaveUnread()
 	f.examine()
+	f.describe()
 	f.watch.line, f.watch.table, f.watch.fields = &t.last, t, f.columns
 	return f, nil
 }

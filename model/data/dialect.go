@@ -145,13 +145,22 @@ func (f *csvFile) examine() {
 	}
 }
 
-// conclude runs after the last row. It returns an error if the file has contradicted the memory
-// after rows were read by it. Otherwise it says what a table should remember.
-func (f *reading) conclude() error {
-	fields, how := &f.fields, f.fields.how
+// contradiction returns an error if the file has contradicted the memory after rows were read by it.
+func (f *reading) contradiction() error {
+	fields := &f.fields
 	if err := cmp.Or(fields.times.conflict, fields.signs.conflict, fields.words.conflict); err != nil {
 		return fmt.Errorf("%s: its first rows were read like the table's earlier files, but %w",
 			f.name, err)
+	}
+	return nil
+}
+
+// conclude runs after the last row. It returns a contradiction, or else says what a table should
+// remember.
+func (f *reading) conclude() error {
+	fields, how := &f.fields, f.fields.how
+	if err := f.contradiction(); err != nil {
+		return err
 	}
 	if zone := fields.times.zones.Hours; zone != f.schema.Zone() {
 		f.skipped.Zone = zone

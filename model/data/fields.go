@@ -92,7 +92,9 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 		return nil
 	}
 	f.none = text == ""
-	if s.Grow && text != "" && f.growth.lists(k) {
+	if a := f.how.asking; a != nil {
+		err = a.text(s, k, text, into)
+	} else if s.Grow && text != "" && f.growth.lists(k) {
 		into[0], err = f.growth.word(k, text)
 		err = f.settle(s, k, text, into, err)
 	} else if err = core.FromText(c, text, into); err != nil {
@@ -117,6 +119,9 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 
 // value reads a text or a JSON value, for which the schema grows if it may.
 func (f *fields) value(s *Schema, k int, v any, into []float64) error {
+	if a := f.how.asking; a != nil {
+		return a.value(s, k, v, into)
+	}
 	if !s.Grow {
 		c := &s.Columns[k]
 		return f.growth.refusal(k, v, recounted(c, v, core.FromJSON(c, v, into)))
@@ -186,7 +191,8 @@ func (f *fields) respelt(s *Schema, k int, text string) (string, error) {
 // id looks up an id that the schema lists, in a map because there may be many.
 func (f *fields) id(s *Schema, k int, text string) (id float64, known bool) {
 	c := &s.Columns[k]
-	if c.Kind != ID || len(c.Categories) == 0 || s.Grow { // a Growth has its own map
+	grows := s.Grow && f.how.asking == nil // a Growth has its own map
+	if c.Kind != ID || len(c.Categories) == 0 || grows {
 		return 0, false
 	}
 	if f.ids[k] == nil {

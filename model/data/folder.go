@@ -49,7 +49,7 @@ func (c *CSV) openFolder(name string, s *Schema) (io.ReadSeekCloser, error) {
 	dir, wantsImages := os.DirFS(name), s.ImageInput() != ""
 	if wantsImages && imagefile.AnyIn(dir) {
 		c.images, c.Separator, c.Encoding = dir, ',', EncodingUTF8
-		list, err := listImages(dir, s)
+		list, err := listImages(dir, s, c.Unlabelled)
 		return listing{bytes.NewReader(list)}, err
 	}
 	parts, err := parquet.OpenFolder(name)
@@ -99,20 +99,22 @@ func (dir within) Stat(name string) (fs.FileInfo, error) {
 }
 
 // listImages returns CSV with a row for each image in the subfolders, in the order of their names.
-func listImages(dir fs.FS, s *Schema) ([]byte, error) {
+func listImages(dir fs.FS, s *Schema, unlabelled bool) ([]byte, error) {
 	header := []string{s.ImageInput(), s.Label}
 	for i := range s.Columns {
 		switch c := &s.Columns[i]; {
 		case c.Kind == Key:
 			header = append(header, c.Name)
-		case c.Owner:
+		case c.Owner && !unlabelled:
 			return nil, fmt.Errorf("a folder has no column %s; list the images in a CSV file", c.Name)
 		}
 	}
 	rows := [][]string{header}
 	err := imagefile.Each(dir, func(name string) error {
 		class, _, inside := strings.Cut(name, "/")
-		if !inside {
+		if !inside && unlabelled {
+			class = ""
+		} else if !inside {
 			return fmt.Errorf("%s has no label; put each image into a subfolder that is named after its "+
 				"label, or list the images in a CSV file", name)
 		}

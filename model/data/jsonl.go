@@ -38,6 +38,9 @@ func (c CSV) objects(
 		return Skipped{}, err
 	}
 	f.had = make([]bool, len(s.Columns))
+	if c.asking != nil {
+		return f.questions(each)
+	}
 	return f.rows(func() (int, Row, error) {
 		line, row, err := f.next(f.object)
 		if s.Grow && errors.Is(err, io.EOF) {
@@ -68,6 +71,9 @@ func (c CSV) labelled(
 	if err != nil {
 		return Skipped{}, err
 	}
+	if c.asking != nil {
+		return f.textQuestions(text, each)
+	}
 	return f.rows(func() (int, Row, error) {
 		return f.next(func(line []byte, row Row) error { return f.labelled(line, row, text) })
 	}, each)
@@ -83,6 +89,7 @@ type lineFile struct {
 	array   *jsonArray   // if the file is an array instead of lines
 	flat    []jsonMember // of the present line
 	had     []bool       // by column: whether any object had its key
+	given   []bool       // likewise for the present object
 	objects int          // number of those that were read
 }
 
@@ -106,6 +113,9 @@ func (f *lineFile) next(parse func(line []byte, row Row) error) (int, Row, error
 		return 0, nil, err
 	}
 	row := f.empty()
+	if a := f.fields.how.asking; a != nil {
+		a.Cells = append(a.Cells[:0], string(text))
+	}
 	if !utf8.Valid(text) {
 		err = errNotUTF8
 	} else {
@@ -156,7 +166,7 @@ func (f *lineFile) read() ([]byte, error) {
 // object reads a line of JSON.
 func (f *lineFile) object(line []byte, row Row) error {
 	given := make([]bool, len(f.schema.Columns))
-	f.absent = nil
+	f.absent, f.given = nil, given
 	if err := f.members(line, row, given); err != nil {
 		return err
 	}
@@ -256,7 +266,7 @@ func (f *lineFile) setMember(name string, v any, row Row, given []bool) error {
 	switch {
 	case isImage(f.schema, name):
 		return f.imageMember(v, row, given)
-	case k < 0 && slices.Contains(f.schema.Ignore, name):
+	case k < 0 && slices.Contains(f.schema.Ignore, name), k >= 0 && f.fields.how.asking.skips(k):
 		return nil
 	case k < 0 && f.schema.Grow:
 		f.further(name)
@@ -265,7 +275,7 @@ func (f *lineFile) setMember(name string, v any, row Row, given []bool) error {
 		return f.unknownKey(name)
 	case given[k]:
 		return fmt.Errorf("key %s is given twice", core.Quoted(name))
-	case f.schema.Columns[k].Of != "":
+	case f.schema.Columns[k].Of != "" && !f.fields.how.asking.takes(&f.schema.Columns[k]):
 		return fmt.Errorf("key %s is gathered from column %q; the file must not have it",
 			core.Quoted(name), f.schema.Columns[k].Of)
 	}

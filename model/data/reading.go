@@ -10,6 +10,7 @@ import (
 
 	"choir.example/internal/errkind"
 	"choir.example/internal/format"
+	"choir.example/internal/format/written"
 	core "choir.example/model/internal/data"
 )
 
@@ -45,7 +46,9 @@ func (f Format) detected(r io.Reader) (Format, io.Reader) {
 func (f Format) Read(
 	r io.Reader, name string, s *Schema, how CSV, each func(line int, row Row) error,
 ) (_ Skipped, err error) {
-	if table := core.ForFiles(s); table != nil && how.Growth == nil {
+	if asker, ok := how.Bad.(written.Asker); ok {
+		how, s = how.forAsking(asker.Asked(), s)
+	} else if table := core.ForFiles(s); table != nil && how.Growth == nil {
 		return f.readForJob(r, name, s, table, how, each)
 	}
 	if how.Growth != nil {
@@ -137,6 +140,9 @@ func (f *reading) rows(
 		return nil
 	}
 	take, g := emit, core.NewGathering(f.schema)
+	if f.fields.how.asking != nil {
+		g, f.most = nil, math.MaxInt
+	}
 	if g != nil {
 		take = func(line int, row Row) error {
 			if n := f.notes(); n.zoneless || len(n.absent) > 0 {
@@ -147,6 +153,9 @@ func (f *reading) rows(
 	}
 	for {
 		line, row, err := next()
+		if err := f.fields.how.asking.afterRow(f); err != nil {
+			return f.skipped, err
+		}
 		if errors.Is(err, io.EOF) {
 			break
 		}
@@ -229,6 +238,9 @@ func (f *reading) empty() Row {
 	if f.fields.how.Unlabelled {
 		row[f.places[f.label]] = math.NaN()
 	}
+	if a := f.fields.how.asking; a != nil {
+		a.clear(row, f.places)
+	}
 	return row
 }
 
@@ -290,7 +302,8 @@ func (f *reading) answer(value float64, err error) error {
 
 // setText reads one column of a row from the text of a field.
 func (f *reading) setText(row Row, k int, text string) error {
-	if k == f.label && f.fields.how.Unlabelled && strings.TrimSpace(text) == "" {
+	if k == f.label && f.fields.how.Unlabelled && strings.TrimSpace(text) == "" ||
+		f.fields.how.asking.skips(k) {
 		return nil
 	}
 	faults := len(f.faults)

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"choir.example/internal/doubt"
+	"choir.example/internal/format/written"
 	core "choir.example/model/internal/data"
 )
 
@@ -43,6 +44,11 @@ type table struct {
 	notes   sideNotes
 
 	twoHeaders bool // whether the first row goes on with the header, and is to be left out
+
+	spelt    []string      // the header as it is written
+	declared bool          // whether a first line names the separator
+	echo     *written.File // of an asker; may be nil
+	replay   *replay       // for an asker's CSV; otherwise nil
 }
 
 // maxAbove is the largest number of lines above a header, such as a title, a date or an empty line.
@@ -93,9 +99,12 @@ func (c CSV) openText(text *bufio.Reader, name string, s *Schema) (*table, error
 		head = head[:bytes.LastIndexByte(head, '\n')+1]
 	}
 	t.head, t.whole = bytes.Clone(head), text.Buffered() < readAhead
-	t.limit = newLimit(text, rowLimit(s))
-	t.quotes = newBareQuotes(t.limit, t.comma)
-	t.csv = newRecords(t.quotes, t.comma)
+	var rest io.Reader = text
+	if c.asking != nil {
+		t.replay = &replay{r: text}
+		rest = t.replay
+	}
+	t.startRecords(rest, rowLimit(s))
 	header, err := t.csv.Read()
 	if errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%s:1: the file is empty", name)
@@ -112,7 +121,15 @@ func (c CSV) openText(text *bufio.Reader, name string, s *Schema) (*table, error
 	return t, nil
 }
 
+// startRecords reads CSV from the start of a row on. most is the size limit of a row.
+func (t *table) startRecords(r io.Reader, most int) {
+	t.limit = newLimit(r, most)
+	t.quotes = newBareQuotes(t.limit, t.comma)
+	t.csv = newRecords(t.quotes, t.comma)
+}
+
 func (t *table) setHeader(header []string) {
+	t.spelt = slices.Clone(header)
 	for _, field := range header {
 		t.header = append(t.header, core.Composed(strings.TrimSpace(field)))
 	}
@@ -164,6 +181,7 @@ func (t *table) separatorLine(text *bufio.Reader) {
 	}
 	skipLine(text)
 	t.before++
+	t.declared = true
 	if t.comma == 0 {
 		t.comma = rune(start[4])
 	}
@@ -277,6 +295,7 @@ func (t *table) next() (line int, fields []string, err error) {
 		if fields, err = t.record(); err != nil {
 			return 0, nil, t.end(err)
 		}
+		t.repeat(fields)
 		t.dropNotes(fields)
 		if !blank(fields) || t.typed != nil && t.typed.columns != nil { // Parquet has no spare rows
 			break
@@ -329,12 +348,15 @@ func (t *table) record() (fields []string, err error) {
 		return fields, err
 	}
 	t.limit.reset()
+	if t.replay != nil {
+		t.replay.pass(t.csv.InputOffset())
+	}
 	fields, err = t.csv.Read()
 	if errors.Is(err, io.EOF) {
 		return nil, io.EOF
 	}
 	if err != nil {
-		return nil, t.wrong(err)
+		return nil, cmp.Or(t.resume(err), t.wrong(err))
 	}
 	t.last = t.line()
 	t.quotes.restore(fields)

@@ -88,12 +88,18 @@ func (c CSV) text(in io.Reader, head []byte, name string) (*bufio.Reader, error)
 	if err := otherFile(head); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
+	if c.asking != nil {
+		c.asking.Mark = bytes.HasPrefix(head, mark) || hasMark16(head)
+	}
 	seen := cmp.Or(c.clues, &clues{})
 	*seen = clues{r: in}
 	switch from := c.encodingOf(head); from {
 	case EncodingUTF16:
 		if !hasMark16(head) && bytes.IndexByte(head, 0) < 0 { // each line's end has a zero
 			return nil, errkind.Of(fmt.Errorf("%s: the text is not utf-16", name), ErrEncoding)
+		}
+		if c.asking != nil {
+			c.asking.Encoding = from
 		}
 		in = unicode.UTF16(byteOrder(head), unicode.UseBOM).NewDecoder().Reader(in)
 	case "":

@@ -142,6 +142,8 @@ func (c CSV) openParquet(t *table, file grid.File, s *Schema) error {
 	respell(t.header, s)
 	for i, name := range t.header {
 		switch column, k := &r.Columns[i], core.FieldIndex(s, name); {
+		case c.asking != nil && (k < 0 || c.asking.skips(k)):
+			column.Skip = column.Unreadable != ""
 		case slices.Contains(s.Ignore, name):
 			column.Skip = !strings.EqualFold(name, core.Composed(c.wanted))
 		case k < 0 && s.Grow: // a further column

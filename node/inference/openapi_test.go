@@ -179,6 +179,9 @@ var spoils = map[string]func(s *Server, c *call){
 	"no JSON":      func(_ *Server, c *call) { c.body = "{" },
 	"large":        func(_ *Server, c *call) { c.body = strings.Repeat(" ", MaxBody+1) },
 	"compressed":   func(_ *Server, c *call) { c.header.Set("Content-Encoding", "br") },
+	"another release": func(_ *Server, c *call) {
+		c.body = strings.Replace(c.body, `{"model":"`, `{"model":"0`, 1)
+	},
 	"no store": func(s *Server, c *call) {
 		if strings.HasSuffix(c.path, "/rows") {
 			_ = s.deps.Store.Close()
@@ -230,6 +233,8 @@ func checkOperation(t *testing.T, page *described, o operation, method, path str
 		switch {
 		case strings.HasSuffix(path, "/infer"):
 			c.body = nodetest.Request
+		case strings.HasSuffix(path, "/scores"):
+			c.body = fmt.Sprintf(`{"model":%q}`, s.models()["toy"].digest)
 		case strings.HasSuffix(path, "/rows"):
 			c.body = nodetest.CSV(2)
 		case strings.HasSuffix(path, "/feedback"):

@@ -43,6 +43,8 @@ func (s *Server) routes() []route {
 		{"GET", "/v2/models", s.list},
 		{"POST", "/v2/repository/index", s.index},
 		{"POST", "/v2/models/{name}/feedback", s.withModel(s.feedback)},
+		{"GET", "/v2/models/{name}/scores", s.withModel(s.describeScoring)},
+		{"POST", "/v2/models/{name}/scores", s.withModel(s.score)},
 		{"POST", "/v2/tables/{table}/rows", s.takeRows},
 	}
 	for _, model := range []string{"/v2/models/{name}", "/v2/models/{name}/versions/{version}"} {
@@ -201,6 +203,7 @@ func (m *release) inputs() (inputs []Tensor) {
 // the labels that probabilities belong to, and the shape of the tensor that can replace all inputs.
 // "identity" lists further inputs that a request may have: the table's keys and owners. "image"
 // names the input that takes PNG or JPEG files, which are resized to "image_shape".
+// "ignored" lists inputs that have no effect, and "time" names the one that also takes dates.
 func (s *Server) properties(m *release) map[string]string {
 	required := []string{}
 	for _, c := range m.model.Schema.Columns {
@@ -217,6 +220,13 @@ func (s *Server) properties(m *release) map[string]string {
 	if further := s.furtherInputs(m); further != nil {
 		names, _ = json.Marshal(further)
 		p["identity"] = string(names)
+	}
+	names, _ = json.Marshal(s.ignored(m))
+	p["ignored"] = string(names)
+	for _, c := range m.model.Schema.Columns {
+		if c.Kind == data.Time {
+			p["time"] = c.Name
+		}
 	}
 	if name := m.model.Schema.ImageInput(); name != "" {
 		shape, _ := json.Marshal(m.model.Schema.Input())

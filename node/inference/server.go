@@ -47,6 +47,7 @@ type Server struct {
 	images          imageRoom
 	bodies, batches requestRoom
 	servings        servings
+	scoring         sync.Mutex                          // held while a batch of a file is answered
 	current         atomic.Pointer[map[string]*release] // by model name; a map is never changed
 	inFlight        atomic.Int64                        // running predictions
 	recommenders    atomic.Int64                        // that share Deps.HistoryRows

@@ -1,8 +1,10 @@
 package inference
 
 import (
+	"slices"
 	"sync"
 
+	"choir.example/internal/scoring"
 	"choir.example/model/data"
 )
 
@@ -40,7 +42,8 @@ func (s *Server) readAsTable(m *release, in inputs) inputs {
 	if table == nil || table.Schema() == nil {
 		return in
 	}
-	name, folds := table.Schema().Zone(), foldsAll(table.Schema())
+	in = withoutIgnored(in, table.Schema(), m.model.Schema)
+	name, folds := table.Schema().Zone(), scoring.FoldsAll(table.Schema())
 	in.reading = m.reading.Load()
 	if in.reading == nil || in.reading.name != name || in.reading.folds != folds {
 		in.reading = &tableReading{name: name, folds: folds}
@@ -49,13 +52,30 @@ func (s *Server) readAsTable(m *release, in inputs) inputs {
 	return in
 }
 
-// foldsAll reports whether a table takes all spellings of any category as one. That of a key must
-// stay as it was sent, and a release does not know which columns are keys.
-func foldsAll(own *data.Schema) bool {
-	for i := 0; own.Grow && i < len(own.Columns); i++ {
-		if c := &own.Columns[i]; c.Key && c.Kind == data.Category {
-			return false
-		}
+// withoutIgnored returns the inputs without those that only the table ignores. So a row of an export
+// is a valid request.
+func withoutIgnored(in inputs, table, release *data.Schema) inputs {
+	ignored := func(t Tensor) bool {
+		return slices.Contains(table.Ignore, t.Name) && !hasColumn(table, t.Name) &&
+			!hasColumn(release, t.Name)
 	}
-	return own.Grow
+	if !slices.ContainsFunc(in.tensors, ignored) {
+		return in
+	}
+	return in.without(ignored)
+}
+
+// ignored returns the inputs that a request may have in vain: the label, and what files may have.
+func (s *Server) ignored(m *release) []string {
+	schema := m.model.Schema
+	names := slices.Concat([]string{schema.Label}, schema.Ignore)
+	if table, _ := s.deps.table(schema); table != nil && table.Schema() != nil {
+		names = append(names, table.Schema().Ignore...)
+	}
+	further := s.furtherInputs(m)
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return slices.Contains(further, name) || name != schema.Label && hasColumn(schema, name)
+	})
+	slices.Sort(names)
+	return slices.Compact(names)
 }

@@ -88,9 +88,16 @@ func (s *Server) forRelease(m *release, in inputs) inputs {
 	if !slices.ContainsFunc(in.tensors, further) {
 		return in
 	}
-	wider, rest := s.widerOf(m), inputs{reading: in.reading}
+	wider := s.widerOf(m)
+	return in.without(
+		func(t Tensor) bool { return wider != nil && further(t) && hasColumn(wider, t.Name) })
+}
+
+// without returns the inputs that remain if some are dropped.
+func (in inputs) without(drop func(Tensor) bool) inputs {
+	rest := inputs{reading: in.reading}
 	for i, t := range in.tensors {
-		if wider != nil && further(t) && hasColumn(wider, t.Name) {
+		if drop(t) {
 			continue
 		}
 		rest.tensors = append(rest.tensors, t)

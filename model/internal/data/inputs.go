@@ -68,9 +68,10 @@ func (b *RowBuffer) make(n, width int) []Row {
 type Unseen func(column string, row int, why, taken string)
 
 // RowsFromInputs makes n rows from columns of n values, as a caller of predictions gives them:
-// numbers, strings, booleans, or nil for a missing value. The label may be absent and is ignored.
-// If another column is absent, its values are missing, which a required one allows only if models
-// do not read it. Errors name the input and, if possible, the row. The rows share one array.
+// numbers, strings, booleans, or nil for a missing value. The label and the names in Ignore are
+// not read. If another column is absent, its values are missing, which a required one allows only
+// if models do not read it. Errors name the input and, if possible, the row. The rows share one
+// array.
 func (s *Schema) RowsFromInputs(n int, inputs iter.Seq2[string, []any]) ([]Row, error) {
 	return s.ReadInputs(n, func(yield func(string, *Values) bool) {
 		inputs(func(name string, column []any) bool { return yield(name, &Values{Mixed: column}) })
@@ -96,6 +97,9 @@ func (s *Schema) ReadInputs(
 			continue
 		}
 		i := s.column(name)
+		if i < 0 && slices.Contains(s.Ignore, name) {
+			continue
+		}
 		if i < 0 {
 			return nil, fmt.Errorf("input %s: the schema has no such column", name)
 		}

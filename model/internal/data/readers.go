@@ -38,6 +38,16 @@ func FromText(c *Column, text string, into []float64) error { return c.read(text
 // FromJSON reads a JSON value into a column's values in a row.
 func FromJSON(c *Column, v any, into []float64) error { return c.fromInput(v, into) }
 
+// FromInput reads a JSON value into the values of column k, as ReadInputs does.
+func FromInput(s *Schema, k int, v any, into []float64, unseen Unseen) error {
+	c := &s.Columns[k]
+	values, err := s.numbered(c, &Values{Mixed: []any{v}}, unseen)
+	if err != nil {
+		return err
+	}
+	return c.fromValues(values, 0, into, unseen)
+}
+
 // InRange returns x, or an error if a column of numbers or ids does not take it.
 func InRange(c *Column, x float64) (float64, error) { return c.number(x) }
 

@@ -58,14 +58,16 @@ func (m *Meter) Bytes(done, total uint64) {
 	}
 }
 
-// Count shows that done of total things are finished.
+// Count shows that done of total things are finished. A total of 0 means unknown.
 func (m *Meter) Count(done, total int64, things string) {
 	switch {
 	case !m.due():
 	case IsTerminal(m.w):
 		m.draw(uint64(done), uint64(total), progressbar.OptionShowCount())
-	default:
+	case total > 0:
 		fmt.Fprintf(m.w, "%s: %d of %d %s\n", m.what, done, total, things)
+	default:
+		fmt.Fprintf(m.w, "%s: %d %s\n", m.what, done, things)
 	}
 }
 

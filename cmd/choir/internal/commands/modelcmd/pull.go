@@ -1,19 +1,23 @@
 package modelcmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
+	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/model"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // pullCommand is `choir model pull`.
 type pullCommand struct {
 	releaseName
 	cli.OutputFlag
-	Variant string `help:"The variant: ${enum}." enum:"float32,int8,pruned-int8,student,student-int8" default:"int8"`
+	Variant string `help:"The variant: float32, int8, pruned-int8, student or student-int8. Default: int8 if the release has it, else the first that it has." enum:"float32,int8,pruned-int8,student,student-int8," default:""`
 	To      string `help:"File to write. Default: NAME-vVERSION-VARIANT.safetensors here." placeholder:"FILE" type:"path"`
 	Force   bool   `help:"Overwrite an existing file."`
 }
@@ -23,7 +27,7 @@ func (pullCommand) Help() string {
 	return `Writes a safetensors file. Its metadata hold the schema and the statistics that a prediction
 needs. Its digest is the one in the audit log.
 
-Example: choir model pull purchase --variant int8`
+Example: choir model pull purchase`
 }
 
 // Run fetches a variant.
@@ -32,7 +36,7 @@ func (c *pullCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	body, v, err := fetchVariant(ctx, t, f, r, c.Variant)
+	body, v, err := fetchVariant(ctx, t, f, r, cmp.Or(c.Variant, defaultVariant(r)))
 	if err != nil {
 		return err
 	}
@@ -51,4 +55,20 @@ func (c *pullCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	_, err = fmt.Fprintf(t.Out, "%s: %s, release %d, %s, %d bytes, digest %x\n", path, r.Model,
 		r.Version, v.Name, len(body), v.Blob)
 	return err
+}
+
+// defaultVariant returns int8 or else float32, as nodes choose, or any other that was published.
+func defaultVariant(r *choirv1.Release) string {
+	var published []string
+	for _, v := range r.Variants {
+		if v.Published {
+			published = append(published, v.Name)
+		}
+	}
+	for _, name := range slices.Concat([]string{model.VariantInt8, model.VariantFloat32}, published) {
+		if slices.Contains(published, name) {
+			return name
+		}
+	}
+	return model.VariantFloat32 // every release has made it, so its error says why it was withheld
 }

@@ -9,20 +9,20 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/model"
+	"choir.example/model/data"
 	"choir.example/model/predict"
 	"choir.example/model/task"
 )
 
 // fromFile predicts with the model in a file, as a node would, without a node.
 func (c *Command) fromFile(t *cli.Terminal) error {
-	if c.URL != "" || c.Token != "" || c.CA != "" {
-		return cli.Usage("--url, --token-file and --ca cannot be used with a model file",
-			"choir predict "+filepath.Base(c.Name)+" KEY=VALUE …")
-	}
-	if c.Items < 1 {
-		return cli.Usage(fmt.Sprintf("--items is %d, want at least 1", c.Items), "")
-	}
-	release, err := loadRelease(c.Name)
+	var schema *data.Schema
+	release, err := loadRelease(c, func(file []byte) (*predict.Release, error) {
+		if m, err := model.Decode(file); err == nil {
+			schema = m.Schema
+		}
+		return predict.Load(file)
+	})
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func (c *Command) fromFile(t *cli.Terminal) error {
 			return err
 		}
 	}
-	inputs, err := parseInputs(known, c.Values)
+	inputs, err := parseInputs(known, append(schema.Ignore, schema.Label), c.Values)
 	if err != nil {
 		return err
 	}
@@ -63,12 +63,20 @@ func (c *Command) fromFile(t *cli.Terminal) error {
 }
 
 // loadRelease reads a model file that can answer without a node.
-func loadRelease(path string) (*predict.Release, error) {
+func loadRelease[R any](c *Command, load func(file []byte) (*R, error)) (*R, error) {
+	if c.URL != "" || c.Token != "" || c.CA != "" {
+		return nil, cli.Usage("--url, --token-file and --ca cannot be used with a model file",
+			"choir predict "+filepath.Base(c.Name)+" KEY=VALUE …")
+	}
+	if c.Items < 1 {
+		return nil, cli.Usage(fmt.Sprintf("--items is %d, want at least 1", c.Items), "")
+	}
+	path := c.Name
 	file, err := os.ReadFile(path)
 	if err != nil {
 		return nil, cli.FileError("model", err)
 	}
-	release, err := predict.Load(file)
+	release, err := load(file)
 	if err == nil {
 		return release, nil
 	}

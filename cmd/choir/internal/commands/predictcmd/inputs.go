@@ -16,6 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/pause"
+	"choir.example/model/data"
 )
 
 // A node fetches a new release a moment after its job has finished. So the command repeats its
@@ -45,6 +46,7 @@ func (s *server) inputs(
 		Outputs    []tensorName `json:"outputs"`
 		Properties struct {
 			Labels, Identity, Image string
+			Ignored, Time           string
 			ImageShape              string `json:"image_shape"`
 		}
 	}
@@ -80,17 +82,23 @@ func (s *server) inputs(
 			return a, err
 		}
 	}
-	a.columns, err = parseInputs(columns, values)
+	var ignored []string
+	if err := json.Unmarshal([]byte(cmp.Or(meta.Properties.Ignored, "[]")), &ignored); err != nil {
+		return a, fmt.Errorf("ignored columns of the model: %w", err)
+	}
+	for i := range columns {
+		if columns[i].Name == meta.Properties.Time { // it may be a date
+			columns[i].Datatype = "BYTES"
+		}
+	}
+	a.columns, err = parseInputs(columns, ignored, values)
 	return a, err
 }
 
-// parseInputs makes inputs of one row from KEY=VALUE.
-func parseInputs(known []tensorView, values []string) ([]tensorView, error) {
+// parseInputs makes inputs of one row from KEY=VALUE. It passes over the ignored keys, so that a row
+// of an export can be given whole.
+func parseInputs(known []tensorView, ignored, values []string) ([]tensorView, error) {
 	out := []tensorView{}
-	if len(values) == 0 {
-		return nil, cli.Usage("there are no inputs",
-			"give KEY=VALUE for the inputs that you know: "+firstOf(inputNames(known)))
-	}
 	for _, text := range values {
 		key, value, ok := strings.Cut(text, "=")
 		if !ok {
@@ -98,6 +106,9 @@ func parseInputs(known []tensorView, values []string) ([]tensorView, error) {
 				"choir predict NAME pages=12 weekend=true")
 		}
 		i := slices.IndexFunc(known, func(in tensorView) bool { return in.Name == key })
+		if i < 0 && slices.Contains(ignored, key) {
+			continue
+		}
 		if i < 0 {
 			return nil, cli.Usage(fmt.Sprintf("the model has no input %q", key),
 				cli.Suggest(key, inputNames(known)))
@@ -111,6 +122,11 @@ func parseInputs(known []tensorView, values []string) ([]tensorView, error) {
 		}
 		out = append(out, tensorView{Name: key, Datatype: known[i].Datatype, Shape: []int{1},
 			Data: []any{v}})
+	}
+	if len(out) == 0 {
+		return nil, cli.Usage("there are no inputs",
+			"give KEY=VALUE for the inputs that you know: "+firstOf(inputNames(known))+
+				"; or give a file of rows")
 	}
 	return out, nil
 }
@@ -131,14 +147,18 @@ func inputNames(inputs []tensorView) (out []string) {
 	return slices.Compact(out)
 }
 
-// parseInput converts a value to the type of an input.
+// parseInput converts a value to the type of an input. An empty one is missing.
 func parseInput(datatype, value string) (any, error) {
+	if value == "" && datatype != "BYTES" {
+		return nil, nil
+	}
 	switch datatype {
 	case "BOOL":
-		if value != "true" && value != "false" {
+		row, flag := make(data.Row, 1), &data.Schema{Columns: []data.Column{{Kind: data.Boolean}}}
+		if data.NewGrowth(flag).Set(row, "", value) != nil { // it knows the words of files
 			return nil, errors.New("true or false")
 		}
-		return value == "true", nil
+		return row[0] == 1, nil
 	case "BYTES":
 		return value, nil
 	}

@@ -13,9 +13,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/cmd/choir/internal/rowsfile"
 )
 
 // Command is `choir predict`.
@@ -28,17 +30,31 @@ type Command struct {
 	Items      int      `short:"k" default:"10" help:"Number of items that a recommender offers."`
 	Exclude    []string `help:"Items that a recommender must not offer, such as those sold out." placeholder:"ITEM"`
 	Candidates []string `help:"The only items that a recommender may offer." placeholder:"ITEM"`
-	Values     []string `arg:"" optional:"" help:"KEY=VALUE for each input. Inputs that you leave out are missing values." placeholder:"KEY=VALUE"`
+	Values     []string `arg:"" optional:"" help:"A file of rows, - for standard input, or KEY=VALUE for each input. Inputs that you leave out are missing values." placeholder:"FILE|KEY=VALUE"`
+
+	Format string        `help:"Format of the file of rows: csv, jsonl or text. Default: detected, except for text." enum:"csv,jsonl,text," default:""`
+	Schema string        `help:"For a model file: the table's schema, whose other names of columns and zone then hold for the file of rows." placeholder:"FILE" type:"path"`
+	Wait   time.Duration `help:"How long a file waits for the node and its model. Default: 15s for the node, 2m for its first model." placeholder:"DURATION"`
+	rowsfile.Flags
+
+	node *server // that has answered the last batch of a file
 }
 
 // Help is the text of --help.
 func (Command) Help() string {
-	return `Asks the node on this machine for a prediction, over the Open Inference Protocol. Keep the
-prediction's id for choir feedback. A model file of choir train or choir model pull answers
-without a node: choir predict purchase.safetensors pages=12. A model of images takes the path of a
-PNG or JPEG file: choir predict pets cat.jpg.
+	return `Scores a file of rows: any that choir data import reads, with or without its label. The output has
+the file's rows and columns, and then the answers: as CSV, or as JSON lines for a file of JSON and
+with -o json. A bad row keeps its place, with the reason in the column error. The exit code is then
+1, unless --skip-bad allows so many. The node remembers nothing; outcomes come with the next import.
 
-Example: choir predict purchase pages=12 minutes=7.5 weekend=true`
+With KEY=VALUE it asks for one prediction: choir predict purchase pages=12 weekend=true. Keep the
+prediction's id for choir feedback. A model of images takes the path of a PNG or JPEG file: choir
+predict pets cat.jpg.
+
+The node on this machine answers. A model file of choir train or choir model pull answers without
+a node: choir predict purchase.safetensors visits.csv.
+
+Example: choir predict returned open-orders.csv > scored.csv`
 }
 
 // tensorView is an input or output of the protocol.
@@ -59,8 +75,15 @@ type prediction struct {
 
 // Run asks for a prediction.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
-	if strings.HasSuffix(c.Name, modelfile.Suffix) ||
-		strings.ContainsRune(c.Name, filepath.Separator) {
+	switch at := slices.IndexFunc(c.Values, namesRows); {
+	case at >= 0 && len(c.Values) == 1:
+		return c.scoreFile(ctx, t, c.Values[0])
+	case at >= 0 && !strings.Contains(c.Values[at], "="):
+		return cli.Usage(c.Values[at]+" is not the only input",
+			"score one file at a time, or give KEY=VALUE for each input")
+	case c.Flags != rowsfile.Flags{} || c.Format != "" || c.Schema != "" || c.Wait != 0:
+		return cli.Usage("flags about a file of rows need such a file", "choir predict MODEL FILE")
+	case c.namesFile():
 		return c.fromFile(t)
 	}
 	s, err := c.server()
@@ -103,6 +126,12 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	_, err = fmt.Fprintf(t.Out, "model %s, release %s, %s; prediction %s\n", answer.ModelName,
 		answer.ModelVersion, answer.Parameters["variant"], answer.Parameters["prediction_id"])
 	return err
+}
+
+// namesFile reports whether the model is a file, and no name.
+func (c *Command) namesFile() bool {
+	return strings.HasSuffix(c.Name, modelfile.Suffix) ||
+		strings.ContainsRune(c.Name, filepath.Separator)
 }
 
 // labelsShown is how many labels people see with their probabilities.

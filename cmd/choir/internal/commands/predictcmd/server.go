@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -90,44 +91,64 @@ func (s serverFlag) server() (*server, error) {
 
 // call sends body as JSON, unless it is nil, and decodes the answer.
 func (s *server) call(ctx context.Context, method, path string, body, into any) error {
-	var r io.Reader
+	var text []byte
 	if body != nil {
-		b, err := json.Marshal(body)
-		if err != nil {
+		var err error
+		if text, err = json.Marshal(body); err != nil {
 			return err
 		}
-		r = bytes.NewReader(b)
 	}
-	req, err := http.NewRequestWithContext(ctx, method, s.url+path, r)
+	reply, err := s.send(ctx, method, path, "application/json", text)
+	if err != nil || into == nil {
+		return err
+	}
+	if err := json.Unmarshal(reply, into); err != nil {
+		return fmt.Errorf("%s answered no JSON: %w", s.url, err)
+	}
+	return nil
+}
+
+// send sends a body of some content type, unless it is nil, and returns the answer.
+func (s *server) send(ctx context.Context, method, path, kind string, body []byte) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, method, s.url+path, bytes.NewReader(body))
 	if err != nil {
-		return fmt.Errorf("ask the node at %s: %w", s.url, err)
+		return nil, fmt.Errorf("ask the node at %s: %w", s.url, err)
 	}
 	if body != nil {
-		req.Header.Set("Content-Type", "application/json")
+		req.Header.Set("Content-Type", kind)
 	}
 	if s.bearer != "" {
 		req.Header.Set("Authorization", "Bearer "+s.bearer)
 	}
 	resp, err := s.client.Do(req)
 	if err != nil {
-		return cli.WithHint(fmt.Errorf("ask the node: %w", err),
+		return nil, cli.WithHint(unanswered(err),
 			"does the node run, and does its configuration have this http address?")
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(resp.Body, 32<<20))
 	if err != nil {
-		return fmt.Errorf("ask the node: %w", err)
+		return nil, unanswered(err)
 	}
 	if resp.StatusCode/100 != 2 {
-		return serverError(resp.StatusCode, b)
+		return nil, serverError(resp.StatusCode, b)
 	}
-	if into == nil {
-		return nil
+	return b, nil
+}
+
+// absentError says that the node does not listen, or has hung up.
+type absentError struct{ error }
+
+func (e *absentError) Unwrap() error { return e.error }
+
+// unanswered returns the error about a request without a whole answer.
+func unanswered(err error) error {
+	err = fmt.Errorf("ask the node: %w", err)
+	if errors.As(err, new(*net.OpError)) || errors.Is(err, io.EOF) ||
+		errors.Is(err, io.ErrUnexpectedEOF) {
+		return &absentError{err}
 	}
-	if err := json.Unmarshal(b, into); err != nil {
-		return fmt.Errorf("%s answered no JSON: %w", s.url, err)
-	}
-	return nil
+	return err
 }
 
 // serverError returns the node's error with a hint.
@@ -148,13 +169,16 @@ func serverError(code int, body []byte) error {
 		if errors.Is(err, node.ErrUnknownPrediction) {
 			return cli.WithHint(err, "give the inputs again: choir feedback ID yes KEY=VALUE …")
 		}
-		return cli.WithHint(&notFoundError{err},
+		return cli.WithHint(&notFoundError{err, strings.HasPrefix(said.Error, "unknown path")},
 			"choir node status lists the node's models")
 	}
 	return err
 }
 
 // notFoundError says that the node does not have what was asked for.
-type notFoundError struct{ error }
+type notFoundError struct {
+	error
+	path bool // it does not know the path
+}
 
 func (e *notFoundError) Unwrap() error { return e.error }

@@ -1,0 +1,191 @@
+package predictcmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/scored"
+	"choir.example/internal/format/plaintext"
+	"choir.example/internal/format/written"
+	"choir.example/internal/scoring"
+	"choir.example/model/data"
+)
+
+// batch is some rows of a file, in their order.
+type batch struct {
+	layout written.Layout
+	rows   []scored.Row
+	values []data.Row // of the rows without an error
+	cells  []string   // of all rows
+	bytes  int        // in those
+}
+
+const (
+	batchBytes = 512 << 10 // of cells, at which a batch is full however few its rows are
+	cellBytes  = 16        // what an empty cell takes
+	badNamed   = 20        // bad rows that standard error names
+)
+
+// batcher reads a file into batches. It is the file's written.Asker.
+type batcher struct {
+	t       *cli.Terminal
+	path    string
+	name    string
+	schema  *data.Schema
+	most    int // rows of a batch
+	batches chan batch
+	done    <-chan struct{} // closed when nobody takes batches any more
+	shown   *cli.Meter
+	counts  bool // whether the meter shows rows, and not bytes
+
+	file      written.File
+	next      batch
+	rows, bad int
+	firstBad  error
+	pending   []unknown // in the present row
+	unknown   []unknown // one for each column that has any
+}
+
+// unknown is a column's first value that the model does not know.
+type unknown struct {
+	column, why, taken string
+	line, rows         int
+}
+
+func newBatcher(t *cli.Terminal, path string, s *scorer) *batcher {
+	b := &batcher{t: t, path: path, name: filepath.Base(path), schema: s.Schema,
+		most: scoring.BatchRows(s.Schema), batches: make(chan batch, 1)}
+	if path == "-" {
+		b.name = "standard input"
+	}
+	if !s.Refuses {
+		b.file.Unknown = func(column, why, taken string) {
+			if !slices.ContainsFunc(b.pending, func(u unknown) bool { return u.column == column }) {
+				b.pending = append(b.pending, unknown{column: column, why: why, taken: taken})
+			}
+		}
+	}
+	return b
+}
+
+// Asked returns what the reader tells of the file.
+func (b *batcher) Asked() *written.File { return &b.file }
+
+// read sends all batches, at least one, and closes their channel.
+func (b *batcher) read(
+	ctx context.Context, file io.ReadSeeker, size int64, kind data.Format, how data.CSV,
+) (data.Skipped, error) {
+	defer close(b.batches)
+	b.done, b.shown = ctx.Done(), cli.NewMeter(b.t.Err, "scoring "+b.name)
+	defer b.shown.Finish()
+	head, from := start(b.path), file
+	// A workbook or Parquet file is not read from start to end.
+	b.counts = size == 0 || bytes.HasPrefix(head, []byte("PK")) || bytes.HasPrefix(head, []byte("PAR1"))
+	if !b.counts {
+		from = cli.WatchFile(file, size, b.shown)
+	}
+	skipped, err := kind.Read(from, b.name, b.schema, how, b.takeGood)
+	if cut, ok := errors.AsType[*cli.Hinted](rowsfile.PipeError(file)); ok {
+		return skipped, cli.WithHint(cut, strings.TrimPrefix(cut.Hint, "nothing was imported; "))
+	}
+	if err == nil {
+		return skipped, b.send()
+	}
+	if cure := rowsHint(err, b.schema); cure != "" {
+		err = cli.WithHint(err, cure)
+	}
+	return skipped, err
+}
+
+func (b *batcher) takeGood(line int, row data.Row) error {
+	for _, u := range b.pending {
+		at := slices.IndexFunc(b.unknown, func(old unknown) bool { return old.column == u.column })
+		if at < 0 {
+			at, u.line = len(b.unknown), line
+			b.unknown = append(b.unknown, u)
+		}
+		b.unknown[at].rows++
+	}
+	b.next.values = append(b.next.values, row)
+	return b.add("")
+}
+
+// Take receives a bad row.
+func (b *batcher) Take(bad *data.BadRow) error {
+	b.bad, b.firstBad = b.bad+1, cmp.Or(b.firstBad, error(bad))
+	if b.bad <= badNamed {
+		fmt.Fprintf(b.t.Err, "no answer: %s\n", plaintext.ShowBidi([]byte(bad.Error())))
+	}
+	var reasons []string
+	for _, f := range bad.Faults() {
+		if f.Column == "" {
+			reasons = append(reasons, f.Err.Error())
+		} else {
+			reasons = append(reasons, fmt.Sprintf("column %s: %v", f.Column, f.Err))
+		}
+	}
+	return b.add(strings.Join(reasons, "; "))
+}
+
+// add appends the present row to the next batch, and sends that if it is full.
+func (b *batcher) add(reason string) error {
+	n, from := &b.next, len(b.next.cells)
+	n.cells = append(n.cells, b.file.Cells...)
+	n.rows = append(n.rows, scored.Row{Cells: slices.Clip(n.cells[from:]), Error: reason})
+	for _, cell := range b.file.Cells {
+		n.bytes += cellBytes + len(cell)
+	}
+	b.rows, b.pending = b.rows+1, b.pending[:0]
+	if len(n.rows) < b.most && n.bytes < batchBytes {
+		return nil
+	}
+	return b.send()
+}
+
+func (b *batcher) send() error {
+	full := b.next
+	full.layout = b.file.Layout
+	b.next = batch{rows: make([]scored.Row, 0, len(full.rows)),
+		values: make([]data.Row, 0, len(full.rows)), cells: make([]string, 0, len(full.cells))}
+	if b.counts {
+		b.shown.Count(int64(b.rows), 0, "rows")
+	}
+	select {
+	case b.batches <- full:
+		return nil
+	case <-b.done:
+		return context.Canceled
+	}
+}
+
+// warn says what was not read as it is written, once for the whole file.
+func (b *batcher) warn(skipped data.Skipped) {
+	if more := b.bad - badNamed; more > 0 {
+		fmt.Fprintf(b.t.Err, "no answer: %d more\n", more)
+	}
+	if len(skipped.Absent) > 0 {
+		fmt.Fprintf(b.t.Err, "warning: absent inputs are taken as missing: %s\n",
+			strings.Join(skipped.Absent, ", "))
+	}
+	rowsfile.PrintSkipped(b.t, data.Skipped{Warnings: skipped.Warnings, Doubts: skipped.Doubts})
+	for _, u := range b.unknown[:min(len(b.unknown), badNamed)] {
+		fmt.Fprintf(b.t.Err, "warning: %s:%d: column %s: %s; %s", b.name, u.line, u.column, u.why,
+			u.taken)
+		if u.rows > 1 {
+			fmt.Fprintf(b.t.Err, " (%d such rows)", u.rows)
+		}
+		fmt.Fprintln(b.t.Err)
+	}
+	if more := len(b.unknown) - badNamed; more > 0 {
+		fmt.Fprintf(b.t.Err, "warning: %d more columns have such values\n", more)
+	}
+}

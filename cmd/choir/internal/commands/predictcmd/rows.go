@@ -1,0 +1,294 @@
+package predictcmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/scored"
+	"choir.example/internal/format"
+	"choir.example/internal/format/written"
+	"choir.example/internal/scoring"
+	"choir.example/model/data"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// namesRows reports whether a word on the command line is a file of rows, and neither KEY=VALUE nor
+// an image.
+func namesRows(word string) bool {
+	info, err := os.Stat(word)
+	switch {
+	case word == "-":
+		return true
+	case err == nil && info.IsDir():
+		return true
+	case slices.Contains([]string{".png", ".jpg", ".jpeg", ".gif", ".webp", ".heic", ".bmp", ".tif",
+		".tiff", ".avif"}, strings.ToLower(filepath.Ext(word))):
+		return false
+	case err != nil:
+		return !strings.Contains(word, "=") && strings.ContainsAny(word, `./\`)
+	}
+	head := start(word)
+	return !bytes.HasPrefix(head, []byte("\x89PNG")) && !bytes.HasPrefix(head, []byte("\xff\xd8\xff"))
+}
+
+// start returns the first bytes of a regular file. It uses up nothing of a pipe.
+func start(path string) []byte {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer file.Close()
+	head, _ := io.ReadAll(io.LimitReader(file, 4)) // an error recurs when the file is read
+	return head
+}
+
+// scoreFile writes the rows of a file with their answers.
+func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) error {
+	kind, how, err := c.How(c.Format)
+	if err != nil {
+		return err
+	}
+	if err := checkPaths(path, t.Out); err != nil {
+		return err
+	}
+	s, err := c.scorer(ctx, t)
+	if err != nil {
+		return interrupted(ctx, err)
+	}
+	in := newBatcher(t, path, s)
+	how.Bad, how.Unlabelled, how.Earlier = in, true, spelling(s.Dialect)
+	file, size, err := openRows(ctx, path, &how, s.Schema)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	out := &output{w: t.Out, scorer: s, asJSON: c.JSON(), holds: size > 0}
+	var skipped data.Skipped
+	g, both := errgroup.WithContext(ctx)
+	stop := context.AfterFunc(both, func() { file.Close() }) // ends a read from a pipe
+	g.Go(func() (err error) {
+		skipped, err = in.read(both, file, size, kind, how)
+		return err
+	})
+	g.Go(func() error { return out.writeAll(both, in.batches) })
+	err = g.Wait()
+	stop()
+	if err == nil {
+		err = out.flush()
+	}
+	if err != nil {
+		return out.abandon(interrupted(ctx, err))
+	}
+	in.warn(skipped)
+	out.warn(t)
+	return c.conclude(t, in, s)
+}
+
+// checkPaths refuses a file that is not there, or that is the output, before anybody waits.
+func checkPaths(path string, out io.Writer) error {
+	if path == "-" {
+		return nil
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return cli.FileError("data", err)
+	}
+	if file, ok := out.(*os.File); ok && info.Mode().IsRegular() {
+		if own, err := file.Stat(); err == nil && os.SameFile(info, own) {
+			return cli.Usage(path+" is both the input and the output", "write to another file")
+		}
+	}
+	return nil
+}
+
+func (c *Command) scorer(ctx context.Context, t *cli.Terminal) (*scorer, error) {
+	switch {
+	case !c.namesFile() && c.Schema != "":
+		return nil, cli.Usage("--schema is for a model file",
+			"a node reads by its table's schema; choir data schema FILE changes that")
+	case !c.namesFile():
+		return c.nodeScorer(ctx, t)
+	}
+	s, err := c.fileScorer()
+	if err != nil || c.Schema == "" {
+		return s, err
+	}
+	table, err := rowsfile.ReadSchema(c.Schema)
+	if err != nil {
+		return nil, err
+	}
+	s.Schema = scoring.AsTable(s.Schema, table.WithZone(cmp.Or(table.Zone(), s.Schema.Zone())))
+	return s, nil
+}
+
+// spelling returns how earlier files were written. It is never that of a table before its first
+// file, which would refuse a decimal comma however plain it is.
+func spelling(remembered *data.Dialect) *data.Dialect {
+	d := *cmp.Or(remembered, &data.Dialect{ArrowZones: true})
+	if d == (data.Dialect{}) {
+		d.Separator = ","
+	}
+	return &d
+}
+
+// openRows opens a file, a folder or standard input. The size is 0 for a pipe and for a folder.
+func openRows(
+	ctx context.Context, path string, how *data.CSV, s *data.Schema,
+) (io.ReadSeekCloser, int64, error) {
+	if path == "-" && cli.IsTerminal(os.Stdin) {
+		return nil, 0, cli.Usage("standard input is a terminal, not rows",
+			"put the program that writes them in front: cat rows.csv | choir predict MODEL -")
+	}
+	if path == "-" {
+		return rowsfile.OpenOrPipe(ctx, path)
+	}
+	file, err := how.Open(path, s)
+	if err != nil {
+		return nil, 0, cli.FileError("data", err)
+	}
+	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
+		return file, info.Size(), nil
+	}
+	return file, 0, nil
+}
+
+func interrupted(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return errors.New("interrupted")
+	}
+	return err
+}
+
+// conclude says what was done. Bad rows are an error, unless --skip-bad allows so many.
+func (c *Command) conclude(t *cli.Terminal, in *batcher, s *scorer) error {
+	fmt.Fprintf(t.Err, "scored %s with %s\n", rowCount(in.rows-in.bad), s.source)
+	if in.bad <= c.SkipBad {
+		return nil
+	}
+	cure := "each keeps its place, with the reason in its last column; --skip-bad N accepts N of them"
+	if specific := rowsHint(in.firstBad, s.Schema); specific != "" {
+		cure = specific + "; " + cure
+	}
+	return cli.WithHint(fmt.Errorf("%d of %s got no answer", in.bad, rowCount(in.rows)), cure)
+}
+
+func rowCount(n int) string { return format.Plural(fmt.Sprint(n), "row", "rows") }
+
+// rowsHint returns the cure for an error about a file; empty if none is known.
+func rowsHint(err error, s *data.Schema) string {
+	const renamed = "if a column has another name, give it aliases in the table's schema, " +
+		"which a model file takes from --schema"
+	onlyText := len(s.Columns) == 2 &&
+		slices.ContainsFunc(s.Columns, func(c data.Column) bool { return c.Kind == data.Text })
+	switch {
+	case errors.Is(err, written.ErrOtherRows) && onlyText:
+		return "a file with a text in each line, and no header, needs --format text"
+	case errors.Is(err, written.ErrOtherRows):
+		return "is it the right file for this model? If so, --as-is takes the others as missing; " +
+			renamed
+	case errors.Is(err, data.ErrMissingColumn):
+		return renamed
+	}
+	cure := rowsfile.Hint(err)
+	if errors.Is(err, data.ErrNewID) || strings.Contains(cure, "--skip-bad") { // cures for imports
+		return ""
+	}
+	return cure
+}
+
+// output answers batches and writes them.
+type output struct {
+	w      io.Writer
+	scorer *scorer
+	asJSON bool
+	holds  bool // whether it waits with the first write
+
+	format    scored.Format
+	last      batch           // without its rows
+	answers   scoring.Answers // of that batch
+	text      []byte          // not yet written
+	rows      int             // in text
+	written   int             // rows
+	begun     bool            // whether any bytes were written
+	strangers int
+}
+
+// held is the size up to which the output for a file is written at once. Some faults show only at a
+// file's end, and then leave no output at all.
+const held = 4 << 20
+
+func (o *output) writeAll(ctx context.Context, batches <-chan batch) error {
+	for b := range batches {
+		a, err := o.scorer.score(ctx, b.values)
+		if err = cmp.Or(ctx.Err(), err); err != nil {
+			return err
+		}
+		if o.format == nil {
+			s := o.scorer.Schema
+			o.format = scored.New(b.layout, o.asJSON, s.LabelColumn().Categories, []string{s.Label})
+		}
+		o.text = o.format.Append(o.text, b.layout, b.rows, a.Outputs)
+		o.last, o.answers = batch{layout: b.layout}, a
+		o.rows, o.strangers = o.rows+len(b.rows), o.strangers+a.Strangers
+		if o.holds && !o.begun && len(o.text) < held {
+			continue
+		}
+		if err := o.flush(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// errWrite is wrapped by errors of the output.
+var errWrite = errors.New("write the answers")
+
+func (o *output) flush() error {
+	o.begun = true
+	if _, err := o.w.Write(o.text); err != nil {
+		return fmt.Errorf("%w: %w", errWrite, err)
+	}
+	o.text, o.written, o.rows = o.text[:0], o.written+o.rows, 0
+	return nil
+}
+
+// abandon ends an output that has begun with a row that says so, for those who miss the exit code.
+func (o *output) abandon(err error) error {
+	if !o.begun {
+		return err
+	}
+	if !errors.Is(err, errWrite) {
+		last := scored.Row{Error: "choir predict failed here; do not use this file: " + err.Error()}
+		// the error at hand matters more than this one
+		_, _ = o.w.Write(o.format.Append(nil, o.last.layout, []scored.Row{last}, o.answers.Outputs))
+	}
+	cure := fmt.Sprintf("do not use the output, which has %s; score the file again", rowCount(o.written))
+	if known, ok := errors.AsType[*cli.Hinted](err); ok {
+		cure = known.Hint + "; " + cure
+	}
+	return cli.WithHint(err, cure)
+}
+
+func (o *output) warn(t *cli.Terminal) {
+	for _, note := range o.answers.Notes {
+		fmt.Fprintf(t.Err, "warning: %s\n", note)
+	}
+	if o.strangers > 0 {
+		fmt.Fprintf(t.Err, "warning: %s answered without a history: %s\n", rowCount(o.strangers),
+			o.scorer.strange)
+	}
+}

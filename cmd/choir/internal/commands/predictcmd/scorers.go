@@ -1,0 +1,161 @@
+package predictcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/pause"
+	"choir.example/internal/predictor"
+	"choir.example/internal/scoring"
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+// scorer answers the batches of a file, all with the same model.
+type scorer struct {
+	scoring.Model
+	source  string // says which model that is
+	strange string // says why an owner has no history
+	score   func(ctx context.Context, rows []data.Row) (scoring.Answers, error)
+}
+
+func (c *Command) question() scoring.Question {
+	return scoring.Question{Items: c.Items, Reasons: c.Reasons, Exclude: c.Exclude,
+		Candidates: c.Candidates}
+}
+
+// fileScorer answers with a model file.
+func (c *Command) fileScorer() (*scorer, error) {
+	m, err := loadRelease(c, func(file []byte) (*model.Model, error) {
+		m, err := model.Decode(file)
+		if err != nil {
+			return nil, err
+		}
+		return m.Native()
+	})
+	if err != nil {
+		return nil, err
+	}
+	release, err := predictor.New(m)
+	if err != nil {
+		return nil, err
+	}
+	s := &scorer{Model: scoring.Describe(m),
+		source:  fmt.Sprintf("model %s, %s, from %s", m.Name, m.Variant, c.Name),
+		strange: "a model file has no histories; give them in a column, or ask a node"}
+	nobody, q := data.NewHoldings(m.Schema, nil), c.question()
+	s.score = func(_ context.Context, rows []data.Row) (scoring.Answers, error) {
+		strangers := 0
+		for i := 0; nobody != nil && i < len(rows); i++ {
+			if _, stranger := nobody.Complete(rows[i], 0); stranger {
+				strangers++
+			}
+		}
+		a, err := scoring.Scorer{Model: m, Release: release}.Score(q, rows, nil)
+		a.Strangers = strangers
+		return a, err
+	}
+	return s, nil
+}
+
+// nodeScorer asks a node. If the node has no personal model yet, the shared one answers the whole
+// file.
+func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, error) {
+	s := &scorer{strange: "the node has no rows of them that the model knows"}
+	path := "/v2/models/" + url.PathEscape(c.Name) + "/scores"
+	err := c.patiently(ctx, t, func(node *server) error {
+		return node.call(ctx, http.MethodGet, path, nil, &s.Model)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if s.Schema == nil || s.Schema.Validate() != nil {
+		return nil, errors.New("the node answered no valid schema")
+	}
+	q, kind := c.question(), "shared"
+	q.Model = s.Shared
+	if s.Personal != "" && !c.Shared {
+		q.Model, kind = s.Personal, "personal"
+	}
+	s.source = fmt.Sprintf("model %s, release %d, %s, %s", s.Name, s.Version, s.Variant, kind)
+	s.score = func(ctx context.Context, rows []data.Row) (scoring.Answers, error) {
+		var reply []byte
+		request := scoring.EncodeRequest(q, rows)
+		err := c.patiently(ctx, t, func(node *server) (err error) {
+			reply, err = node.send(ctx, http.MethodPost, path, "application/octet-stream", request)
+			return err
+		})
+		if err != nil {
+			return scoring.Answers{}, err
+		}
+		return scoring.DecodeAnswers(reply, len(rows))
+	}
+	return s, nil
+}
+
+// How long to wait without --wait: for a node to start, and for its first release.
+const (
+	nodeStarts   = 15 * time.Second
+	firstRelease = 2 * time.Minute
+)
+
+// patiently repeats a request while the node is away or serves no model. It reads the node's
+// configuration again, because a node that starts may have a new port.
+func (c *Command) patiently(ctx context.Context, t *cli.Terminal, ask func(*server) error) error {
+	said := ""
+	for start := time.Now(); ; c.node = nil {
+		var err error
+		if c.node == nil {
+			c.node, err = c.server()
+		}
+		if err == nil {
+			err = ask(c.node)
+		}
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		why, limit, err := c.diagnose(ctx, err)
+		if limit = cmp.Or(c.Wait, limit); why == "" || time.Since(start) >= limit {
+			return err
+		}
+		if why != said && time.Since(start) >= releaseAgain {
+			fmt.Fprintf(t.Err, "choir: %s; waiting for up to %v\n", why, limit)
+			said = why
+		}
+		if pause.For(ctx, releaseAgain) != nil {
+			return err
+		}
+	}
+}
+
+// diagnose says why and how long it is worth waiting after an error; why is empty if it is not. It
+// returns the error with its cure.
+func (c *Command) diagnose(ctx context.Context, err error) (why string, _ time.Duration, _ error) {
+	if errors.As(err, new(*absentError)) {
+		return "the node does not answer", nodeStarts, err
+	}
+	missing, ok := errors.AsType[*notFoundError](err)
+	if !ok {
+		return "", 0, err
+	}
+	var served struct{ Models []string }
+	if c.node.call(ctx, http.MethodGet, "/v2/models", nil, &served) != nil {
+		return "", 0, err
+	}
+	switch {
+	case missing.path:
+		return "", 0, cli.WithHint(errors.New("the node is too old to score files"),
+			"update it, or score with a file of choir model pull")
+	case len(served.Models) == 0:
+		return "the node serves no model yet", firstRelease, cli.WithHint(missing,
+			"choir job list shows whether it is trained yet, and choir node status what the node does")
+	}
+	return "the node does not serve " + c.Name, releaseArrives,
+		cli.WithHint(missing, cli.Suggest(c.Name, served.Models))
+}

@@ -1,0 +1,123 @@
+package scoring
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"choir.example/model/data"
+)
+
+// A request and its reply are each a line of JSON, followed by little-endian float64s: the values of
+// the rows, or the numbers of the outputs.
+
+// EncodeRequest returns the request for a batch.
+func EncodeRequest(q Question, rows []data.Row) []byte {
+	b, _ := json.Marshal(q) // its fields always encode
+	b = append(b, '\n')
+	if len(rows) > 0 {
+		b = slices.Grow(b, 8*len(rows)*len(rows[0]))
+	}
+	for _, row := range rows {
+		b = appendNumbers(b, row)
+	}
+	return b
+}
+
+// DecodeQuestion returns the question of a request, and its rows for DecodeRows.
+func DecodeQuestion(body []byte) (q Question, rows []byte, err error) {
+	head, rows, _ := bytes.Cut(body, []byte("\n"))
+	err = json.Unmarshal(head, &q)
+	return q, rows, err
+}
+
+// DecodeRows returns rows that a model of the schema can read. Any value may be missing, as an
+// unknown one is in a request.
+func DecodeRows(b []byte, s *data.Schema) ([]data.Row, error) {
+	width, most := s.Values(), BatchRows(s)
+	if len(b)%(8*width) != 0 || len(b) > 8*width*most {
+		return nil, fmt.Errorf("%d bytes of rows, want up to %d rows of %d", len(b), most, 8*width)
+	}
+	lenient := *s
+	lenient.Columns = slices.Clone(s.Columns)
+	for i := range lenient.Columns {
+		lenient.Columns[i].Required = false
+	}
+	rows := make([]data.Row, 0, len(b)/8/width)
+	label, anyLabel := s.LabelPlace(), s.LabelColumn().Min
+	for row := range slices.Chunk(numbers(b), width) {
+		row[label] = anyLabel
+		if err := lenient.Check(row); err != nil {
+			return nil, fmt.Errorf("row %d: %w", len(rows)+1, err)
+		}
+		rows = append(rows, row)
+	}
+	return rows, nil
+}
+
+// reply is the JSON of Answers. The outputs are without their numbers.
+type reply struct {
+	Answers
+	Numbers []int // by output: how many it has
+}
+
+// Encode returns the reply to a request.
+func (a Answers) Encode() []byte {
+	r := reply{Answers: a}
+	r.Outputs = slices.Clone(a.Outputs)
+	for i := range r.Outputs {
+		t := &r.Outputs[i]
+		r.Numbers, t.Numbers = append(r.Numbers, len(t.Numbers)), t.Numbers[:0]
+	}
+	b, _ := json.Marshal(r) // no floats are left in it
+	b = append(b, '\n')
+	for _, t := range a.Outputs {
+		b = appendNumbers(b, t.Numbers)
+	}
+	return b
+}
+
+var errReply = errors.New("the reply does not have an answer for each row")
+
+// DecodeAnswers reads the reply to a request of so many rows.
+func DecodeAnswers(body []byte, rows int) (Answers, error) {
+	head, rest, _ := bytes.Cut(body, []byte("\n"))
+	var r reply
+	if json.Unmarshal(head, &r) != nil || len(r.Outputs) == 0 || len(r.Numbers) != len(r.Outputs) {
+		return Answers{}, errReply
+	}
+	for i, n := range r.Numbers {
+		t := &r.Outputs[i]
+		if n < 0 || n > len(rest)/8 {
+			return Answers{}, errReply
+		}
+		if n > 0 {
+			t.Numbers, rest = numbers(rest[:8*n]), rest[8*n:]
+		}
+		longest := max(len(t.Numbers), len(t.Flags), len(t.Texts))
+		if t.Width < 0 || t.Width > data.MaxFeatures || t.Len() != rows*max(t.Width, 1) ||
+			longest != t.Len() {
+			return Answers{}, errReply
+		}
+	}
+	return r.Answers, nil
+}
+
+func appendNumbers(b []byte, values []float64) []byte {
+	for _, x := range values {
+		b = binary.LittleEndian.AppendUint64(b, math.Float64bits(x))
+	}
+	return b
+}
+
+func numbers(b []byte) []float64 {
+	values := make([]float64, len(b)/8)
+	for i := range values {
+		values[i] = math.Float64frombits(binary.LittleEndian.Uint64(b[8*i:]))
+	}
+	return values
+}

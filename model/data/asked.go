@@ -1,0 +1,288 @@
+package data
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"choir.example/internal/errkind"
+	"choir.example/internal/format/written"
+	core "choir.example/model/internal/data"
+)
+
+// asking is the state of a file whose rows are questions to a model; see written.Asker.
+type asking struct {
+	*written.File
+	unread  []bool              // by column: the model does not need it
+	history int                 // the column that a node fills in for a row's owner; -1 if none
+	words   []map[string]string // by column: its categories, by their own and their folded forms
+	judged  bool                // whether the keys of a file of JSON have been judged
+}
+
+// forAsking returns the settings and the schema with which a file is read for an asker.
+func (c CSV) forAsking(file *written.File, release *Schema) (CSV, *Schema) {
+	s := *release
+	s.Columns = slices.Clone(s.Columns)
+	a := &asking{File: file, unread: make([]bool, len(s.Columns)), history: -1,
+		words: make([]map[string]string, len(s.Columns))}
+	if core.NewHoldings(&s, nil) != nil {
+		a.history = slices.IndexFunc(s.Columns,
+			func(c Column) bool { return core.Gathered(&c) && c.Of == s.Label })
+	}
+	for k := range s.Columns {
+		col := &s.Columns[k]
+		col.Required = col.Required && col.Feature()
+		needed := col.Feature() || col.Kind == Time && (hasParts(&s) || a.history >= 0) ||
+			a.history >= 0 && col.Name == s.Columns[a.history].By
+		a.unread[k] = !needed || col.Name == s.Label
+		if s.Grow && core.Folds(&s, col) {
+			a.words[k] = spellings(col.Categories)
+		}
+	}
+	s.Grow = true // for further and absent columns
+	c.asking, c.Unlabelled, c.Positive, c.Growth = a, true, "", nil
+	return c, &s
+}
+
+// spellings maps words, and their folded forms, to the words. The first of two spellings wins.
+func spellings(words []string) map[string]string {
+	all := map[string]string{}
+	for _, word := range slices.Backward(words) {
+		all[core.Folded(word)] = word
+	}
+	for _, word := range words {
+		all[word] = word
+	}
+	return all
+}
+
+// skips reports whether column k is not read. a may be nil.
+func (a *asking) skips(k int) bool { return a != nil && a.unread[k] }
+
+// takes reports whether a file may have a column that an import derives. a may be nil.
+func (a *asking) takes(c *Column) bool { return a != nil && core.Gathered(c) }
+
+// clear makes the unread values of a row missing.
+func (a *asking) clear(row Row, places []int) {
+	for k, unread := range a.unread {
+		for at := places[k]; unread && at < places[k+1]; at++ {
+			row[at] = math.NaN()
+		}
+	}
+}
+
+// text reads a field that is spelt as a request would spell it.
+func (a *asking) text(s *Schema, k int, text string, into []float64) error {
+	if words := a.words[k]; words != nil && text != "" {
+		word, listed := words[text]
+		if !listed {
+			word = words[core.Folded(text)]
+		}
+		text = cmp.Or(word, text)
+	}
+	c := &s.Columns[k]
+	if core.Gathered(c) {
+		return a.value(s, k, text, into)
+	}
+	err := core.FromText(c, text, into)
+	if err != nil && utf8.ValidString(text) { // in another encoding, it may be a known word
+		return a.value(s, k, text, into)
+	}
+	return err
+}
+
+// value reads a text or a JSON value as a request's input.
+func (a *asking) value(s *Schema, k int, v any, into []float64) error {
+	var unseen Unseen
+	if a.Unknown != nil {
+		unseen = func(column string, _ int, why, taken string) { a.Unknown(column, why, taken) }
+	}
+	return core.FromInput(s, k, v, into, unseen)
+}
+
+// inputs returns the columns that a file should have, and those of them that it lacks.
+func (a *asking) inputs(s *Schema, has []bool) (all int, absent []int) {
+	for k := range s.Columns {
+		c, found := &s.Columns[k], has[k]
+		switch {
+		case a.unread[k], c.Part != "", k == a.history, c.Kind == Time && !hasParts(s):
+			continue
+		case a.history >= 0 && c.Name == s.Columns[a.history].By:
+			found = found || has[a.history] && !c.Required
+		}
+		all++
+		if !found {
+			absent = append(absent, k)
+		}
+	}
+	return all, absent
+}
+
+// judgeInputs is judgeColumns for questions.
+func (f *reading) judgeInputs(has []bool, unknown, header []string) (lacks []int, err error) {
+	s, a := f.schema, f.fields.how.asking
+	all, absent := a.inputs(s, has)
+	var names []string
+	for _, k := range absent {
+		names = append(names, s.Columns[k].Name)
+	}
+	required := slices.IndexFunc(absent, func(k int) bool { return s.Columns[k].Required })
+	switch most := 2*len(absent) > all; {
+	case len(absent) == all || most && !f.fields.how.AsIs:
+		err = fmt.Errorf("the file lacks %d of the model's %d inputs: %.200s", len(absent), all,
+			strings.Join(names, ", "))
+		return nil, errkind.Of(err, written.ErrOtherRows)
+	case required >= 0:
+		err = fmt.Errorf("the file lacks the column %q, which the model requires", names[required])
+		return nil, errkind.Of(err, ErrMissingColumn)
+	case len(absent) > 0 && len(unknown) > 0:
+		f.skipped.Warnings = append(f.skipped.Warnings, aliasCure(s, absent, unknown, header))
+	}
+	f.skipped.Absent = names
+	for _, k := range absentColumns(s, has) {
+		lacks = withParts(s, lacks, k)
+	}
+	return lacks, nil
+}
+
+// leaveUnread takes the columns that the model does not need out of a table's fields.
+func (f *csvFile) leaveUnread() {
+	for i, k := range f.columns {
+		if k >= 0 && f.fields.how.asking.skips(k) {
+			f.columns[i] = -1
+		}
+	}
+}
+
+// describe tells an asker how a table is written, after examine.
+func (f *csvFile) describe() {
+	a, t := f.fields.how.asking, f.table
+	if a == nil {
+		return
+	}
+	t.echo, a.Header = a.File, t.spelt
+	if t.typed != nil {
+		f.describeTyped()
+		return
+	}
+	a.Separator, a.Declared = byte(t.comma), t.declared
+	first, _, _ := bytes.Cut(t.head, []byte("\n"))
+	a.CRLF = bytes.HasSuffix(first, []byte("\r"))
+	if form := f.fields.signs.form; form != "" {
+		a.DecimalComma = hasDecimalComma(form)
+		return
+	}
+	var numbers firstValues
+	t.lookAhead(func(row []string) {
+		for _, text := range row {
+			numbers.seeNumber(strings.TrimSpace(text))
+		}
+	})
+	a.DecimalComma = t.comma == ';' && numbers.decimalComma >= numbers.decimalPoint
+}
+
+// describeTyped chooses the CSV for a workbook, as the shop's spreadsheets write it, or for Parquet.
+func (f *csvFile) describeTyped() {
+	how, rows := &f.fields.how, f.table.typed
+	a, sheet := how.asking, rows.parts == nil
+	a.Separator, a.Mark = ',', sheet
+	a.DecimalComma = sheet && (rows.comma || hasDecimalComma(how.earlier().Numbers))
+	if a.DecimalComma || sheet && how.earlier().Separator == ";" {
+		a.Separator = ';'
+	}
+	a.Separator = cmp.Or(byte(how.Separator), a.Separator)
+	for _, c := range rows.columns {
+		if c.Unreadable != "" {
+			f.skipped.Warnings = append(f.skipped.Warnings, fmt.Sprintf(
+				"column %s holds %s, and is left empty", core.Quoted(c.Name), c.Unreadable))
+		}
+	}
+}
+
+// repeat gives an asker the cells of the present row.
+func (t *table) repeat(fields []string) {
+	if t.echo == nil {
+		return
+	}
+	t.echo.Cells = append(t.echo.Cells[:0], fields...)
+	from, to := ",", "."
+	if t.echo.DecimalComma {
+		from, to = to, from
+	}
+	for i := 0; t.typed != nil && i < len(fields); i++ {
+		if t.typed.last.isNumber(i) {
+			t.echo.Cells[i] = strings.Replace(fields[i], from, to, 1)
+		}
+	}
+}
+
+// afterRow completes what an asker learns of the row that was just read, or of the file's end. It
+// returns an error as soon as earlier rows prove to have been misread. a may be nil.
+func (a *asking) afterRow(f *reading) error {
+	if a == nil {
+		return nil
+	}
+	if given := f.fields.how.clues.given; given != "" {
+		a.Encoding = given
+	}
+	return f.contradiction()
+}
+
+// keysJudged is the number of objects whose keys stand for a header.
+const keysJudged = 200
+
+// question reads a line of JSON for an asker.
+func (f *lineFile) question(line []byte, row Row) error {
+	a := f.fields.how.asking
+	err := f.object(line, row)
+	if all, absent := a.inputs(f.schema, f.given); err == nil && len(absent) == all {
+		return errors.New("the object has none of the model's inputs")
+	}
+	return err
+}
+
+// questions reads a file of JSON for an asker.
+func (f *lineFile) questions(each func(line int, row Row) error) (Skipped, error) {
+	a := f.fields.how.asking
+	a.JSON = true
+	return f.rows(func() (int, Row, error) {
+		line, row, err := f.next(f.question)
+		ended := row == nil
+		if f.objects > 0 && (ended || f.objects >= keysJudged && !a.judged) {
+			a.judged, f.skipped.Warnings = true, nil
+			if _, wrong := f.judgeInputs(f.had, f.skipped.Further, nil); wrong != nil {
+				return line, nil, fmt.Errorf("%s: %w", f.name, wrong)
+			}
+		}
+		return line, row, err
+	}, each)
+}
+
+// textQuestions reads a file of texts for an asker. A line may lack its label, and the tab.
+func (f *lineFile) textQuestions(column int, each func(line int, row Row) error) (Skipped, error) {
+	a := f.fields.how.asking
+	a.Header, a.Separator = []string{f.schema.Label, f.schema.Columns[column].Name}, '\t'
+	return f.rows(func() (int, Row, error) {
+		line, row, err := f.next(func(line []byte, row Row) error {
+			_, text := cutLabel(string(line))
+			return f.setText(row, column, text)
+		})
+		if row != nil {
+			label, text := cutLabel(a.Cells[0])
+			a.Cells = append(a.Cells[:0], label, text)
+		}
+		return line, row, err
+	}, each)
+}
+
+func cutLabel(line string) (label, text string) {
+	if label, text, found := strings.Cut(line, "\t"); found {
+		return label, text
+	}
+	return "", line
+}

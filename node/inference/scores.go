@@ -1,0 +1,116 @@
+package inference
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"slices"
+
+	"choir.example/internal/predictor"
+	"choir.example/internal/scoring"
+	"choir.example/model/data"
+)
+
+// The rows of a file are not what applications ask today. So they get no prediction id, and count
+// neither for drift nor for a canary, alerts or latency. One batch is answered at a time, and it
+// lets predictions go first, as training does.
+
+// describeScoring handles GET /v2/models/NAME/scores.
+func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *release) {
+	about := scoring.Describe(m.model)
+	about.Version, about.Shared = m.version, m.digest
+	_, about.Personal = s.personalModel(m)
+	table, err := s.deps.table(m.model.Schema)
+	if table != nil && table.Schema() != nil {
+		about.Schema, about.Dialect = scoring.AsTable(about.Schema, table.Schema()), new(data.Dialect)
+		*about.Dialect, err = table.Dialect()
+	}
+	if err != nil {
+		s.fail(w, r, err)
+		return
+	}
+	Reply(w, http.StatusOK, about)
+}
+
+// personalModel returns a release's personal model, if it has one, and an id for it. The id is a
+// hash of some answers, so it outlasts a restart, and changes when the model is trained again.
+func (s *Server) personalModel(m *release) (adjust func([]data.Row, []float32), id string) {
+	if s.deps.Personal == nil {
+		return nil, ""
+	}
+	if adjust = s.deps.Personal(m.model); adjust == nil {
+		return nil, ""
+	}
+	var rows []data.Row
+	for _, x := range []float64{math.NaN(), 0, 1} {
+		rows = append(rows, slices.Repeat(data.Row{x}, m.model.Schema.Values()))
+	}
+	outputs := make([]float32, len(rows)*m.model.Network.Outputs())
+	adjust(rows, outputs)
+	b, _ := binary.Append([]byte(m.digest), binary.LittleEndian, outputs) // floats have a fixed size
+	return adjust, fmt.Sprintf("%x", sha256.Sum256(b))
+}
+
+var errModelChanged = errors.New("the node now answers with another release or personal model")
+
+// score handles POST /v2/models/NAME/scores.
+func (s *Server) score(w http.ResponseWriter, r *http.Request, m *release) {
+	var answers scoring.Answers
+	s.scoring.Lock() // before the body takes memory that predictions may wait for
+	err := s.readBody(w, r, func(body []byte) (err error) {
+		answers, err = s.scoreBatch(m, body)
+		return err
+	})
+	s.scoring.Unlock()
+	switch {
+	case errors.Is(err, errModelChanged):
+		ReplyError(w, http.StatusConflict, err)
+	case err != nil:
+		s.fail(w, r, err)
+	default:
+		h := w.Header()
+		h["Content-Type"], h["X-Content-Type-Options"] = binaryType, noSniff
+		_, _ = w.Write(answers.Encode()) // the caller may be gone
+	}
+}
+
+func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Answers, err error) {
+	q, values, err := scoring.DecodeQuestion(body)
+	if err != nil {
+		return a, failed(failedBody, fmt.Errorf("body: %w", err))
+	}
+	scorer, id := scoring.Scorer{Model: m.model, Release: m.answers, Pause: s.Pauser()}, m.digest
+	if q.Model != id {
+		scorer.Adjust, id = s.personalModel(m)
+	}
+	if q.Model != id || id == "" {
+		return a, errModelChanged
+	}
+	rows, err := scoring.DecodeRows(values, m.model.Schema)
+	if err != nil {
+		return a, failed(failedInputs, err)
+	}
+	defer s.batches.take(m.cost.workspace + int64(scoring.StepRows(m.model))*m.cost.row)()
+	var strangers predictor.Warnings
+	owned, err := m.histories.complete(rows, s.deps.Now(), &strangers)
+	if err != nil {
+		return a, err
+	}
+	a, err = scorer.Score(q, rows, owned)
+	if errors.Is(err, predictor.ErrQuestion) {
+		return a, failed(failedOutputs, err)
+	} else if err != nil {
+		return a, err
+	}
+	byOwner := map[string]int{}
+	strangers.Count(byOwner)
+	for _, n := range byOwner {
+		a.Strangers += n
+	}
+	a.Outputs = m.replies.add(a.Outputs)
+	s.deps.Metrics.predictions.WithLabelValues(m.model.Name).Add(float64(len(rows)))
+	return a, nil
+}
