@@ -12,14 +12,17 @@ import (
 //go:embed page.css
 var PageStyle string
 
-// Page is the HTML template of a report. In it, style gives the style sheet, and draw a Chart.
+// Page is the HTML template of a report. In it, style gives the style sheet, and draw a chart.
 type Page struct{ template *template.Template }
+
+// drawing is a chart of any kind. Its SVG escapes texts.
+type drawing interface{ SVG() string }
 
 // MustPage parses a template that is part of the program.
 func MustPage(text string) Page {
 	return Page{template.Must(template.New("page").Funcs(template.FuncMap{
 		"style": func() template.CSS { return template.CSS(PageStyle + Style) },
-		"draw":  func(c Chart) template.HTML { return template.HTML(c.SVG()) }, // SVG escapes texts
+		"draw":  func(d drawing) template.HTML { return template.HTML(d.SVG()) },
 	}).Parse(text))}
 }
 

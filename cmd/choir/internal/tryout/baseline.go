@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"choir.example/internal/baseline"
+	"choir.example/internal/job/review"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -20,14 +21,17 @@ type baselineModel struct {
 	curve []simulate.Validation
 }
 
-// runAlone trains on the rows of one node, and evaluates the model on its test rows. A node whose
-// training diverges has no model.
+// lone is what a node reaches with a model of its own rows.
+type lone struct {
+	test, validation sheet
+	losses           []float32         // of the validation rows
+	comparison       review.Comparison // empty, for such losses
+}
+
+// runAlone trains on the rows of one node, and measures the model. A node whose training diverges
+// has no model.
 func (t *trial) runAlone(ctx context.Context, i int) error {
 	n := &t.nodes[i]
-	if len(n.train) == 0 {
-		t.report(func() { t.done++ })
-		return nil
-	}
 	own := n.own(t.data)
 	m, err := t.trainBaseline(ctx, own)
 	switch {
@@ -36,7 +40,14 @@ func (t *trial) runAlone(ctx context.Context, i int) error {
 	case err != nil:
 		return fmt.Errorf("%s alone: %w", n.name, err)
 	}
-	t.alone[i] = onTest(m.task, m.Predictor(), m.Network.Outputs(), own)
+	p := m.Predictor()
+	loss, err := review.NewLoss(m.Model, p, m.Statistics)
+	if err != nil {
+		return err
+	}
+	s := scorer{m.task, t.data, m.Network.Outputs()}
+	t.alone[i] = &lone{s.test(n, by(p, nil)), s.validation(n, by(p, nil)),
+		loss.Append(nil, own.ValidationRows, own.ValidationHas), loss.Compare()}
 	return nil
 }
 

@@ -29,23 +29,22 @@ func TestFeaturesByBatchGiveTheSameFigures(t *testing.T) {
 		t.Fatal(err)
 	}
 	one := candidates(f.data)[0]
-	try := func() []any {
-		r := &Result{}
-		m, err := r.try(t.Context(), c, f, one)
+	figures := func() []any {
+		m, err := try(t.Context(), c, f, one)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return []any{m.Federated.values, m.Alone.values, m.Pooled.values, m.Validation.values,
-			r.Trivial.values}
+			figuresOf(m.task, m.trivial(f)...).values}
 	}
-	want := try()
+	want := figures()
 	whole, err := newTrial(c, f, one)
 	if err != nil {
 		t.Fatal(err)
 	}
 	f.data = whole.data
 	f.data.Train.X, f.data.Test.X = nil, nil
-	if got := try(); !reflect.DeepEqual(got, want) || !f.data.ByBatch() {
+	if got := figures(); !reflect.DeepEqual(got, want) || !f.data.ByBatch() {
 		t.Errorf("by batch %v, want %v", got, want)
 	}
 }

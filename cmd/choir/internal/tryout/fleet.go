@@ -1,7 +1,6 @@
 package tryout
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -15,91 +14,107 @@ const (
 	defaultNodes = 10  // if no column names them
 	mostNodes    = 100 // with more values in that column, several share a node
 	leastRows    = 30  // fewer rows leave too few to compare models on
-	nodeRows     = 70  // fewest rows for each node, if no column names the nodes
+	nodeRows     = 80  // fewest rows for each node, if no column names the nodes
 )
 
 // fleet is a data set whose rows all belong to a node.
 type fleet struct {
-	data  *dataset.Dataset
-	nodes []node
+	data   *dataset.Dataset
+	nodes  []node // those that have training rows
+	judged []node // those that have test rows, too
+	test   Test
+	series *Series // nil if the rows are no series
 }
 
 // node has the places of its rows in the parts of the data set.
 type node struct {
 	name                    string
 	train, validation, test []int
+	older, tested           []*record // the training and validation rows; the test rows
 }
 
-// deal reads the rows and deals them to nodes: each shop's to its own, or those of a single file by
-// the column that the user names, or else at random. The rows of one owner, such as a customer,
-// stay together.
+// holding has all rows of a node.
+type holding struct {
+	name    string
+	records []*record
+}
+
+// deal reads the rows, deals them to nodes, and splits those of each node.
 func deal(c Config) (*fleet, error) {
-	by := cmp.Or(c.NodesBy, ownerColumn(c.Schema))
-	groups, err := c.read(by)
+	records, err := c.read()
 	if err != nil {
 		return nil, err
 	}
-	rows := 0
-	for _, g := range groups {
-		rows += len(g.rows)
+	if n := len(records); n < leastRows {
+		return nil, fmt.Errorf("%d rows are too few to compare models; want at least %d", n, leastRows)
 	}
-	switch {
-	case rows < leastRows:
-		return nil, fmt.Errorf("%d rows are too few to compare models; want at least %d", rows, leastRows)
-	case len(groups) < 2:
-		return nil, fmt.Errorf("column %s has one value, and a federation needs two nodes", by)
-	case len(c.Shops) > 1:
-	case c.NodesBy == "":
-		rng := rand.New(rand.NewPCG(c.Seed, 0))
-		rng.Shuffle(len(groups), func(i, j int) { groups[i], groups[j] = groups[j], groups[i] })
-		groups = merge(groups, min(len(groups), defaultNodes, max(2, rows/nodeRows)))
-	case len(groups) > mostNodes:
-		groups = merge(groups, mostNodes)
+	f := &fleet{series: c.findSeries(records)}
+	rng := rand.New(rand.NewPCG(c.Seed, 0))
+	holdings, err := c.holdings(records, rng)
+	if err != nil {
+		return nil, err
 	}
-	return divide(c.Schema, groups, c.Seed)
-}
-
-// merge deals groups to so many nodes.
-func merge(groups []group, nodes int) []group {
-	merged := make([]group, nodes)
-	for i, g := range groups {
-		m := &merged[i%nodes]
-		m.name, m.rows = fmt.Sprintf("node %d", i%nodes+1), append(m.rows, g.rows...)
+	f.split(c.Schema, holdings, rng)
+	if len(f.judged) == 0 {
+		return nil, errors.New("no node has enough rows to train and to test on")
 	}
-	return merged
-}
-
-// divide makes a node of each group, and divides its rows into the parts of a data set.
-func divide(s *data.Schema, groups []group, seed uint64) (*fleet, error) {
-	d := &dataset.Dataset{Schema: s, Tables: s.Tables()}
-	f := &fleet{data: d}
-	place := func(all *[]data.Row, rows []data.Row) (places []int) {
-		for _, row := range rows {
-			places, *all = append(places, len(*all)), append(*all, row)
-		}
-		return places
+	if f.test.Newest && f.series != nil {
+		f.series.chooseWindow(c.Schema, f.older())
+	} else {
+		f.series = nil
 	}
-	for _, g := range groups {
-		p := data.Split(s, g.rows, seed)
-		f.nodes = append(f.nodes, node{name: g.name, train: place(&d.TrainRows, p.Train),
-			validation: place(&d.ValidationRows, p.Validation), test: place(&d.TestRows, p.Held)})
-	}
-	if len(d.TrainRows) == 0 {
-		return nil, errors.New("no node has enough rows to train on")
-	}
-	owned := data.NewHoldings(s, slices.Concat(d.TrainRows, d.ValidationRows, d.TestRows))
-	d.ValidationHas, d.TestHas = owned.Before(d.ValidationRows), owned.Before(d.TestRows)
 	return f, nil
 }
 
-// ownerColumn returns the column that says whose a row is, if every row has it.
-func ownerColumn(s *data.Schema) string {
-	for _, c := range s.Columns {
-		if c.Owner && c.Required {
-			return c.Name
-		}
+// holdings gives each shop a node. It deals the rows of a single shop by the column that the user
+// names, or else at random.
+func (c Config) holdings(records []*record, rng *rand.Rand) (all []holding, err error) {
+	if len(c.Shops) == 1 && c.NodesBy == "" {
+		groups := inseparable(c.Schema, records)
+		rng.Shuffle(len(groups), func(i, j int) { groups[i], groups[j] = groups[j], groups[i] })
+		return merge(groups, min(len(groups), defaultNodes, max(2, len(records)/nodeRows))), nil
 	}
-	return ""
+	groups := groupBy(records, func(r *record) string { return r.holder })
+	switch {
+	case len(groups) < 2 && len(c.Shops) > 1:
+		return nil, fmt.Errorf("only %s has rows, and a federation needs two nodes", records[0].holder)
+	case len(groups) < 2:
+		return nil, fmt.Errorf("column %s has one value, and a federation needs two nodes", c.NodesBy)
+	case len(groups) > mostNodes && len(c.Shops) == 1:
+		return merge(groups, mostNodes), nil
+	}
+	for _, g := range groups {
+		all = append(all, holding{g[0].holder, g})
+	}
+	return all, nil
+}
+
+// inseparable returns at least two groups of rows that belong on one node: those of an owner, such
+// as a customer, or of a series, or else single rows.
+func inseparable(s *data.Schema, records []*record) [][]*record {
+	owner := columnPlace(s, func(c data.Column) bool { return c.Owner && c.Required })
+	groups := groupBy(records, func(r *record) float64 {
+		if owner >= 0 {
+			return r.row[owner]
+		}
+		return float64(r.series)
+	})
+	if len(groups) > 1 {
+		return groups
+	}
+	return slices.Collect(slices.Chunk(records, 1))
+}
+
+// merge deals groups to so many nodes.
+func merge(groups [][]*record, nodes int) []holding {
+	merged := make([]holding, nodes)
+	for i := range merged {
+		merged[i].name = fmt.Sprintf("node %d", i+1)
+	}
+	for i, g := range groups {
+		merged[i%nodes].records = append(merged[i%nodes].records, g...)
+	}
+	return merged
 }
 
 // together returns the data set with the nodes as its natural column.

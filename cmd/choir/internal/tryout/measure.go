@@ -1,15 +1,13 @@
 package tryout
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
 
-	"choir.example/internal/personal"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
-	"choir.example/simulate/dataset"
 )
 
 // Figures are the metrics of a label's task, as a job reports them.
@@ -18,9 +16,46 @@ type Figures struct {
 	values []int64 // in millionths; nil without examples
 }
 
-func figuresOf(t task.Task, e model.Evaluation) Figures {
-	return Figures{t.Figures(), task.Values(t, &e)}
+// figuresOf returns the figures of several nodes together. Those that rank rows against each other
+// are the mean of the nodes' own, weighted by their rows: no answer is ever ranked against that of
+// another node.
+func figuresOf(t task.Task, sheets ...sheet) Figures {
+	var all model.Evaluation
+	for _, s := range sheets {
+		all.Add(s.sums)
+	}
+	f := Figures{t.Figures(), task.Values(t, &all)}
+	for i := range f.values {
+		if key := f.of[i].Key; key == "auc" || key == "average_precision" {
+			f.values[i] = meanWithin(t, sheets, i)
+		}
+	}
+	return f
 }
+
+func meanWithin(t task.Task, sheets []sheet, figure int) int64 {
+	var sum, rows int64
+	for _, s := range sheets {
+		if own := task.Values(t, &s.sums); own != nil && own[figure] != task.Unknown {
+			sum, rows = sum+own[figure]*s.sums.Examples, rows+s.sums.Examples
+		}
+	}
+	if rows == 0 {
+		return task.Unknown
+	}
+	return (sum + rows/2) / rows
+}
+
+// lead returns by how much the first figure is better than that of others, or NaN.
+func (f Figures) lead(others Figures) float64 {
+	if f.of[0].Lower {
+		f, others = others, f
+	}
+	return inMillionths(f.first() - others.first())
+}
+
+// inMillionths rounds to the precision of figures.
+func inMillionths(x float64) float64 { return math.Round(x*1e6) / 1e6 }
 
 // first returns the figure by which models are compared, or NaN if the rows do not give it.
 func (f Figures) first() float64 {
@@ -32,14 +67,21 @@ func (f Figures) first() float64 {
 
 // String formats the figure by which models are compared.
 func (f Figures) String() string {
-	switch v := f.first(); {
-	case math.IsNaN(v):
+	if math.IsNaN(f.first()) {
 		return "-"
-	case v >= 100:
-		return fmt.Sprintf("%.1f", v)
-	default:
-		return fmt.Sprintf("%.4f", v)
 	}
+	return fmt.Sprintf("%.*f", f.decimals(), f.first())
+}
+
+// decimals is the number of decimals that show the first figure.
+func (f Figures) decimals() int {
+	switch v := f.first(); {
+	case v >= 100:
+		return 1
+	case v > 0 && v < .001:
+		return 6
+	}
+	return 4
 }
 
 // MarshalJSON writes the known figures by their keys.
@@ -53,96 +95,38 @@ func (f Figures) MarshalJSON() ([]byte, error) {
 	return json.Marshal(byKey)
 }
 
-// measure compares the trial's models, and writes the trivial answer's figures to r.
-func (t *trial) measure(r *Result) *Model {
-	asked, d, shared := r.task, t.data, t.federated.model
-	p, outputs := shared.Predictor(), shared.Network.Outputs()
-	trivial := trivialAnswer(d, outputs)
+// measure measures the trial's models.
+func (t *trial) measure(asked task.Task) *Model {
+	shared := t.federated.model
 	m := &Model{Name: t.name, Rounds: t.federated.Rounds, Notes: t.federated.Notes,
-		Released: t.federated.ReleasedRound, federatedCurve: t.federated.Validation,
-		pooledCurve: t.pooled.curve}
-	if m.Released == 0 {
-		m.Released = m.Rounds
-	}
-	var federated, plain, alone, validation model.Evaluation
-	for i, n := range t.nodes {
-		own := &dataset.Dataset{Statistics: d.Statistics, Test: pickExamples(d.Test, n.test),
-			TestRows: pick(d.TestRows, n.test), TestHas: pick(d.TestHas, n.test)}
-		with, without := onTest(asked, p, outputs, own), t.alone[i]
-		if without.Examples == 0 {
-			without = onTest(asked, trivial, outputs, own)
-		}
-		plain.Add(with)
-		held, has := pick(d.ValidationRows, n.validation), pick(d.ValidationHas, n.validation)
+		Released:       cmp.Or(t.federated.ReleasedRound, t.federated.Rounds),
+		scorer:         scorer{asked, t.data, shared.Network.Outputs()},
+		federatedCurve: t.federated.Validation, pooledCurve: t.pooled.curve, alone: t.alone}
+	p, everybodys := shared.Predictor(), t.pooled.Predictor()
+	var alone, pooled, validation []sheet
+	for i := range t.nodes {
+		n := &t.nodes[i]
+		served, unchosen := by(p, nil), by(p, nil)
+		with := m.test(n, served)
+		m.plain = append(m.plain, with)
 		if mine := t.own[i]; mine != nil {
 			m.adapted = true
-			with = personal.Evaluate(shared, asked, p, own.TestRows, mine.Adjust)
-			validation.Add(personal.Evaluate(shared, asked, p, held, mine.AdjustUnchosen))
-		} else {
-			validation.Add(task.EvaluateByBatch(asked, p, outputs, d.Statistics, held, has...))
+			served, unchosen = by(p, mine.Adjust), by(p, mine.AdjustUnchosen)
+			with = m.test(n, served)
 		}
-		federated.Add(with)
-		alone.Add(without)
-		one := Node{Name: n.name, Rows: len(n.train), Federated: figuresOf(asked, with),
-			Alone: figuresOf(asked, without)}
-		one.Gains = task.Better(asked, one.Federated.values, one.Alone.values)
-		m.Nodes = append(m.Nodes, one)
+		if m.alone[i] == nil {
+			trivial := m.constant(n.older)
+			m.alone[i] = &lone{test: m.test(n, trivial), validation: m.validation(n, trivial)}
+		}
+		m.serves, m.served = append(m.serves, served), append(m.served, with)
+		alone = append(alone, m.alone[i].test)
+		validation = append(validation, m.validation(n, unchosen))
+		pooled = append(pooled, m.test(n, by(everybodys, nil)))
+		m.Nodes = append(m.Nodes, Node{Name: n.name, Rows: len(n.train), TestRows: len(n.test),
+			Federated: figuresOf(asked, with), Alone: figuresOf(asked, alone[i])})
 	}
-	m.Federated, m.Alone = figuresOf(asked, federated), figuresOf(asked, alone)
-	m.Pooled = figuresOf(asked, onTest(asked, t.pooled.Predictor(), outputs, d))
-	m.Shared, m.Validation = figuresOf(asked, plain), figuresOf(asked, validation)
-	r.Metric, r.Trivial = asked.Figures()[0].Key, figuresOf(asked, onTest(asked, trivial, outputs, d))
+	m.Federated, m.Shared = figuresOf(asked, m.served...), figuresOf(asked, m.plain...)
+	m.Alone, m.Pooled = figuresOf(asked, alone...), figuresOf(asked, pooled...)
+	m.Validation = figuresOf(asked, validation...)
 	return m
-}
-
-func onTest(t task.Task, p task.Predictor, outputs int, d *dataset.Dataset) model.Evaluation {
-	if d.Test.X == nil {
-		return task.EvaluateByBatch(t, p, outputs, d.Statistics, d.TestRows, d.TestHas...)
-	}
-	return task.Evaluate(t, p, outputs, d.Test.X, d.Test.Y, d.TestHas...)
-}
-
-// constant gives the same outputs for every row.
-type constant []float32
-
-func (c constant) Predict(_, out []float32) {
-	for ; len(out) > 0; out = out[len(c):] {
-		copy(out, c)
-	}
-}
-
-// trivialAnswer is the best answer that ignores the row: the mean of a number, or else the share of
-// each class or item among the training rows.
-func trivialAnswer(d *dataset.Dataset, outputs int) constant {
-	out, n, sum := make(constant, outputs), float64(len(d.Train.Y)), 0.0
-	for _, y := range d.Train.Y {
-		sum += float64(y)
-	}
-	switch d.LabelKind() {
-	case data.Numeric:
-		out[0] = float32(sum / n)
-	case data.Boolean:
-		out[0] = float32(math.Log((sum + .5) / (n - sum + .5)))
-	default:
-		counts := make([]float64, outputs)
-		for _, y := range d.Train.Y {
-			counts[int(y)]++
-		}
-		for i, count := range counts {
-			// Ranks count ties against an item, so equally popular ones get an order.
-			out[i] = float32(math.Log((count + .5 - .25*float64(i)/float64(outputs)) / n))
-		}
-	}
-	return out
-}
-
-// trivialWords describes the trivial answer for a metric.
-func trivialWords(metric string) string {
-	switch metric {
-	case "rmse":
-		return "always the mean"
-	case "ndcg@10":
-		return "the most popular items"
-	}
-	return "always the commonest class"
 }

@@ -3,85 +3,88 @@ package tryout
 import (
 	"fmt"
 	"io"
+	"math"
 
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/model/data"
 )
 
-// group has rows that stay together: those of a file, of a value of Config.NodesBy, or of an owner.
-type group struct {
-	name string
-	rows []data.Row
+// record is a row with what a try knows about it.
+type record struct {
+	row        data.Row
+	shop, line int     // where it stands: the place in Config.Shops, and the line of that file
+	holder     string  // its shop's name, or its value of Config.NodesBy; may be empty
+	time       float64 // NaN if it has none
+	series     int     // from 1; 0 if the rows are no series
 }
 
-// read returns the rows of each shop. Those of a single shop are grouped by a column, in order of
-// first appearance. Without a column, each of its rows is a group.
-func (c Config) read(by string) (groups []group, err error) {
-	if len(c.Shops) == 1 {
-		return c.readGroups(c.Shops[0], by)
-	}
-	for _, shop := range c.Shops {
-		rows, _, err := c.readRows(shop)
+// read returns the rows of all shops.
+func (c Config) read() (all []*record, err error) {
+	when := columnPlace(c.Schema, func(c data.Column) bool { return c.Kind == data.Time })
+	for i, shop := range c.Shops {
+		err := c.readRows(shop, func(line int, row data.Row) error {
+			r := &record{row: row, shop: i, line: line, time: math.NaN()}
+			if len(c.Shops) > 1 {
+				r.holder = shop.Name
+			}
+			if when >= 0 {
+				r.time = row[when]
+			}
+			all = append(all, r)
+			return nil
+		})
 		if err != nil {
 			return nil, err
 		}
-		groups = append(groups, group{shop.Name, rows})
 	}
-	return groups, nil
-}
-
-func (c Config) readGroups(shop shopsfile.Shop, by string) (groups []group, err error) {
-	rows, lines, err := c.readRows(shop)
+	if len(c.Shops) > 1 || c.NodesBy == "" {
+		return all, nil
+	}
+	holders, err := c.readColumn(c.NodesBy, all)
 	if err != nil {
 		return nil, err
 	}
-	if by == "" {
-		for i := range rows {
-			groups = append(groups, group{rows: rows[i : i+1]})
+	for i, r := range all {
+		if r.holder = holders[i]; r.holder == "" {
+			return nil, fmt.Errorf("%s:%d: column %s, which names the row's owner, is empty",
+				c.Shops[0].File, r.line, c.NodesBy)
 		}
-		return groups, nil
 	}
-	names := map[int]string{}
-	err = c.open(shop, func(f io.Reader, format data.Format, how data.CSV) error {
-		return format.ColumnOf(f, shop.File, c.Schema, how, by, func(line int, text string) error {
-			names[line] = text
-			return nil
-		})
-	})
-	if err != nil {
-		return nil, err
-	}
-	places := map[string]int{}
-	for i, line := range lines {
-		name := names[line]
-		if name == "" {
-			return nil, fmt.Errorf("%s:%d: column %s, which names the row's owner, is empty", shop.File,
-				line, by)
-		}
-		at, known := places[name]
-		if !known {
-			at, groups = len(groups), append(groups, group{name: name})
-			places[name] = at
-		}
-		groups[at].rows = append(groups[at].rows, rows[i])
-	}
-	return groups, nil
+	return all, nil
 }
 
-// readRows returns the rows of a shop with their line numbers, and reports doubtful ones.
-func (c Config) readRows(shop shopsfile.Shop) (rows []data.Row, lines []int, err error) {
-	err = c.open(shop, func(f io.Reader, format data.Format, how data.CSV) error {
-		s, err := format.Read(f, shop.File, c.Schema, how, func(line int, row data.Row) error {
-			rows, lines = append(rows, row), append(lines, line)
-			return nil
-		})
+// readRows calls each for the rows of a shop, and reports doubtful ones.
+func (c Config) readRows(shop shopsfile.Shop, each func(line int, row data.Row) error) error {
+	return c.open(shop, func(f io.Reader, format data.Format, how data.CSV) error {
+		s, err := format.Read(f, shop.File, c.Schema, how, each)
 		doubtful := s.Rows > 0 || len(s.Doubts) > 0 || len(s.Warnings) > 0 || s.OneLabel != ""
 		if err == nil && doubtful && c.Skipped != nil {
 			c.Skipped(s)
 		}
 		return err
 	})
-	return rows, lines, err
+}
+
+// readColumn returns the text of each record in a column, which the schema may ignore.
+func (c Config) readColumn(name string, records []*record) ([]string, error) {
+	byLine := make([]map[int]string, len(c.Shops))
+	for i, shop := range c.Shops {
+		byLine[i] = map[int]string{}
+		err := c.open(shop, func(f io.Reader, format data.Format, how data.CSV) error {
+			return format.ColumnOf(f, shop.File, c.Schema, how, name, func(line int, text string) error {
+				byLine[i][line] = text
+				return nil
+			})
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	texts := make([]string, len(records))
+	for i, r := range records {
+		texts[i] = byLine[r.shop][r.line]
+	}
+	return texts, nil
 }
 
 // open opens a shop's file, or its folder of images, for a function that reads it.
@@ -96,4 +99,30 @@ func (c Config) open(shop shopsfile.Shop, read func(io.Reader, data.Format, data
 	}
 	defer f.Close()
 	return read(f, format, how)
+}
+
+// columnPlace returns where the first column of some sort begins in a row, or -1.
+func columnPlace(s *data.Schema, is func(data.Column) bool) int {
+	for _, c := range s.Columns {
+		if is(c) {
+			from, _ := s.Place(c.Name)
+			return from
+		}
+	}
+	return -1
+}
+
+// groupBy returns the records with equal keys together, in order of first appearance.
+func groupBy[K comparable](records []*record, key func(*record) K) (groups [][]*record) {
+	places := map[K]int{}
+	for _, r := range records {
+		k := key(r)
+		at, known := places[k]
+		if !known {
+			at, groups = len(groups), append(groups, nil)
+			places[k] = at
+		}
+		groups[at] = append(groups[at], r)
+	}
+	return groups
 }

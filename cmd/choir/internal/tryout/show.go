@@ -1,17 +1,12 @@
 package tryout
 
 import (
-	_ "embed"
 	"fmt"
 	"io"
-	"math"
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/format"
-	"choir.example/internal/plot"
-	"choir.example/model/task"
-	"choir.example/simulate"
 )
 
 // Setting says in a sentence how the rows were used.
@@ -26,52 +21,69 @@ func (r *Result) Setting() string {
 		r.Label, r.Rows.Train, r.Rows.Validation, r.Rows.Test, dealt, format.Count(r.Nodes, "node"))
 }
 
+// Testing says which rows are for testing, in a sentence each.
+func (r *Result) Testing() (all []string) {
+	switch t := r.Test; {
+	case t.From != "":
+		all = append(all, fmt.Sprintf("The test rows are the newest: %s from %s on.", t.Column, t.From))
+	case t.Newest:
+		all = append(all, fmt.Sprintf("The test rows are each node's newest by %s. No one time "+
+			"divides the rows of most nodes, so the federation may learn from later rows.", t.Column))
+	case t.Column != "":
+		all = append(all, fmt.Sprintf("The test rows are a random choice: column %s has too few "+
+			"times to set the newest rows aside.", t.Column))
+	}
+	if r.Test.Timeless > 0 {
+		all = append(all, fmt.Sprintf("Rows without a time count as older: %d.", r.Test.Timeless))
+	}
+	if s := r.Series; s != nil {
+		all = append(all, fmt.Sprintf("The rows are series%s. A series' recent mean is that of its "+
+			"last %d rows before the test rows.", r.seriesColumns(), s.Window))
+	}
+	if names := r.Test.Unjudged; len(names) > 0 {
+		const most = 5
+		listed := strings.Join(names[:min(len(names), most)], ", ")
+		if len(names) > most {
+			listed += fmt.Sprintf(" and %d more", len(names)-most)
+		}
+		all = append(all, "Not judged, for lack of test rows or of rows to train on: "+listed+".")
+	}
+	return all
+}
+
+func (r *Result) seriesColumns() string {
+	columns := r.Series.Columns
+	if r.files {
+		columns = append([]string{"file"}, columns...)
+	} else if r.NodesBy != "" {
+		columns = append([]string{r.NodesBy}, columns...)
+	}
+	if len(columns) == 0 {
+		return ""
+	}
+	return " by " + strings.Join(columns, " and ")
+}
+
 // Title names the metric, and says which way is better.
 func (r *Result) Title() string {
-	f := r.task.Figures()[0]
-	if f.Lower {
-		return f.Title + " on the test rows, lower is better"
+	if r.task.Figures()[0].Lower {
+		return r.metricTitle() + " on the test rows, lower is better"
 	}
-	return f.Title + " on the test rows, higher is better"
+	if r.Metric == "auc" {
+		return "AUC on the test rows within each node, higher is better"
+	}
+	return r.metricTitle() + " on the test rows, higher is better"
 }
 
-// TrivialWords describes the trivial answer.
-func (r *Result) TrivialWords() string { return trivialWords(r.Metric) }
-
-// Verdict says whether joining pays. It compares the best federated model with the best that nodes
-// reach alone, by any of the models.
-func (r *Result) Verdict() string {
-	best, rival, metric := r.best, r.best, r.task.Figures()[0].Title
-	for _, m := range r.Models {
-		if task.Better(r.task, m.Alone.values, rival.Alone.values) {
-			rival = m
-		}
-	}
-	figures := fmt.Sprintf("%s %v together (%s), %v alone (%s)", metric, best.Federated, best.Name,
-		rival.Alone, rival.Name)
-	switch {
-	case math.IsNaN(best.Federated.first()):
-		return "The test rows do not give the " + metric + ": they need each value of the label. " +
-			"Try a file with more rows."
-	case !r.beats(best.Federated, r.Trivial):
-		return "No model beats the trivial answer. The columns say too little about the label, or " +
-			"there are too few rows. The comments in the schema name columns that were left out."
-	case !r.beats(best.Federated, rival.Alone):
-		return "Joining does not pay on these rows: " + figures + "."
-	case 2*best.gaining() <= len(best.Nodes):
-		return "Joining pays only for " + best.Gainers() + " nodes: " + figures + "."
-	}
-	return "Joining pays on these rows: " + figures + "."
-}
-
-// beats reports whether the first figure of a is better than that of b.
-func (r *Result) beats(a, b Figures) bool {
-	return a.first() != b.first() && task.Better(r.task, a.values, b.values)
-}
+func (r *Result) metricTitle() string { return r.task.Figures()[0].Title }
 
 // Print writes the result as a table with its verdict.
 func (r *Result) Print(w io.Writer) error {
-	fmt.Fprintf(w, "%s\n\n%s:\n", r.Setting(), r.Title())
+	fmt.Fprintln(w, r.Setting())
+	for _, sentence := range r.Testing() {
+		fmt.Fprintln(w, sentence)
+	}
+	fmt.Fprintf(w, "\n%s:\n", r.Title())
 	table := cli.NewTable("MODEL", "FEDERATED", "EVERY NODE ALONE", "ALL ROWS POOLED",
 		"NODES THAT GAIN", "ROUNDS")
 	for _, m := range r.Models {
@@ -80,6 +92,7 @@ func (r *Result) Print(w io.Writer) error {
 	if err := table.Print(w, ""); err != nil {
 		return err
 	}
+	fmt.Fprintf(w, "the best that nodes reach alone: %v\n", r.BestAlone)
 	fmt.Fprintf(w, "trivial answer (%s): %v\n", r.TrivialWords(), r.Trivial)
 	if note := r.SharedNote(); note != "" {
 		fmt.Fprintln(w, note)
@@ -88,7 +101,11 @@ func (r *Result) Print(w io.Writer) error {
 	for _, note := range r.Remarks() {
 		fmt.Fprintln(w, note)
 	}
-	_, err := fmt.Fprintln(w, r.Verdict())
+	verdict := r.Verdict()
+	if r.Leak != nil {
+		verdict += "\nwarning: " + r.Leak.Warning
+	}
+	_, err := fmt.Fprintln(w, verdict)
 	return err
 }
 
@@ -118,35 +135,4 @@ func (r *Result) Remarks() (all []string) {
 		all = append(all, "not tried: "+why)
 	}
 	return all
-}
-
-//go:embed page.html
-var pageText string
-
-var page = plot.MustPage(pageText)
-
-// WritePage writes the result as one HTML file that loads nothing.
-func (r *Result) WritePage(w io.Writer) error {
-	var charts []plot.Chart
-	for _, m := range r.Models {
-		if len(m.federatedCurve) == 0 {
-			continue // it has one round
-		}
-		c := plot.Chart{Title: m.Name + ": " + r.task.Figures()[0].Title + " on the validation rows",
-			XLabel: "round", Marks: []plot.Mark{{X: float64(m.Released), Text: "released"}},
-			Lines: []plot.Line{curve("federated", m.federatedCurve),
-				curve("all rows pooled", m.pooledCurve)}}
-		charts = append(charts, c)
-	}
-	return page.Write(w, map[string]any{"R": r, "Best": r.best, "Charts": charts})
-}
-
-func curve(name string, rounds []simulate.Validation) plot.Line {
-	l := plot.Line{Name: name}
-	for _, v := range rounds {
-		if v.Value != nil {
-			l.X, l.Y = append(l.X, float64(v.Round)), append(l.Y, *v.Value)
-		}
-	}
-	return l
 }

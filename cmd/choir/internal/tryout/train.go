@@ -30,7 +30,7 @@ type trial struct {
 	federated trained
 	own       []*personal.Model // by node; nil if it would serve the shared model
 	pooled    baselineModel
-	alone     []model.Evaluation // by node; empty if the node learnt nothing
+	alone     []*lone // by node; nil if the node learnt nothing
 
 	mu          sync.Mutex // guards the fields below, and calls of Progress
 	done, round int        // finished runs; the federation's last round
@@ -43,7 +43,7 @@ type trained struct {
 }
 
 // try trains a candidate and measures its models.
-func (r *Result) try(outer context.Context, c Config, f *fleet, one candidate) (*Model, error) {
+func try(outer context.Context, c Config, f *fleet, one candidate) (*Model, error) {
 	t, err := newTrial(c, f, one)
 	if err != nil {
 		return nil, err
@@ -61,13 +61,14 @@ func (r *Result) try(outer context.Context, c Config, f *fleet, one candidate) (
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	if r.task, err = task.OfModel(t.federated.model); err != nil {
+	asked, err := task.OfModel(t.federated.model)
+	if err != nil {
 		return nil, err
 	}
 	if err := t.adapt(outer); err != nil {
 		return nil, err
 	}
-	m := t.measure(r)
+	m := t.measure(asked)
 	m.candidate = one
 	return m, nil
 }
@@ -79,13 +80,8 @@ func newTrial(c Config, f *fleet, one candidate) (*trial, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &trial{Config: c, name: one.name, job: d}
-	for _, n := range f.nodes {
-		if len(n.test) > 0 {
-			t.nodes = append(t.nodes, n)
-		}
-	}
-	t.alone = make([]model.Evaluation, len(t.nodes))
+	t := &trial{Config: c, name: one.name, job: d, nodes: f.judged}
+	t.alone = make([]*lone, len(t.nodes))
 	t.data, err = f.data.WithInputsByBatch(view.Inputs())
 	return t, err
 }
@@ -118,10 +114,8 @@ func (t *trial) adapt(ctx context.Context) error {
 	p := shared.Predictor()
 	for i, n := range t.nodes {
 		g.Go(func() (err error) {
-			if len(n.train) > 0 {
-				t.own[i], err = personal.Adapt(ctx, shared, p, pick(t.data.TrainRows, n.train),
-					pick(t.data.ValidationRows, n.validation))
-			}
+			t.own[i], err = personal.Adapt(ctx, shared, p, pick(t.data.TrainRows, n.train),
+				pick(t.data.ValidationRows, n.validation))
 			return err
 		})
 	}

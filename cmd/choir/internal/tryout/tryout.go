@@ -3,7 +3,8 @@
 // alone, and on all rows pooled. All of them are measured on the same test rows.
 //
 // Package simulate trains the federation and package baseline the other two, with the defaults of a
-// job. The best model is chosen on the validation rows, so the test rows decide nothing.
+// job. The validation rows choose the best model. The verdict compares what nodes would serve with
+// the best that they reach alone, node by node, and claims only what chance does not explain.
 package tryout
 
 import (
@@ -42,14 +43,27 @@ type Result struct {
 	Seed    uint64 `json:"seed"`
 	// key of the figure by which models are compared, such as auc
 	Metric  string   `json:"metric"`
-	Trivial Figures  `json:"trivial"` // of the same answer for every row
+	Trivial Figures  `json:"trivial"` // of an answer that needs no model
 	Models  []*Model `json:"models"`
 	Best    string   `json:"best"` // name of the best model on the validation rows
 	// models that could not be trained, each with the reason
 	Failed []string `json:"failed,omitempty"`
 
+	Test   Test    `json:"test"`
+	Series *Series `json:"series,omitempty"`
+	// the best that nodes reach without a federation
+	BestAlone Figures `json:"best_alone"`
+	Outcome   Outcome `json:"outcome"`
+	// of the best model, as nodes would serve it
+	Gain        *Gain `json:"gain,omitempty"` // over BestAlone
+	OverTrivial *Gain `json:"gain_over_trivial,omitempty"`
+	// the columns that the best model relies on, the most important first
+	Importance []Importance `json:"importance,omitempty"`
+	Leak       *Leak        `json:"leak,omitempty"`
+
 	task  task.Task
 	files bool // whether each node is a file
+	blind bool // whether nodes differ in a way that the shared model cannot know
 	best  *Model
 }
 
@@ -69,19 +83,31 @@ type Model struct {
 	Nodes      []Node   `json:"nodes"`
 	Notes      []string `json:"notes,omitempty"`
 
+	scorer
 	candidate candidate
-	adapted   bool // whether some node has a personal model
+	// by node
+	serves  []answerer // as it would in use
+	served  []sheet    // of those answers
+	plain   []sheet    // of the shared model's
+	alone   []*lone
+	adapted bool // whether some node has a personal model
 	// the metric on the validation rows, by round
 	federatedCurve, pooledCurve []simulate.Validation
 }
 
-// Node compares the two models that a node can have, on its own test rows.
+// Node compares the models that a node can have, on its own test rows.
 type Node struct {
 	Name      string  `json:"name"`
 	Rows      int     `json:"rows"` // for training
+	TestRows  int     `json:"test_rows"`
 	Federated Figures `json:"federated"`
-	Alone     Figures `json:"alone"`
-	Gains     bool    `json:"gains"` // whether what it would serve is better
+	Alone     Figures `json:"alone"` // of the same kind of model
+	// of the node's best model alone, which Rival names
+	BestAlone Figures `json:"best_alone"`
+	Rival     string  `json:"best_alone_model"`
+	// of Federated over BestAlone; nil if the test rows do not give the metric
+	Gain  *Gain `json:"gain,omitempty"`
+	Gains bool  `json:"gains"` // whether Gain is above 0
 }
 
 // Run tries all models that suit the rows. It fails if none of them can be trained.
@@ -91,13 +117,13 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 		return nil, err
 	}
 	r := &Result{Label: f.data.Schema.Label, Nodes: len(f.nodes), NodesBy: c.NodesBy, Seed: c.Seed}
-	r.files = len(c.Shops) > 1
+	r.files, r.Test, r.Series = len(c.Shops) > 1, f.test, f.series
 	r.Rows.Train, r.Rows.Test = len(f.data.TrainRows), len(f.data.TestRows)
 	r.Rows.Validation = len(f.data.ValidationRows)
 	var failures []error
 	for _, one := range candidates(f.data) {
 		one.compress(f.data.Schema)
-		m, err := r.try(ctx, c, f, one)
+		m, err := try(ctx, c, f, one)
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
@@ -105,25 +131,32 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 			err = fmt.Errorf("%s: %w", one.name, err)
 			failures, r.Failed = append(failures, err), append(r.Failed, err.Error())
 			continue
-		case r.best == nil || task.Better(r.task, m.Validation.values, r.best.Validation.values):
-			r.best, r.Best = m, m.Name
+		case r.best == nil || task.Better(m.task, m.Validation.values, r.best.Validation.values):
+			r.best, r.Best, r.task = m, m.Name, m.task
 		}
 		r.Models = append(r.Models, m)
 	}
 	if r.best == nil {
 		return nil, errors.Join(failures...)
 	}
+	r.judge(f)
 	return r, nil
 }
 
-// Gainers says how many of the nodes that have test rows gain by the federated model.
-func (m *Model) Gainers() string { return fmt.Sprintf("%d of %d", m.gaining(), len(m.Nodes)) }
+// Gainers says how many nodes gain by the federated model, of those whose test rows can tell.
+func (m *Model) Gainers() string {
+	gaining, judged := m.gaining()
+	return fmt.Sprintf("%d of %d", gaining, judged)
+}
 
-func (m *Model) gaining() (nodes int) {
+func (m *Model) gaining() (gaining, judged int) {
 	for _, n := range m.Nodes {
+		if n.Gain != nil && (n.Gain.Value != 0 || n.Gain.Low != nil) { // a few rows often tie
+			judged++
+		}
 		if n.Gains {
-			nodes++
+			gaining++
 		}
 	}
-	return nodes
+	return gaining, judged
 }

@@ -58,13 +58,13 @@ func run(t *testing.T, c Config) *Result {
 }
 
 // The shops' tariffs are 5 apart, and no column tells them apart. So a shared model is off by
-// √(50/3) = 4.1, and a shop alone by nearly nothing. The mean misses the weight, too: √(150/6) = 5.
+// √(50/3) = 4.1, and a shop alone by nearly nothing. A shop's mean misses the weight: √(100/12).
 func TestShopsThatDifferAreJudgedByTheirPersonalModels(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	r := run(t, parcels(t, 1200, func(kg float64, shop int) float64 { return kg + 5*float64(shop) }))
 	near := func(f Figures, want float64) bool { return math.Abs(f.first()-want) < .5 }
-	if len(r.Models) != 2 || r.Nodes != 3 || r.Metric != "rmse" || !near(r.Trivial, 5) {
+	if len(r.Models) != 2 || r.Nodes != 3 || r.Metric != "rmse" || !near(r.Trivial, 2.9) {
 		t.Fatalf("%+v", r)
 	}
 	for _, m := range r.Models {
@@ -80,11 +80,11 @@ func TestShopsThatDifferAreJudgedByTheirPersonalModels(t *testing.T) {
 	if note := r.SharedNote(); !strings.Contains(note, "the shared models: network 4.") {
 		t.Error(note)
 	}
-	if v := r.Verdict(); !strings.HasPrefix(v, "Joining does not pay") {
+	if v := r.Verdict(); r.Outcome != doesNotPay || !strings.Contains(v, "names the shop") {
 		t.Error(v)
 	}
 	var page bytes.Buffer
-	if err := r.WritePage(&page); err != nil || strings.Count(page.String(), "<svg") != 2 ||
+	if err := r.WritePage(&page); err != nil || strings.Count(page.String(), "<svg") != 4 ||
 		!strings.Contains(page.String(), "<td>&lt;s2&gt;</td>") {
 		t.Errorf("%v\n%s", err, &page)
 	}

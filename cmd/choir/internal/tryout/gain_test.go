@@ -1,0 +1,115 @@
+package tryout
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"testing"
+
+	"choir.example/internal/testutil/slow"
+	"choir.example/model/data"
+	"choir.example/model/task"
+)
+
+// scored deals the rows, and returns what measures answers of one output for them.
+func scored(t *testing.T, c Config) (*fleet, scorer) {
+	t.Helper()
+	f, err := deal(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d, err := f.data.WithInputs(data.InputsStandard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	asked, err := task.For(d.Schema, d.Statistics)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return f, scorer{asked, d, 1}
+}
+
+// sheetsOf measures an answer on each node.
+func sheetsOf(f *fleet, s scorer, answer func(node int, row data.Row) float64) (all []sheet) {
+	for i := range f.judged {
+		all = append(all, s.test(&f.judged[i], func(_ int, rows []data.Row, _, out []float32) {
+			for k, row := range rows {
+				out[k] = float32(answer(i, row))
+			}
+		}))
+	}
+	return all
+}
+
+const ownersSchema = `{name: s, unit: row, label: y, columns: [
+	{name: who, kind: id, min: 1, max: 9999, owner: true}, {name: x, kind: numeric, max: 1},
+	{name: y, kind: boolean}]}`
+
+// Over all rows, an answer that only knows each shop's rate would have an AUC of 0.9.
+func TestNoRowIsRankedAgainstAnotherNodes(t *testing.T) {
+	t.Parallel()
+	f, s := scored(t, chain(t, ownersSchema, "who,x,y", []int{200, 200}, func(shop, i int) string {
+		return fmt.Sprintf("%d,0.5,%v", 1+i, i%10 == 0 == (shop == 0))
+	}))
+	rates := sheetsOf(f, s, func(node int, _ data.Row) float64 { return float64(4*node - 2) })
+	if got := figuresOf(s.task, rates...); got.first() != .5 {
+		t.Errorf("AUC %v", got)
+	}
+}
+
+// Two answers are equally good: each is the label with its own noise, one value for each owner. So
+// 5 % of the intervals should miss 0. If the rows of an owner counted singly, half would.
+func TestIntervalsHoldTheTruth(t *testing.T) {
+	slow.Proof(t)
+	t.Parallel()
+	for _, c := range []struct{ nodes, rows, ofOwner int }{{2, 1000, 1}, {40, 50, 1}, {2, 1000, 40}} {
+		rows := make([]int, c.nodes)
+		for i := range rows {
+			rows[i] = c.rows
+		}
+		f, s := scored(t, chain(t, ownersSchema, "who,x,y", rows, func(shop, i int) string {
+			who := (shop*c.rows + i) / c.ofOwner
+			return fmt.Sprintf("%d,0.5,%v", 1+who, who%3 == 0)
+		}))
+		rng := rand.New(rand.NewPCG(1, 2))
+		noisy := func() []sheet {
+			noise := map[float64]float64{}
+			return sheetsOf(f, s, func(_ int, row data.Row) float64 {
+				if noise[row[0]] == 0 {
+					noise[row[0]] = rng.NormFloat64()
+				}
+				return row[2] + noise[row[0]]
+			})
+		}
+		const tries = 300
+		misses := 0
+		for range tries {
+			if g := s.gain(f.judged, noisy(), noisy()); g.clearlyAbove() || g.clearlyBelow() {
+				misses++
+			}
+		}
+		if misses < 5 || misses > 26 { // 15 ± three standard deviations
+			t.Errorf("%+v: %d of %d intervals miss 0", c, misses, tries)
+		}
+	}
+}
+
+// The errors are 1 and 3 in turn against 3 everywhere: RMSE √5 against 3. A row's squared error is
+// 4 from the mean, so with 60 rows the root's standard error is 4/√59/(2√5); t has 59 degrees.
+func TestTheIntervalOfAnRMSE(t *testing.T) {
+	t.Parallel()
+	f, s := scored(t, parcels(t, 300, func(kg float64, _ int) float64 { return kg }))
+	off := func(by func() float64) []sheet {
+		return sheetsOf(f, s, func(_ int, row data.Row) float64 {
+			return float64(s.number(row, row[1]+by())[0])
+		})
+	}
+	turn := 3.0
+	g := s.gain(f.judged, off(func() float64 { turn = 4 - turn; return turn }),
+		off(func() float64 { return 3 }))
+	margin := 2.001 * 4 / math.Sqrt(59) / (2 * math.Sqrt(5))
+	if len(f.data.TestRows) != 60 || math.Abs(g.Value-(3-math.Sqrt(5))) > 1e-3 ||
+		math.Abs(*g.High-g.Value-margin) > 1e-3 {
+		t.Errorf("%d rows: %v, %s; want ± %.4f", len(f.data.TestRows), g, g.Interval(), margin)
+	}
+}

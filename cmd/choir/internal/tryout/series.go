@@ -1,0 +1,259 @@
+package tryout
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"choir.example/model/data"
+)
+
+// Series says that the rows are series of a number, such as the sales of each item, day by day.
+type Series struct {
+	// the columns that tell the series of one shop apart; none if each shop has one
+	Columns []string `json:"columns"`
+	Window  int      `json:"window"` // how many of a series' last rows give its recent mean
+}
+
+const (
+	// A series has one row at a time, but for this share of repeated ones.
+	mostRepeats = .02
+	// At least this share of its rows follow a row at the step before. Shops leave out days without
+	// sales. Events that reach it by chance have far more repeats.
+	leastRegular = .3
+	leastSteps   = 8 // fewer times are no series
+
+	mostKeyColumns = 3      // that tell series apart
+	mostCandidates = 20     // columns among which those are sought
+	searchedRows   = 20_000 // the newest, in which they are sought
+)
+
+// keyColumn is a column that may tell series apart. It numbers its values.
+type keyColumn struct {
+	name   string
+	values []int32 // by record
+}
+
+// findSeries numbers the series of records with a numeric label. It returns nil if they are none.
+// It takes the fewest columns within which rows come one at a time and at regular steps.
+func (c Config) findSeries(records []*record) *Series {
+	if c.Schema.LabelColumn().Kind != data.Numeric {
+		return nil
+	}
+	steps := stepsOf(records)
+	if steps == nil {
+		return nil
+	}
+	holders := keyColumn{values: numbered(len(records),
+		func(i int) string { return records[i].holder })}
+	search := seriesSearch{steps: steps, rows: newestRows(records, steps)}
+	key, found := search.best([]keyColumn{holders}, nil, 0)
+	if !found {
+		candidates := c.keyColumns(records)
+		for size := 1; !found && size <= mostKeyColumns; size++ {
+			key, found = search.best([]keyColumn{holders}, candidates, size)
+		}
+	}
+	if !found {
+		return nil
+	}
+	all := numbered(len(records), func(i int) seriesKey { return keyOf(key, i) })
+	for i, r := range records {
+		r.series = 1 + int(all[i])
+	}
+	s := &Series{Columns: []string{}}
+	for _, column := range key[1:] {
+		s.Columns = append(s.Columns, column.name)
+	}
+	return s
+}
+
+// stepsOf numbers the times of each holder from 1, and returns the number of each record, or 0. It
+// returns nil unless most times are a regular step apart, such as a day or a month.
+func stepsOf(records []*record) []int32 {
+	times := map[string][]float64{}
+	var gaps []float64
+	longest := 0
+	for _, held := range groupBy(records, func(r *record) string { return r.holder }) {
+		own := slices.Compact(timesOf(held))
+		times[held[0].holder], longest = own, max(longest, len(own))
+		for i := 1; i < len(own); i++ {
+			gaps = append(gaps, own[i]-own[i-1])
+		}
+	}
+	if longest < leastSteps {
+		return nil
+	}
+	slices.Sort(gaps)
+	usual := gaps[len(gaps)/2]
+	irregular := func(gap float64) bool { return math.Abs(gap-usual) > .1*usual }
+	if all := len(gaps); 2*len(slices.DeleteFunc(gaps, irregular)) < all {
+		return nil
+	}
+	steps := make([]int32, len(records))
+	for i, r := range records {
+		if at, has := slices.BinarySearch(times[r.holder], r.time); has {
+			steps[i] = int32(at) + 1
+		}
+	}
+	return steps
+}
+
+// newestRows returns the places of the newest searchedRows records, and of all in their holder's
+// last leastSteps steps.
+func newestRows(records []*record, steps []int32) (rows []int) {
+	last := map[string]int32{}
+	for i, r := range records {
+		if steps[i] > 0 {
+			rows, last[r.holder] = append(rows, i), max(last[r.holder], steps[i])
+		}
+	}
+	age := func(i int) int32 { return last[records[i].holder] - steps[i] }
+	slices.SortStableFunc(rows, func(a, b int) int { return cmp.Compare(age(a), age(b)) })
+	oldest := max(age(rows[min(len(rows), searchedRows)-1]), leastSteps)
+	return slices.DeleteFunc(rows, func(i int) bool { return age(i) > oldest })
+}
+
+// keyColumns returns the columns whose values repeat enough to name series. Names and ids come
+// before those that the schema ignores, and these before numbers.
+func (c Config) keyColumns(records []*record) (all []keyColumn) {
+	consider := func(name string, values []int32) {
+		if distinct := int(slices.Max(values)) + 1; distinct > 1 && 3*distinct <= len(records) {
+			all = append(all, keyColumn{name, values})
+		}
+	}
+	inSchema := func(kinds ...data.Kind) {
+		for _, column := range c.Schema.Columns {
+			if slices.Contains(kinds, column.Kind) && column.Part == "" &&
+				column.Name != c.Schema.Label && len(all) < mostCandidates {
+				from, to := c.Schema.Place(column.Name)
+				consider(column.Name, numbered(len(records), func(i int) string {
+					return fmt.Sprint([]float64(records[i].row[from:to]))
+				}))
+			}
+		}
+	}
+	inSchema(data.ID, data.Key, data.Category, data.Text)
+	for _, name := range c.Schema.Ignore[:min(len(c.Schema.Ignore), mostCandidates-len(all))] {
+		texts, err := c.readColumn(name, records)
+		if err == nil { // a file need not have an ignored column
+			consider(name, numbered(len(records), func(i int) string { return texts[i] }))
+		}
+	}
+	inSchema(data.Boolean, data.Numeric)
+	return all
+}
+
+// numbered numbers n values from 0, equal ones alike.
+func numbered[V comparable](n int, value func(int) V) []int32 {
+	all, numbers := make([]int32, n), map[V]int32{}
+	for i := range n {
+		v := value(i)
+		number, known := numbers[v]
+		if !known {
+			number = int32(len(numbers))
+			numbers[v] = number
+		}
+		all[i] = number
+	}
+	return all
+}
+
+// seriesKey has a record's holder, and its values in the columns of a key.
+type seriesKey [1 + mostKeyColumns]int32
+
+func keyOf(columns []keyColumn, record int) (k seriesKey) {
+	for i, c := range columns {
+		k[i] = c.values[record]
+	}
+	return k
+}
+
+// seriesSearch tries keys on some records.
+type seriesSearch struct {
+	steps []int32 // by record
+	rows  []int   // the records to try them on, the newest of each holder first
+}
+
+// best returns a key with so many more candidates: the one that gives the most regular series.
+func (s seriesSearch) best(key, candidates []keyColumn, more int) (best []keyColumn, found bool) {
+	most := 0.0
+	var extend func(key, candidates []keyColumn, more int)
+	extend = func(key, candidates []keyColumn, more int) {
+		if more > 0 {
+			for i, c := range candidates {
+				extend(append(slices.Clip(key), c), candidates[i+1:], more-1)
+			}
+			return
+		}
+		if regular := s.regularity(key); regular > most {
+			best, most = key, regular
+		}
+	}
+	extend(key, candidates, more)
+	return best, most >= leastRegular
+}
+
+// regularity returns the share of the rows whose series has a row at the next step. It is 0 if too
+// many repeat a step.
+func (s seriesSearch) regularity(key []keyColumn) float64 {
+	reached := map[seriesKey]int32{}
+	repeats, regular, rows := 0.0, 0.0, float64(len(s.rows))
+	for _, i := range s.rows {
+		k := keyOf(key, i)
+		switch reached[k] - s.steps[i] {
+		case 0:
+			repeats++
+		case 1:
+			regular++
+		}
+		if repeats > mostRepeats*rows {
+			return 0
+		}
+		reached[k] = s.steps[i]
+	}
+	return regular / rows
+}
+
+// chooseWindow chooses the window on the older rows. It takes the one whose means would have
+// predicted the newest of those best.
+func (s *Series) chooseWindow(schema *data.Schema, older []*record) {
+	histories, least := historiesOf(schema, older), math.Inf(1)
+	for _, window := range []int{7, 14, 28, 56} {
+		squares := 0.0
+		for _, h := range histories {
+			cut := len(h) - len(h)/(oneIn-1)
+			mean := recentMean(h[:cut], window)
+			for _, v := range h[cut:] {
+				squares += (v - mean) * (v - mean)
+			}
+		}
+		if squares < least {
+			s.Window, least = window, squares
+		}
+	}
+}
+
+// historiesOf returns the labels of each series in the order of time, by the series' number.
+func historiesOf(s *data.Schema, records []*record) [][]float64 {
+	var all [][]float64
+	label := s.LabelPlace()
+	byTime := func(a, b *record) int { return cmp.Compare(a.time, b.time) }
+	for _, r := range slices.SortedStableFunc(slices.Values(records), byTime) {
+		for len(all) <= r.series {
+			all = append(all, nil)
+		}
+		all[r.series] = append(all[r.series], r.row[label])
+	}
+	return all
+}
+
+// recentMean returns the mean of the last values, or NaN if there are none.
+func recentMean(values []float64, window int) float64 {
+	recent, sum := values[max(len(values)-window, 0):], 0.0
+	for _, v := range recent {
+		sum += v
+	}
+	return sum / float64(len(recent))
+}

@@ -1,0 +1,78 @@
+package tryout
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"reflect"
+	"strings"
+	"testing"
+
+	"choir.example/internal/testutil/slow"
+)
+
+const salesSchema = `{name: s, unit: row, label: sales, ignore: [code], columns: [
+	{name: at, kind: time}, {name: offer, kind: boolean},
+	{name: item, kind: category, categories: [i0, i1, i2, i3, i4, i5]},
+	{name: sales, kind: numeric, min: -99, max: 999}]}`
+
+func TestSeriesAreFoundInTheRows(t *testing.T) {
+	t.Parallel()
+	rng := rand.New(rand.NewPCG(1, 2))
+	for name, c := range map[string]struct {
+		row  func(i int) (day, item, code int)
+		want []string // nil if the rows are no series
+	}{
+		"one for each shop": {func(i int) (int, int, int) { return i, rng.IntN(6), 0 }, []string{}},
+		"by item": {func(i int) (int, int, int) { return i / 6, i % 6, 0 },
+			[]string{"item"}},
+		"by week": {func(i int) (int, int, int) { return i / 6 * 7, i % 6, 0 },
+			[]string{"item"}},
+		"by an ignored column": {func(i int) (int, int, int) { return i / 9, 0, i % 9 },
+			[]string{"code"}},
+		"by two columns": {func(i int) (int, int, int) { return i / 18, i % 6, i / 6 % 3 },
+			[]string{"item", "code"}},
+		"with gaps": {func(i int) (int, int, int) { i = 2*i + rng.IntN(2); return i / 6, i % 6, 0 },
+			[]string{"item"}},
+		"orders": {func(i int) (int, int, int) { return i / 6, rng.IntN(6), rng.IntN(50) }, nil},
+	} {
+		f, err := deal(chain(t, salesSchema, "at,offer,item,code,sales", []int{360, 360},
+			func(_, i int) string {
+				at, item, code := c.row(i)
+				return fmt.Sprintf("%s,%v,i%d,c%d,%d", day(at), rng.IntN(2) == 0, item, code, rng.IntN(9))
+			}))
+		if err != nil {
+			t.Fatal(name, err)
+		}
+		if (f.series == nil) != (c.want == nil) ||
+			f.series != nil && !reflect.DeepEqual(f.series.Columns, c.want) {
+			t.Errorf("%s: %+v, want %q", name, f.series, c.want)
+		}
+	}
+}
+
+// Every series rises by 1 a day, which no column shows. Its last 7 days have the mean of the fourth
+// last, so the 10 test days are 4 to 13 above it.
+func TestTheRecentMeanIsTheTrivialAnswerOfASeries(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	row := func(shop, i int) string {
+		return fmt.Sprintf("%s,%v,i%d,%d", day(i/6), i%5 == 0, i%6, 100*shop+10*(i%6)+i/6)
+	}
+	r := run(t, chain(t, salesSchema, "at,offer,item,sales", []int{300, 300}, row))
+	want := math.Sqrt((13*14*27 - 3*4*7) / 6 / 10.)
+	if math.Abs(r.Trivial.first()-want) > .001 || r.Outcome != trivialWins ||
+		r.best.Gainers() != "0 of 2" {
+		t.Errorf("trivial %v, want %.4f; %s gain; %s", r.Trivial, want, r.best.Gainers(), r.Verdict())
+	}
+	var text strings.Builder
+	if err := r.Print(&text); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"the newest: at from " + day(40), "series by file and item",
+		"(each series' recent mean)", "No model beats the trivial answer.", "forecasts from lags"} {
+		if !strings.Contains(text.String(), want) {
+			t.Errorf("no %q in\n%s", want, &text)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package tryout
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/model/data"
+)
+
+// trivial measures the answer that needs no model, on each node. For series it is their recent
+// means. Otherwise it ignores the row, and follows from the node's own older rows.
+func (s scorer) trivial(f *fleet) (sheets []sheet) {
+	var histories [][]float64
+	if f.series != nil {
+		histories = historiesOf(s.data.Schema, f.older())
+	}
+	for i := range f.judged {
+		n := &f.judged[i]
+		answer := s.constant(n.older)
+		if f.series != nil {
+			answer = s.recentMeans(n, histories, f.series.Window, answer)
+		}
+		sheets = append(sheets, s.test(n, answer))
+	}
+	return sheets
+}
+
+// older returns the training and validation rows of all nodes.
+func (f *fleet) older() (all []*record) {
+	for _, n := range f.nodes {
+		all = append(all, n.older...)
+	}
+	return all
+}
+
+// recentMeans answers the test rows of a node. A series without older rows gets another answer.
+func (s scorer) recentMeans(n *node, histories [][]float64, window int, other answerer) answerer {
+	return func(at int, rows []data.Row, x, outputs []float32) {
+		other(at, rows, x, outputs)
+		for i, r := range n.tested[at:][:len(rows)] {
+			if r.series < len(histories) && len(histories[r.series]) > 0 {
+				copy(outputs[i*s.outputs:], s.number(r.row, recentMean(histories[r.series], window)))
+			}
+		}
+	}
+}
+
+// number returns the outputs that stand for a value of a numeric label. like is any row.
+func (s scorer) number(like data.Row, value float64) []float32 {
+	row, y := slices.Clone(like), make([]float32, 1)
+	row[s.data.Schema.LabelPlace()] = value
+	s.data.Statistics.RowLabels([]data.Row{row}, y)
+	return slices.Repeat(y, s.outputs)
+}
+
+// constant returns the best answer that ignores the row: the mean of a number, or else the share of
+// each class or item among some records.
+func (s scorer) constant(records []*record) answerer {
+	label, n, sum := s.data.Schema.LabelPlace(), float64(len(records)), 0.0
+	for _, r := range records {
+		sum += r.row[label]
+	}
+	one := make([]float32, s.outputs)
+	switch s.data.LabelKind() {
+	case data.Numeric:
+		one = s.number(records[0].row, sum/n)
+	case data.Boolean:
+		one[0] = float32(math.Log((sum + .5) / (n - sum + .5)))
+	default:
+		counts := make([]float64, s.outputs)
+		for _, r := range records {
+			counts[int(r.row[label])]++
+		}
+		for i, count := range counts {
+			// Ranks count ties against an item, so equally popular ones get an order.
+			one[i] = float32(math.Log((count + .5 - .25*float64(i)/float64(s.outputs)) / n))
+		}
+	}
+	return func(_ int, _ []data.Row, _, outputs []float32) {
+		for ; len(outputs) > 0; outputs = outputs[len(one):] {
+			copy(outputs, one)
+		}
+	}
+}
+
+// TrivialWords describes the trivial answer.
+func (r *Result) TrivialWords() string {
+	switch {
+	case r.Series != nil:
+		return "each series' recent mean"
+	case r.Metric == "rmse":
+		return "always the mean"
+	case r.Metric == "ndcg@10":
+		return "the most popular items"
+	}
+	return "always the commonest class"
+}

@@ -1,0 +1,111 @@
+package tryout
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"choir.example/internal/testutil/slow"
+)
+
+func TestOutcomes(t *testing.T) {
+	between := func(low, high float64) *Gain {
+		return &Gain{Value: (low + high) / 2, Low: &low, High: &high}
+	}
+	above, around, below := between(1, 3), between(-1, 3), between(-3, -1)
+	for i, c := range []struct {
+		gain, overTrivial *Gain
+		useful            bool
+		gaining           int // of 4 nodes
+		want              Outcome
+	}{
+		{above, above, true, 3, pays}, {above, above, true, 2, paysForSome},
+		{around, above, true, 4, tooClose}, {above, around, true, 4, tooClose},
+		{below, above, true, 0, doesNotPay}, {above, around, false, 4, trivialWins},
+		{below, below, false, 0, trivialWins}, {nil, nil, false, 0, tooFewRows},
+		{&Gain{Value: 1}, &Gain{Value: 1}, false, 4, tooFewRows},
+	} {
+		r := &Result{Gain: c.gain, OverTrivial: c.overTrivial, best: &Model{Nodes: []Node{{}}}}
+		for n := range 4 {
+			r.best.Nodes = append(r.best.Nodes, Node{Gain: around, Gains: n < c.gaining})
+		}
+		if got := r.outcome(c.useful); got != c.want {
+			t.Errorf("case %d: %s, want %s", i, got, c.want)
+		}
+	}
+}
+
+// orders returns three shops' rows, whose label follows from the amount and the refund.
+func orders(t *testing.T, seed uint64, rows int, kind string,
+	label func(rng *rand.Rand, amount, refund float64) any,
+) Config {
+	rng := rand.New(rand.NewPCG(seed, 2))
+	return chain(t, `{name: s, unit: order, label: y, columns: [{name: amount, kind: numeric, max: 1},
+		{name: refund, kind: numeric, max: 1}, {name: paid, kind: category, categories: [card, cash]},
+		{name: y, `+kind+`}]}`, "amount,refund,paid,y", []int{rows, rows, rows}, func(int, int) string {
+		amount, refund := rng.Float64(), rng.Float64()
+		return fmt.Sprintf("%.3f,%.3f,%s,%v", amount, refund, [...]string{"card", "cash"}[rng.IntN(2)],
+			label(rng, amount, refund))
+	})
+}
+
+func TestAColumnThatGivesTheLabelAwayIsNamed(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	for kind, label := range map[string]func(float64) any{
+		"kind: boolean":                      func(x float64) any { return x > .7 },
+		"kind: numeric, max: 99":             func(x float64) any { return 50 * x },
+		"kind: category, categories: [a, b]": func(x float64) any { return "ab"[int(2*x):][:1] },
+	} {
+		r := run(t, orders(t, 1, 200, kind, func(_ *rand.Rand, _, x float64) any { return label(x) }))
+		var text, page strings.Builder
+		asJSON, err := json.Marshal(r)
+		if err != nil || r.Print(&text) != nil || r.WritePage(&page) != nil {
+			t.Fatal(kind, err)
+		}
+		for _, shown := range []string{text.String(), page.String(), string(asJSON)} {
+			if !strings.Contains(shown, "relies most on column refund") {
+				t.Errorf("%s: no warning in\n%s", kind, shown)
+			}
+		}
+	}
+}
+
+func TestAnHonestColumnMattersMostAndAllFiguresAgree(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	r := run(t, orders(t, 1, 300, "kind: boolean",
+		func(rng *rand.Rand, amount, _ float64) any { return rng.Float64() < amount }))
+	if r.Leak != nil || r.Importance[0].Column != "amount" {
+		t.Errorf("%+v, %+v", r.Leak, r.Importance)
+	}
+	for _, m := range r.Models {
+		if m.Alone.lead(r.BestAlone) > 0 {
+			t.Errorf("%s alone has %v, the best alone %v", m.Name, m.Alone, r.BestAlone)
+		}
+		for i, n := range m.Nodes {
+			if rival := r.best.Nodes[i].BestAlone; n.Gains != (n.Federated.lead(rival) > 0) {
+				t.Errorf("%s: %+v against %v", m.Name, n, rival)
+			}
+		}
+	}
+	if r.Gain.Value != r.best.Federated.lead(r.BestAlone) {
+		t.Error(r.Verdict())
+	}
+}
+
+func TestACoinSeldomPays(t *testing.T) {
+	slow.Proof(t)
+	t.Parallel()
+	outcomes := map[Outcome]int{}
+	for seed := range uint64(100) {
+		outcomes[run(t, orders(t, seed, 333, "kind: boolean",
+			func(rng *rand.Rand, _, _ float64) any { return rng.Float64() < .2 })).Outcome]++
+	}
+	t.Log(outcomes)
+	if outcomes[pays]+outcomes[paysForSome] > 5 {
+		t.Error("joining pays for more than 5 of 100 files")
+	}
+}

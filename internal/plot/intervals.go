@@ -1,0 +1,129 @@
+package plot
+
+import (
+	"fmt"
+	"html"
+	"math"
+	"slices"
+	"strings"
+)
+
+// Intervals is a chart of estimates around 0, one in each row. It stretches to the page's width
+// while its text keeps its size, so it suits a phone and any number of rows. A page with it needs
+// Style.
+type Intervals struct {
+	Title string
+	Rows  []Interval // those whose value is not finite stay empty
+	Bars  bool       // draws a bar from 0 to each value, and no intervals
+}
+
+// Interval is an estimate. Its dot is filled if the interval does not hold 0.
+type Interval struct {
+	Name      string
+	Value     float64
+	Low, High float64 // NaN if unknown
+	Text      string  // for the tooltip
+	Strong    bool    // whether its name is bold
+}
+
+// Places across are percent of the width; places down are pixels.
+const (
+	namesEnd, axisFrom, axisTo = 37.0, 41.0, 95.0
+	intervalsTop               = 42.0
+	nameLetters                = 15 // letters
+	manyIntervals              = 20 // with more, rows are narrower and the axis is repeated below
+)
+
+// SVG returns the chart as an svg element.
+func (c Intervals) SVG() string {
+	tall, below := 24.0, 4.0
+	if len(c.Rows) > manyIntervals {
+		tall, below = 15, 20
+	}
+	bed := intervalsTop + tall*float64(len(c.Rows))
+	var b strings.Builder
+	fmt.Fprintf(&b, `<svg class="chart" style="max-width:none;overflow:visible;height:%gpx" `+
+		`role="img" aria-label="%s"><text y="14" font-weight="600">%[2]s</text>`, bed+below,
+		html.EscapeString(c.Title))
+	x := c.scale()
+	step := niceStep((x.high - x.low) * 1.25) // at most five ticks
+	for _, v := range ticks(math.Ceil(x.low/step)*step, x.high, step) {
+		fmt.Fprintf(&b, `<line class="grid" x1="%.1f%%" x2="%.1[1]f%%" y1="%g" y2="%g"/>`, x.at(v),
+			intervalsTop, bed)
+		const tick = `<text x="%.1f%%" y="%g" text-anchor="middle">%s</text>`
+		fmt.Fprintf(&b, tick, x.at(v), intervalsTop-6, label(v, step))
+		if len(c.Rows) > manyIntervals {
+			fmt.Fprintf(&b, tick, x.at(v), bed+15, label(v, step))
+		}
+	}
+	fmt.Fprintf(&b, `<line class="tick" x1="%.1f%%" x2="%.1[1]f%%" y1="%g" y2="%g"/>`, x.at(0),
+		intervalsTop, bed)
+	for i, row := range c.Rows {
+		c.row(&b, row, x, intervalsTop+tall*(float64(i)+.5))
+	}
+	return b.String() + `</svg>`
+}
+
+// scale holds 0 and all values. It cuts off intervals that reach far beyond those of most rows,
+// which would otherwise shrink to dots.
+func (c Intervals) scale() scale {
+	low, high := 0.0, 0.0
+	var widths []float64
+	for _, r := range c.Rows {
+		if drawable(r.High - r.Low) {
+			widths = append(widths, r.High-r.Low)
+		}
+	}
+	slices.Sort(widths)
+	for _, r := range c.Rows {
+		if drawable(r.Value) {
+			low, high = min(low, r.Value), max(high, r.Value)
+		}
+		if drawable(r.High-r.Low) && r.High-r.Low <= 4*widths[len(widths)/2] {
+			low, high = min(low, r.Low), max(high, r.High)
+		}
+	}
+	return scale{low, widen(low, high, 1e-3), axisFrom, axisTo}
+}
+
+func (c Intervals) row(b *strings.Builder, r Interval, x scale, y float64) {
+	weight := 400
+	if r.Strong {
+		weight = 700
+	}
+	fmt.Fprintf(b, `<g><title>%s</title><text x="%g%%" y="%g" text-anchor="end" font-weight="%d">`+
+		`%s</text>`, html.EscapeString(r.Name+": "+r.Text), namesEnd, y+4, weight,
+		html.EscapeString(shortened(r.Name)))
+	defer b.WriteString(`</g>`)
+	if !drawable(r.Value) {
+		return
+	}
+	if c.Bars {
+		fmt.Fprintf(b, `<rect class="k0" x="%.2f%%" y="%g" width="%.2f%%" height="12"/>`,
+			x.at(min(r.Value, 0)), y-6, math.Abs(x.at(r.Value)-x.at(0)))
+		return
+	}
+	colour, fill := "--c7", "--card"
+	switch {
+	case r.Low > 0:
+		colour, fill = "--c0", "--c0"
+	case r.High < 0:
+		colour, fill = "--bad", "--bad"
+	}
+	if drawable(r.High - r.Low) { // one that is cut off runs beyond the axis
+		fmt.Fprintf(b, `<line x1="%.2f%%" x2="%.2f%%" y1="%g" y2="%[3]g" `+
+			`style="stroke:var(%s);stroke-width:2"/>`, max(x.at(r.Low), namesEnd+1),
+			min(x.at(r.High), 100), y, colour)
+	}
+	fmt.Fprintf(b, `<circle cx="%.2f%%" cy="%g" r="4" `+
+		`style="stroke:var(%s);stroke-width:1.5;fill:var(%s)"/>`, x.at(r.Value), y, colour, fill)
+}
+
+// shortened keeps both ends of a long name, since names often differ only at one of them.
+func shortened(name string) string {
+	letters := []rune(name)
+	if len(letters) <= nameLetters {
+		return name
+	}
+	return string(letters[:nameLetters/2]) + "…" + string(letters[len(letters)-nameLetters/2:])
+}
