@@ -77,7 +77,7 @@ func TestScripts(t *testing.T) {
 		},
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
 			"ports": ports(t), "fill": fill, "until": until, "capture": capture,
-			"photos":  photos,
+			"photos": photos, "orders": orders,
 			"foreign": foreign, "post": post, "near": near,
 		},
 	})

@@ -1,0 +1,28 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/rogpeppe/go-internal/testscript"
+)
+
+// orders FILE FROM TO [german] writes the orders with these numbers. Most shoes come back. A German
+// file has semicolons and decimal commas.
+func orders(ts *testscript.TestScript, _ bool, args []string) {
+	from, err := strconv.Atoi(args[1])
+	ts.Check(err)
+	to, err := strconv.Atoi(args[2])
+	ts.Check(err)
+	text := "order,price,category,returned\n"
+	for i := from; i < to; i++ {
+		text += fmt.Sprintf("A%d,%d.5,%s,%t\n", i, i*37%190, []string{"shoes", "bags"}[i%2],
+			(i%2 == 0) != (i%7 == 0))
+	}
+	if len(args) > 3 {
+		text = strings.NewReplacer(",", ";", ".", ",").Replace(text)
+	}
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(text), 0o600))
+}
