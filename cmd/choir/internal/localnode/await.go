@@ -15,11 +15,15 @@ func (n Flag) AwaitUp(ctx context.Context, t *cli.Terminal) error {
 	if folder == "" || n.Context != "" || n.Config != "" && n.Node == "" {
 		return nil
 	}
-	return folder.Await(ctx, t.Err, func() bool {
+	err := folder.Await(ctx, t.Err, func() bool {
 		file, err := n.ReadConfig()
 		if err == nil {
 			_, err = node.Control(ctx, file.Dir)
 		}
 		return err == nil && folder.Started()
 	})
+	if file, _ := n.ReadConfig(); !folder.Started() && cli.Exists(file.Dir) {
+		return nil // the folder's job is for the federation of this machine's node
+	}
+	return err
 }

@@ -73,9 +73,8 @@ func (f Folder) holds(name string) bool {
 	return errors.Is(err, lockdir.ErrTaken)
 }
 
-// Await waits while choir up starts in the folder. It returns an error if the folder has a
-// federation that does not run. runsApart reports whether the part that the caller needs runs
-// without choir up.
+// Await waits while choir up starts in the folder. It returns an error if nothing runs there.
+// runsApart reports whether the part that the caller needs runs without choir up.
 func (f Folder) Await(ctx context.Context, talk io.Writer, runsApart func() bool) error {
 	told := false
 	for grace := startGrace; grace > 0; grace -= lookAgain {
@@ -92,9 +91,6 @@ func (f Folder) Await(ctx context.Context, talk io.Writer, runsApart func() bool
 		if pause.For(ctx, lookAgain) != nil {
 			return errors.New("interrupted")
 		}
-	}
-	if !f.Started() {
-		return nil
 	}
 	return cli.WithHint(fmt.Errorf("the federation in %s does not run", f),
 		"start it in another terminal: choir up "+cli.ShellWord(string(f)))

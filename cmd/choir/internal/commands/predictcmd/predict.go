@@ -86,6 +86,11 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	case c.namesFile():
 		return c.fromFile(t)
 	}
+	if c.URL == "" {
+		if err := c.AwaitUp(ctx, t); err != nil {
+			return err
+		}
+	}
 	s, err := c.server()
 	if err != nil {
 		return err

@@ -18,6 +18,7 @@ import (
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/rpc"
+	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -41,8 +42,8 @@ where it was. The node serves the present release at once, and its rows count fr
 run. choir data import and choir predict need no flags on this machine.
 
 The table expects numbers and dates as the inviting shops write them. If this shop's differ, give
-the flags with its first file; the table remembers them. The command also writes a unit for systemd,
-and says how to install it.
+the flags here, with its first file; the table remembers them. The command also writes a unit for
+systemd, and says how to install it.
 
 Example: choir join east.invite east.csv`
 }
@@ -173,7 +174,7 @@ func (c *JoinCommand) fillTable(ctx context.Context, m *member) error {
 		if err := seal.WriteFile(pending, []byte(m.Schema)); err != nil {
 			return err
 		}
-		if err := setSchema(ctx, m.t, flag, pending, &m.Spelling); err != nil {
+		if err := setSchema(ctx, m.t, flag, pending, c.spelling(m.Spelling)); err != nil {
 			return err
 		}
 		if err := osfile.Rename(pending, path); err != nil {
@@ -189,6 +190,24 @@ func (c *JoinCommand) fillTable(ctx context.Context, m *member) error {
 		return cli.WithHint(err, "nothing was imported; join without the file, and see choir data list")
 	}
 	return err
+}
+
+// spelling returns the invitation's without what the flags say otherwise, so that the table
+// remembers the flags at once.
+func (c *JoinCommand) spelling(d data.Dialect) *data.Dialect {
+	if c.Separator != "" || c.Numbers != "" || c.DecimalComma {
+		d.Separator, d.Numbers = "", ""
+	}
+	if c.Positive != "" {
+		d.Negative = ""
+	}
+	for field, flag := range map[*string]string{&d.Dates: c.Dates, &d.Zone: c.Zone,
+		&d.Encoding: c.Encoding, &d.Missing: c.Missing, &d.Positive: c.Positive} {
+		if flag != "" {
+			*field = ""
+		}
+	}
+	return &d
 }
 
 // remember makes the node the one that this user's commands mean. It returns the flag that they
