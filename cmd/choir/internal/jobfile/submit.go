@@ -62,6 +62,7 @@ func (s *Submission) Replace(
 	}
 	req := s.SubmitJobRequest
 	req.Spec, req.Update, req.RenewStatistics, req.Narrow = nil, req.Spec, renew, narrow
+	defer func() { req.Spec, req.Update = req.Update, nil }()
 	reply, err := f.Operators().SubmitJob(ctx, req)
 	if err != nil {
 		return nil, client.JobError(present.Name, err)

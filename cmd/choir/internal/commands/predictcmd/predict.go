@@ -75,6 +75,11 @@ type prediction struct {
 
 // Run asks for a prediction.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
+	if !c.namesFile() && c.URL == "" && c.Wait == 0 {
+		if err := c.AwaitUp(ctx, t); err != nil {
+			return err
+		}
+	}
 	switch at := slices.IndexFunc(c.Values, namesRows); {
 	case at >= 0 && len(c.Values) == 1:
 		return c.scoreFile(ctx, t, c.Values[0])
@@ -85,11 +90,6 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return cli.Usage("flags about a file of rows need such a file", "choir predict MODEL FILE")
 	case c.namesFile():
 		return c.fromFile(t)
-	}
-	if c.URL == "" {
-		if err := c.AwaitUp(ctx, t); err != nil {
-			return err
-		}
 	}
 	s, err := c.server()
 	if err != nil {

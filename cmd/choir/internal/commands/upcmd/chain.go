@@ -22,6 +22,7 @@ import (
 	"choir.example/internal/rpc"
 	"choir.example/model/data"
 	"choir.example/node"
+	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
 
@@ -32,7 +33,8 @@ type chain struct {
 	folder  upfolder.Folder
 	shops   []*shop
 	job     *jobfile.Submission
-	model   string // the job's
+	written applied // the job as its files have it now
+	model   string  // the job's
 	schema  *data.Schema
 	done    progress
 	parts   parts
@@ -47,6 +49,8 @@ type chain struct {
 type shop struct {
 	shopsfile.Shop
 	config localnode.File
+	deps   node.Deps
+	tables []store.Table // before this start
 	node   *node.Node
 }
 

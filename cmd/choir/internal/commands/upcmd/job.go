@@ -44,13 +44,37 @@ func (ch *chain) readJob() (err error) {
 		return cli.WithHint(fmt.Errorf("%s: schema is missing", path), "write schema: schema.yaml")
 	}
 	ch.model = ch.job.Spec.Model
-	ch.schema, err = rowsfile.ReadTableSchema(ch.job.SchemaFile)
+	if ch.schema, err = rowsfile.ReadTableSchema(ch.job.SchemaFile); err != nil {
+		return err
+	}
+	file, err := digestOf(path)
+	if err != nil {
+		return err
+	}
+	schema, err := digestOf(ch.job.SchemaFile)
+	ch.written = applied{ch.job.Spec.Name,
+		fmt.Sprint(file, " ", schema, " ", ch.job.Spec.MinimumCohort)}
 	return err
 }
 
 func (ch *chain) trainsAlone() bool {
 	path := ch.folder.Path(shopsfile.Job)
 	return len(ch.shops) == 1 && yamlfile.Position(path, "minimum_cohort") == path
+}
+
+// updateEarly applies an edit of the job before the nodes start, because a node that declines the
+// old settings is left out of the job. It does not wait for other coordinators, and leaves it to
+// train to report a refusal.
+func (ch *chain) updateEarly(ctx context.Context) {
+	if ch.done.Job.Name != ch.written.Name || ch.done.Job == ch.written {
+		return
+	}
+	if known, err := client.Open(ch.folder.Context()); err != nil || len(known.Addresses) > 1 {
+		return
+	}
+	if f, err := ch.asOperator(ctx); err == nil {
+		_ = ch.applyJob(ctx, f)
+	}
 }
 
 // train brings the job up to date with its file, and follows it until the nodes serve or something
@@ -92,7 +116,7 @@ func (ch *chain) train(ctx context.Context) (standing string, err error) {
 				ch.folder.Path(shopsfile.Job)+" or the rows, and run the same command again; "+
 				ch.folder.Path("logs")+" has the logs")
 		case s.State == state.JobPaused || s.State == state.JobStopped,
-			s.Release == 0 && int(least) > len(ch.shops) && s.Reason != "",
+			s.Release == 0 && int(least) > len(ch.shops)-len(s.LeftOut) && s.Reason != "" && !failed,
 			!isWorking(s) && time.Since(since) > patience:
 			return standingOf(s), nil
 		case isWorking(s) && time.Since(told) > 2*time.Second:
@@ -107,16 +131,7 @@ func (ch *chain) train(ctx context.Context) (standing string, err error) {
 
 // applyJob submits the job, or updates it if its files have been edited.
 func (ch *chain) applyJob(ctx context.Context, f *client.Federation) error {
-	name, before := ch.job.Spec.Name, ch.done.Job
-	file, err := digestOf(ch.folder.Path(shopsfile.Job))
-	if err != nil {
-		return err
-	}
-	schema, err := digestOf(ch.job.SchemaFile)
-	if err != nil {
-		return err
-	}
-	now := applied{name, fmt.Sprint(file, " ", schema, " ", ch.job.Spec.MinimumCohort)}
+	name, before, now := ch.written.Name, ch.done.Job, ch.written
 	present, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: name, Last: 1})
 	switch {
 	case status.Code(err) == codes.NotFound:

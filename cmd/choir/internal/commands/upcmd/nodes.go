@@ -76,13 +76,14 @@ func checkStopped(ctx context.Context, file localnode.File) error {
 	return nil
 }
 
-// startNodes enrols the shops' nodes as far as necessary, and runs them.
-func (ch *chain) startNodes(ctx context.Context) error {
-	ch.noteUnlisted()
+// startNodes runs the shops' nodes, and waits until they answer.
+func (ch *chain) startNodes(ctx context.Context) (err error) {
 	started := make(chan struct{}, len(ch.shops))
 	var runs []func(context.Context) error
 	for _, s := range ch.shops {
-		if err := ch.openShop(ctx, s, func() { started <- struct{}{} }); err != nil {
+		s.deps.Observe.Started = func() { started <- struct{}{} }
+		s.node, err = openNode(ch.folder.NodeConfig(s.Name), &s.config, s.deps, ch.t.Err)
+		if err != nil {
 			return fmt.Errorf("node %s: %w", s.Name, err)
 		}
 		ch.parts.closeAtEnd(s.node)
@@ -111,8 +112,42 @@ func (ch *chain) noteUnlisted() {
 	}
 }
 
-// openShop opens a shop's node. It enrols one that is new, or whose certificate has expired.
-func (ch *chain) openShop(ctx context.Context, s *shop, started func()) (err error) {
+// enrolNodes enrols the nodes that are new, or whose certificates have expired.
+func (ch *chain) enrolNodes(ctx context.Context) error {
+	ch.noteUnlisted()
+	for _, s := range ch.shops {
+		if err := ch.prepareNode(ctx, s); err != nil {
+			return fmt.Errorf("node %s: %w", s.Name, err)
+		}
+	}
+	return nil
+}
+
+func (ch *chain) prepareNode(ctx context.Context, s *shop) error {
+	if err := ch.configure(ctx, s); err != nil {
+		return err
+	}
+	cfg := s.config.Config()
+	cfg.HTTP, cfg.GRPC, cfg.Health = "", "", "" // it is only looked at
+	n, err := node.New(cfg, s.deps)
+	if errors.Is(err, node.ErrNotEnrolled) {
+		return ch.enrol(ctx, s)
+	} else if err != nil {
+		return err
+	}
+	status, _ := n.Status() // an error is about other fields
+	s.tables = status.Tables
+	if err := n.Close(); err != nil || clock.Now().Before(status.CertificateExpires) {
+		return err
+	}
+	if err := ch.enrol(ctx, s); err != nil && ctx.Err() == nil { // it can still answer predictions
+		ch.warn(fmt.Errorf("the certificate of node %s has expired: %w", s.Name, err))
+	}
+	return ctx.Err()
+}
+
+// configure writes a node's configuration unless it is there, and reads it.
+func (ch *chain) configure(ctx context.Context, s *shop) (err error) {
 	path := ch.folder.NodeConfig(s.Name)
 	if err := writeNodeConfig(path, "up", s.Name, s.Name); err != nil {
 		return err
@@ -127,42 +162,15 @@ func (ch *chain) openShop(ctx context.Context, s *shop, started func()) (err err
 	if err != nil {
 		return err
 	}
-	deps, err := s.config.Deps(ch.t, log, ch.version)
-	if err != nil {
-		return err
-	}
-	deps.Dial, deps.Observe.Started = ch.dial, started
-	s.node, err = openNode(path, &s.config, deps, ch.t.Err)
-	expired := err == nil && hasExpired(s.node)
-	switch {
-	case expired:
-		err = s.node.Close()
-	case errors.Is(err, node.ErrNotEnrolled):
-		err = nil
-	default:
-		return err
-	}
-	if err == nil {
-		err = ch.enrol(ctx, s, deps)
-	}
-	if err != nil && !expired {
-		return err
-	} else if err != nil { // it can still answer predictions
-		ch.warn(fmt.Errorf("the certificate of node %s has expired: %w", s.Name, err))
-	}
-	s.node, err = openNode(path, &s.config, deps, ch.t.Err)
+	s.deps, err = s.config.Deps(ch.t, log, ch.version)
+	s.deps.Dial = ch.dial
 	return err
-}
-
-func hasExpired(n *node.Node) bool {
-	s, _ := n.Status() // an error is about other fields
-	return s != nil && s.CertificateExpires.Before(clock.Now())
 }
 
 // ownTokenLife is for tokens that never leave this process.
 const ownTokenLife = 10 * time.Minute
 
-func (ch *chain) enrol(ctx context.Context, s *shop, deps node.Deps) error {
+func (ch *chain) enrol(ctx context.Context, s *shop) error {
 	f, err := ch.asOperator(ctx)
 	if err != nil {
 		return err
@@ -175,7 +183,7 @@ func (ch *chain) enrol(ctx context.Context, s *shop, deps node.Deps) error {
 	if err != nil {
 		return err
 	}
-	err = node.AwaitEnrolment(ctx, s.config.Config(), deps, token)
+	err = node.AwaitEnrolment(ctx, s.config.Config(), s.deps, token)
 	if rpc.HasCode(err, codes.AlreadyExists) {
 		return cli.WithHint(err, "another node has had this name, and names are not reused; give "+
 			"the shop another one in "+ch.folder.Path(shopsfile.Name))

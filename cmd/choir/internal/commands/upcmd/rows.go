@@ -42,8 +42,13 @@ func (ch *chain) importRows(ctx context.Context) error {
 
 // load brings one shop's table up to date.
 func (ch *chain) load(ctx context.Context, s *shop) error {
-	had, tables := ch.done.Shops[s.Name], s.node.Tables().List()
-	if !slices.ContainsFunc(tables, func(t store.Table) bool { return t.Name == ch.schema.Name }) {
+	had := ch.done.Shops[s.Name]
+	if !slices.ContainsFunc(s.tables, func(t store.Table) bool { return t.Name == ch.schema.Name }) {
+		if len(s.tables) > 0 && tableimport.RowsIn(s.tables[0]) > 0 {
+			return cli.WithHint(fmt.Errorf("its table is %s, and the schema's name is %s",
+				s.tables[0].Name, ch.schema.Name), fmt.Sprintf("write name: %s in %s; choir data "+
+				"import --schema makes a second table", s.tables[0].Name, ch.job.SchemaFile))
+		}
 		had = loaded{}
 	}
 	schema, err := digestOf(ch.job.SchemaFile)

@@ -126,7 +126,7 @@ func (s summary) printNodes(b *bytes.Buffer) {
 	for _, n := range s.Nodes {
 		serves := fmt.Sprintf("%s, release %d", s.Model, n.Release)
 		if n.Release == 0 {
-			serves = "nothing yet; see choir node status --node " + n.Name
+			serves = "nothing yet"
 		}
 		tab.Add(n.Name, n.Rows, serves, n.URL)
 	}

@@ -84,10 +84,16 @@ func (c *Command) start(ctx context.Context, ch *chain) error {
 	if err := ch.startCoordinator(ctx, c.Address, c.Listen); err != nil {
 		return err
 	}
-	if err := ch.startNodes(ctx); err != nil {
+	if err := ch.enrolNodes(ctx); err != nil {
 		return err
 	}
+	// The nodes start last, because a run of the job may be due, and should have the new rows and
+	// settings.
 	if err := ch.importRows(ctx); err != nil {
+		return err
+	}
+	ch.updateEarly(ctx)
+	if err := ch.startNodes(ctx); err != nil {
 		return err
 	}
 	if len(ch.unserved()) == 0 { // predictions need no coordinator
@@ -98,6 +104,10 @@ func (c *Command) start(ctx context.Context, ch *chain) error {
 		return err
 	} else if err != nil {
 		ch.warn(err)
+	}
+	if late := ch.unserved(); len(late) > 0 {
+		ch.say("choir: warning: %s does not serve %s yet; see choir job show %s and choir node status "+
+			"--node %[1]s", late[0], ch.model, ch.written.Name)
 	}
 	defer ch.started()
 	return ch.summarise(ctx, standing).print(ch.t, c.JSON())
