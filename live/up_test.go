@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -17,7 +18,7 @@ import (
 	"choir.example/internal/testutil/slow"
 )
 
-var upKills = flag.Int("up-kills", 2, "how many first starts of choir up are killed again and again")
+var upKills = flag.Int("up-kills", 1, "how many first starts of choir up are killed, 14 times each")
 
 // chain is a folder for choir up, with two shops whose rows have no key.
 type chain struct {
@@ -97,8 +98,10 @@ func (c chain) says(binary, command, text string, times int) {
 // verifies checks the audit log.
 func (c chain) verifies(binary string) {
 	c.t.Helper()
-	c.says(binary, "audit export log.bundle", "error", 0)
-	c.says(binary, "audit verify log.bundle", "error", 0)
+	c.says(binary, "audit export log.bundle", "check it with", 1)
+	context := read(c.t, filepath.Join(c.dir, "context", "context.yaml"))
+	root := regexp.MustCompile(`root: (\w+)`).FindStringSubmatch(context)[1]
+	c.says(binary, "audit verify log.bundle --root "+root, "1 of 1 coordinators signed", 1)
 }
 
 // A first start is killed a moment after each of its files has appeared.

@@ -29,6 +29,8 @@ import (
 // patience is how long a start waits for something that makes no progress, before it says so.
 const patience = 15 * time.Second
 
+const tellAgain = 3 * time.Second // between lines of progress
+
 // readJob reads job.yaml and its schema. A single shop trains alone, unless the file forbids that.
 func (ch *chain) readJob() (err error) {
 	path := ch.folder.Path(shopsfile.Job)
@@ -119,7 +121,7 @@ func (ch *chain) train(ctx context.Context) (standing string, err error) {
 			s.Release == 0 && int(least) > len(ch.shops)-len(s.LeftOut) && s.Reason != "" && !failed,
 			!isWorking(s) && time.Since(since) > patience:
 			return standingOf(s), nil
-		case isWorking(s) && time.Since(told) > 2*time.Second:
+		case isWorking(s) && time.Since(told) > tellAgain:
 			told = time.Now()
 			ch.say("training %s: %s", name, last)
 		}

@@ -1,0 +1,55 @@
+package upcmd
+
+import (
+	"net"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"choir.example/coordinator"
+	"choir.example/internal/platform/sockets"
+)
+
+func TestSetKeysKeepsTheOwnersLines(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "c.yaml")
+	before := "# address: mine\naddress: a:1 # old\nlisten: b:1\nmetrics:\n  listen: c:1"
+	if err := os.WriteFile(path, []byte(before), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	err := setKeys(path, map[string]string{"address": "[::1]:2", "listen": "", "http": "d:3"})
+	got, _ := os.ReadFile(path)
+	want := "# address: mine\naddress: \"[::1]:2\"\nmetrics:\n  listen: c:1\nhttp: \"d:3\"\n"
+	if err != nil || string(got) != want {
+		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}
+
+func TestOnlyAHostNameListensEverywhere(t *testing.T) {
+	for address, want := range map[string]string{"hq.example:7100": ":7100", "localhost:7100": "",
+		"10.0.0.1:7100": "", "127.0.0.2:7100": "", "[::1]:7100": ""} {
+		if got := listenFor(address); got != want {
+			t.Errorf("%s listens at %q, want %q", address, got, want)
+		}
+	}
+}
+
+func TestAnOpenedCoordinatorKeepsItsPort(t *testing.T) {
+	taken, err := net.Listen("tcp", anyPort)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	ch, cfg := &chain{done: progress{Opened: true}}, coordinator.Config{Address: taken.Addr().String()}
+	if _, err := ch.listenAsCoordinator(&cfg); !sockets.IsInUse(err) {
+		t.Errorf("opened: error %v, address %s", err, cfg.Address)
+	}
+	ch.done.Opened = false
+	l, err := ch.listenAsCoordinator(&cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	if cfg.Address != l.Addr().String() || !isLoopback(cfg.Address) {
+		t.Errorf("it is at %s, and listens at %s", cfg.Address, l.Addr())
+	}
+}
