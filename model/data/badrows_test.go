@@ -47,7 +47,7 @@ func TestAllBadRows(t *testing.T) {
 func TestNoClassOfALabelIsLeftOut(t *testing.T) {
 	s := schemaOf(t, `{"name":"s","unit":"row","label":"y","columns":[{"name":"x","kind":"numeric","max":9},{"name":"y","kind":"boolean"}]}`)
 	for text, most := range map[string]int{
-		"x,y\n1,1\n2,2\n3,1\n": 0, "x,y\n1,1\n2,2\n3,1\n4,2\n": 9, "x,y\n1,no\n2,ja\n3,no\n": 9,
+		"x,y\n1,1\n2,2\n3,1\n": 0, "x,y\n1,1\n2,2\n3,1\n4,2\n": 9, "x,y\n1,no\n2,jo\n3,no\n": 9,
 		`{"x":1,"y":1}` + "\n" + `{"x":2,"y":2}` + "\n": 9,
 	} {
 		if _, err := Format("").Check(strings.NewReader(text), "v", s,

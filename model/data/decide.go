@@ -270,6 +270,8 @@ func join(a, b string) string {
 	return a + "; " + b
 }
 
+const everyRow = "differs in every row"
+
 // identify makes the values hashed ids, of which a schema shows nothing.
 func (o *observed) identify(rows int) {
 	different := o.values
@@ -280,7 +282,7 @@ func (o *observed) identify(rows int) {
 	o.column = Column{Name: o.name, Kind: ID, Hashed: true, Min: 1, Max: most}
 	switch {
 	case o.unique && rows >= fewRows && o.values == rows:
-		o.ignored = "differs in every row"
+		o.ignored = everyRow
 	case o.unique && rows >= fewRows:
 		o.ignored = "no value repeats"
 	case o.header.Reference:

@@ -105,7 +105,7 @@ func TestMemoryDecidesOnlyWhatAFileLeavesOpen(t *testing.T) {
 		{how: CSV{Positive: "ja"}, column: "back", values: "ja nein", last: "0", remembers: "ja"},
 		{earlier: ja, column: "back", values: "nein nein", last: "0", remembers: "ja"},
 		{earlier: ja, column: "back", values: "no yes", last: "1"},
-		{earlier: ja, column: "back", values: "Ja", err: ErrLabelWords},
+		{earlier: ja, column: "back", values: "jaa", err: ErrLabelWords},
 		{earlier: two, column: "back", values: "2 1", last: "0"},
 		{earlier: two, column: "back", values: "1 0 1", last: "1"},
 		{earlier: two, how: CSV{SkipBad: 9}, column: "back", values: "… 0", err: ErrLabelWords},

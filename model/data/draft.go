@@ -61,6 +61,19 @@ func (f Format) Draft(r io.Reader, name string, how CSV) (*Draft, error) {
 // and dates, DraftFor reads it again with that setting, if r can seek. The file must be read with
 // the draft's How.
 func (f Format) DraftFor(r io.ReadSeeker, name string, how CSV, want DraftOptions) (*Draft, error) {
+	if files, several := r.(exports); several {
+		return f.draftChain(files, want)
+	}
+	d, err := f.observe(r, drafting{name: name, how: how, want: want})
+	if err != nil {
+		return nil, err
+	}
+	return d.draft()
+}
+
+// observe reads a file until its settings are complete. blank has seen no rows.
+func (f Format) observe(r io.ReadSeeker, blank drafting) (*drafting, error) {
+	how := blank.how
 	start, stuck := r.Seek(0, io.SeekCurrent)
 	rewind := func() bool {
 		if stuck == nil {
@@ -69,7 +82,8 @@ func (f Format) DraftFor(r io.ReadSeeker, name string, how CSV, want DraftOption
 		return stuck == nil
 	}
 	for { // each turn fills a setting that was empty
-		d := &drafting{name: name, how: how, want: want, byName: map[string]int{}}
+		d := blank
+		d.how, d.byName = how, map[string]int{}
 		err := d.read(f, r)
 		if errors.Is(err, ErrEncoding) && how.Encoding == "" && rewind() {
 			if how.Encoding = encodingIn(r); how.Encoding != "" && rewind() {
@@ -81,7 +95,7 @@ func (f Format) DraftFor(r io.ReadSeeker, name string, how CSV, want DraftOption
 		}
 		var changed bool
 		if how, changed = d.settings(); !changed || !rewind() {
-			return d.draft()
+			return &d, nil
 		}
 	}
 }
@@ -98,6 +112,8 @@ type drafting struct {
 	line    int // of the present row
 	sampler sampler
 	skipped Skipped
+	taped   bool // whether its columns keep all their values
+	objects bool // whether it is JSON
 }
 
 // read observes all rows.
@@ -109,6 +125,7 @@ func (d *drafting) read(f Format, r io.Reader) (err error) {
 	case FormatCSV:
 		err = d.readTable(r)
 	case FormatJSONL:
+		d.objects = true
 		err = d.readObjects(r)
 	default:
 		err = fmt.Errorf("draft a schema of %s: format %q has no names of columns, want csv or jsonl",
@@ -163,8 +180,17 @@ func (d *drafting) draft() (*Draft, error) {
 	return out, nil
 }
 
-// decide chooses the kind of each column by its own values.
+// decide chooses the kinds of the columns, and what of them is personal.
 func (d *drafting) decide() error {
+	if err := d.decideEach(); err != nil {
+		return err
+	}
+	d.protectPeople()
+	return nil
+}
+
+// decideEach chooses the kind of each column by its own values.
+func (d *drafting) decideEach() error {
 	nodes, err := d.named(d.want.NodesBy)
 	if err != nil {
 		return err
@@ -179,12 +205,12 @@ func (d *drafting) decide() error {
 			doubts = append(doubts, fmt.Errorf("%s: column %s: %w", d.name, o.name, err))
 		}
 		o.decide(d.rows)
+		o.heed()
 		if o.headless() {
 			return fmt.Errorf("%s begins with a row of data, which holds %s; "+
 				"put a line with the columns' names above it", d.name, o.personal)
 		}
 	}
-	d.protectPeople()
 	return errors.Join(doubts...)
 }
 
@@ -250,6 +276,9 @@ func (d *drafting) add(name string, among int) *observed {
 	d.byName[name] = len(d.columns)
 	o := newObserved(name, d.how, among, &d.sampler)
 	d.columns, o.line = append(d.columns, o), &d.line
+	if d.taped {
+		o.tape, o.row = &tape{}, &d.rows
+	}
 	return o
 }
 

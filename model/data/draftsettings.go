@@ -104,10 +104,11 @@ func (s *spelling) dates() string {
 // gapWords are what people write among numbers when they have none.
 var gapWords = []string{"?", "-", "--", "—", ".", "unknown", "missing", "n.a.", "k.a.", "无", "未知"}
 
+func isGap(word string) bool { return slices.Contains(gapWords, strings.ToLower(word)) }
+
 // gaps returns those that keep a column from being numeric, in the form of CSV.Missing.
 func (d *drafting) gaps() string {
 	var all []string
-	isGap := func(word string) bool { return slices.Contains(gapWords, strings.ToLower(word)) }
 	for _, o := range d.columns {
 		values, s := o.distinct(sampleRows), o.trial(Numeric).schema
 		if o.fits(Numeric) || len(values) <= fewNumbers || slices.ContainsFunc(values,

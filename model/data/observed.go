@@ -71,6 +71,14 @@ type observed struct {
 	private  map[string]bool // words that only one person has
 	withheld bool            // whether some of its values are personal
 	nodes    bool            // whether it says which node holds the row
+
+	// In the file of a chain: all its values, and the number of the present row.
+	tape *tape
+	row  *int
+	// For the rows of all files together: the same column in a file where it is personal, and
+	// whether it differs in every row of each file.
+	personalIn *observed
+	serials    bool
 }
 
 // trial is a kind that a column may have.
@@ -123,6 +131,9 @@ func (o *observed) see(text string) error {
 		return fmt.Errorf("%s: %w", core.Quoted(text), ErrEncoding)
 	}
 	text = core.Composed(text)
+	if o.tape != nil {
+		o.tape.put(*o.row, text)
+	}
 	o.values++
 	if isMissingWord(text) {
 		o.nothing++
@@ -203,6 +214,8 @@ func (o *observed) try(t *trial, text string) {
 	case err != nil:
 		t.out = true
 	case math.IsNaN(into[0]): // a word for a missing value
+	case c.Kind == Boolean: // ja is also a language, so only other files' words make it a boolean
+		t.out = strings.EqualFold(text, "ja") || strings.EqualFold(text, "nein")
 	case c.Kind == Numeric:
 		t.out = code(text)
 		o.bare = o.bare && plainNumber(text)

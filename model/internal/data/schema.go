@@ -598,10 +598,10 @@ func parseBoolean(text string) (float64, error) {
 		return 0, nil
 	}
 	switch strings.ToLower(text) {
-	case "true", "t", "1", "1.0", "yes", "y", "wahr", "vrai", "verdadero", "vero",
+	case "true", "t", "1", "1.0", "yes", "y", "ja", "wahr", "vrai", "verdadero", "vero",
 		"oui", "sí", "sì", "si", "sim", "да", "是", "真", "有", "はい", "예":
 		return 1, nil
-	case "false", "f", "0", "0.0", "no", "n", "falsch", "faux", "falso",
+	case "false", "f", "0", "0.0", "no", "n", "nein", "falsch", "faux", "falso",
 		"non", "não", "nao", "нет", "否", "假", "无", "いいえ", "아니오":
 		return 0, nil
 	}

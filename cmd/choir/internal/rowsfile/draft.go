@@ -36,26 +36,32 @@ func Draft(
 	defer file.Close()
 	d, err := found.DraftFor(file, filepath.Base(path), how, want)
 	if err != nil {
-		if cure := Hint(err); cure != "" {
-			return nil, cli.WithHint(err, cure)
-		}
-		return nil, err
+		return nil, Hinted(err)
 	}
-	PrintSkipped(t, d.Skipped)
-	for _, warning := range d.Warnings {
-		fmt.Fprintf(t.Err, "warning: %s\n", warning)
-	}
-	read := flags.options(format)
-	read.Numbers, read.Dates, read.Encoding = d.How.Numbers, d.How.Dates, d.How.Encoding
-	read.Missing, read.Positive, read.SkipBad = d.How.Missing, d.How.Positive, d.How.SkipBad
-	if d.How.DecimalComma {
-		read.Numbers = data.NumbersComma
-	}
+	printDoubts(t, d)
 	if needed := readFlags(d.How); needed != readFlags(how) {
 		fmt.Fprintf(t.Err, "note: import the file with%s\n", needed)
 	}
 	text, err := draftText(d, filepath.Base(path))
-	return &Drafted{d, text, read}, err
+	return &Drafted{d, text, flags.completed(format, d.How)}, err
+}
+
+func printDoubts(t *cli.Terminal, d *data.Draft) {
+	PrintSkipped(t, d.Skipped)
+	for _, warning := range d.Warnings {
+		fmt.Fprintf(t.Err, "warning: %s\n", warning)
+	}
+}
+
+// completed returns the flags as options, with the settings that a draft has found.
+func (f *Flags) completed(format string, how data.CSV) data.Options {
+	read := f.options(format)
+	read.Numbers, read.Dates, read.Encoding = how.Numbers, how.Dates, how.Encoding
+	read.Missing, read.Positive, read.SkipBad = how.Missing, how.Positive, how.SkipBad
+	if how.DecimalComma {
+		read.Numbers = data.NumbersComma
+	}
+	return read
 }
 
 // readFlags returns the flags that a draft may find, each after a blank.
@@ -83,11 +89,14 @@ func readFlags(how data.CSV) (text string) {
 
 // draftText writes a draft as a schema file with a line for each column. Comments mark what a
 // person must decide.
-func draftText(d *data.Draft, file string) ([]byte, error) {
+func draftText(d *data.Draft, files ...string) ([]byte, error) {
 	w := &draftWriter{}
-	s := d.Schema
-	w.line("", nil, fmt.Sprintf("drafted from %.80q, %d rows; comments mark what only you can decide",
-		file, d.Rows))
+	s, from := d.Schema, fmt.Sprintf("%.80q", files[0])
+	if len(files) > 1 {
+		from = fmt.Sprintf("%d files", len(files))
+	}
+	w.line("", nil, fmt.Sprintf("drafted from %s, %d rows; comments mark what only you can decide",
+		from, d.Rows))
 	w.line("", nil,
 		"every value listed here reaches all nodes and coordinators; check that none is personal")
 	if flags := readFlags(d.How); flags != "" {

@@ -41,10 +41,20 @@ func (o Output) Write(name string, body []byte) error {
 
 // Keep writes one of its files, unless that is there already.
 func (o Output) Keep(name string, body []byte) error {
-	if old, err := os.ReadFile(o.Path(name)); err == nil && bytes.Equal(old, body) {
+	if o.has(name, body) {
 		return nil
 	}
 	return o.Write(name, body)
+}
+
+// CanKeep returns the error with which Keep would refuse to write over a file.
+func (o Output) CanKeep(name string, body []byte) error {
+	return cli.CheckNew(o.Path(name), o.force || o.has(name, body))
+}
+
+func (o Output) has(name string, body []byte) bool {
+	old, err := os.ReadFile(o.Path(name))
+	return err == nil && bytes.Equal(old, body)
 }
 
 // Undo returns a function that removes those of the files that do not exist yet, and the directory
@@ -110,20 +120,26 @@ func ignorePeriod(d *data.Draft, name string) bool {
 }
 
 func (o Output) copySchema(from SchemaSource) (read data.Options, err error) {
-	s, err := ReadSchema(from.Schema)
+	_, text, err := from.given()
 	if err != nil {
 		return read, err
-	}
-	if label := from.Draft.Label; label != "" && label != s.Label {
-		return read, cli.Usage(fmt.Sprintf("--label is %s, but the schema's label is %s", label,
-			s.Label), "leave out --label or --schema")
 	}
 	if read, err = from.Flags.Options(from.Format); err != nil {
 		return read, err
 	}
-	text, err := os.ReadFile(from.Schema)
-	if err != nil {
-		return read, err
-	}
 	return read, o.Keep(SchemaFile, text)
+}
+
+// given reads the user's schema, and also returns the text of its file.
+func (from SchemaSource) given() (*data.Schema, []byte, error) {
+	s, err := ReadTableSchema(from.Schema)
+	if err != nil {
+		return nil, nil, err
+	}
+	if label := from.Draft.Label; label != "" && label != s.Label {
+		return nil, nil, cli.Usage(fmt.Sprintf("--label is %s, but the schema's label is %s", label,
+			s.Label), "leave out --label or --schema")
+	}
+	text, err := os.ReadFile(from.Schema)
+	return s, text, err
 }

@@ -124,6 +124,14 @@ func Hint(err error) string {
 	return ""
 }
 
+// Hinted adds its hint to an error about a file of rows, if it has one.
+func Hinted(err error) error {
+	if cure := Hint(err); cure != "" {
+		return cli.WithHint(err, cure)
+	}
+	return err
+}
+
 // PrintSkipped prints which rows were left out, and warnings about the others.
 func PrintSkipped(t *cli.Terminal, skipped data.Skipped) {
 	PrintDoubtful(t, skipped, "--numbers 1.249,5 or 1,249.5")

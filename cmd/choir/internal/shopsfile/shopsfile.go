@@ -27,9 +27,9 @@ type File struct {
 
 // Shop is one shop with its rows.
 type Shop struct {
-	Name string       `yaml:"name"` // of its node: letters, digits, ., _ and -
-	File string       `yaml:"file"` // its rows; the path is relative to shops.yaml
-	Read data.Options `yaml:"read"` // how the file is written
+	Name string       `json:"name" yaml:"name"` // of its node: letters, digits, ., _ and -
+	File string       `json:"file" yaml:"file"` // its rows; the path is relative to shops.yaml
+	Read data.Options `json:"read" yaml:"read"` // how the file is written
 }
 
 // Read reads the shops of a folder. It resolves the paths of their files.

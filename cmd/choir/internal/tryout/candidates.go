@@ -2,10 +2,9 @@ package tryout
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 
+	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/fedavg"
 	"choir.example/internal/job"
 	"choir.example/internal/job/traffic"
@@ -68,16 +67,14 @@ func recommenders(d *dataset.Dataset) (all []candidate) {
 	return all
 }
 
-var notInNames = regexp.MustCompile(`[^a-z0-9_]+`)
-
-// JobFile returns the job that trains the best model on real nodes. schema is the path of the
-// schema, as seen from the job file.
+// JobFile returns the job that trains the best model on real nodes, and again every day. schema is
+// the path of the schema, as seen from the job file.
 func (r *Result) JobFile(schema string) []byte {
-	const longest = 40
-	name := strings.Trim(notInNames.ReplaceAllString(strings.ToLower(r.Label), "-"), "-_")
-	if name = name[:min(len(name), longest)]; name == "" {
-		name = "model"
-	}
-	return fmt.Appendf(nil, "# The best model of choir try: %s. All other keys keep their defaults.\n"+
-		"name: %q\nschema: %s\n%s", r.Best, name, schema, r.best.candidate.keys)
+	return fmt.Appendf(nil, `# The best model of choir try: %s. All other keys keep their defaults.
+name: %q
+schema: %s
+# The job trains again this long after each run, with the rows that nodes have imported meanwhile.
+# A new model is served only if it is better on the newest rows. Without every, it trains once.
+every: 24h
+%s`, r.Best, shopsfile.ModelName(r.Label), schema, r.best.candidate.keys)
 }

@@ -4,15 +4,17 @@ package trycmd
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/tryout"
+	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/format"
 	"choir.example/model/data"
 )
@@ -20,75 +22,149 @@ import (
 // Command is `choir try`.
 type Command struct {
 	cli.OutputFlag
-	File    string `arg:"" help:"File of rows: CSV, JSON lines, Parquet or .xlsx, with or without gzip; or a folder of Parquet parts." type:"path"`
-	Label   string `help:"The column to predict. Default: the draft's guess." placeholder:"COLUMN"`
-	NodesBy string `help:"The column that says which node holds a row, such as the shop. Default: 10 nodes at random." placeholder:"COLUMN"`
-	Out     string `help:"Write the files into DIR. Default: the file's name with -try." placeholder:"DIR"`
-	Force   bool   `help:"Write over the files of an earlier try."`
-	Schema  string `help:"Use this schema instead of drafting one, such as a corrected draft." placeholder:"FILE" type:"path"`
-	Seed    uint64 `help:"Random seed, which also divides the rows." placeholder:"N"`
-	Format  string `help:"Format of the file: csv, jsonl or text. Default: detected, as Parquet and .xlsx always are." enum:"csv,jsonl,text," default:""`
+	Files   []string `arg:"" name:"file" help:"A file of rows for each shop, or a folder of them: CSV, JSON lines, Parquet or .xlsx, with or without gzip. A folder of Parquet parts counts as one file." type:"path"`
+	Label   string   `help:"The column to predict. Default: the draft's guess." placeholder:"COLUMN"`
+	NodesBy string   `help:"For a single file: the column that says which node holds a row, such as the shop. Default: 10 nodes at random." placeholder:"COLUMN"`
+	Out     string   `help:"Write the files into DIR. Default: the name of the file or folder with -try, or shops-try." placeholder:"DIR"`
+	Force   bool     `help:"Write over the files of an earlier try."`
+	Schema  string   `help:"Use this schema instead of drafting one, such as a corrected draft." placeholder:"FILE" type:"path"`
+	Seed    uint64   `help:"Random seed, which also divides the rows." placeholder:"N"`
+	Format  string   `help:"Format of the files: csv, jsonl or text. Default: detected, as Parquet and .xlsx always are." enum:"csv,jsonl,text," default:""`
 	rowsfile.Flags
 }
 
 // Help is the text of --help.
 func (Command) Help() string {
-	return `Drafts a schema for the file, and simulates a federation with each model that suits it. Each model
-is shown beside every node alone, all rows pooled, and the trivial answer. Nothing leaves this
-machine.
+	return `Drafts one schema for all files, and simulates a federation with each model that suits it. Each
+file is a shop; the rows of a single file are dealt to nodes. Each model is shown beside every node
+alone, all rows pooled, and the trivial answer. Nothing leaves this machine. Flags about rows hold
+for all files; what they leave open is found for each file.
 
-It writes three files: schema.yaml, whose comments you should read; job.yaml, which trains the best
-model on real nodes; and report.html, a page with curves. docs/tutorials/try.md explains the figures and the
-keys of -o json.
+It writes a folder that choir up runs: schema.yaml, whose comments you should read; job.yaml, which
+trains the best model every day; shops.yaml, with each shop's file and spelling; and report.html,
+a page with curves. docs/tutorials/try.md explains the figures and the keys of -o json.
 
+Example: choir try north.csv south.csv west.xlsx --label returned --out chain
 Example: choir try orders.csv --label returned --nodes-by shop`
 }
 
-// The files that choir try writes.
-const (
-	trySchema = rowsfile.SchemaFile
-	tryJob    = "job.yaml"
-	tryPage   = "report.html"
-)
+// page is the file that choir try writes beside those of package shopsfile.
+const page = "report.html"
 
-// Run tries the file.
+// Run tries the files. It writes nothing until all has gone well.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
-	out := rowsfile.NewOutput(c.File, c.Out, "-try", c.Force)
-	for _, file := range []string{tryJob, tryPage} {
-		if err := cli.CheckNew(out.Path(file), c.Force); err != nil {
-			return err
-		}
+	shops, err := c.findShops(t)
+	if err != nil {
+		return err
 	}
-	read, err := out.WriteSchema(t, rowsfile.SchemaSource{File: c.File, Format: c.Format,
+	out, err := c.output()
+	if err != nil {
+		return err
+	}
+	chain, err := rowsfile.DraftChain(t, shops, rowsfile.SchemaSource{Format: c.Format,
 		Flags: &c.Flags, Schema: c.Schema,
 		Draft: data.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}})
 	if err != nil {
 		return err
 	}
-	r, err := c.compare(ctx, t, out, read)
+	if err := out.CanKeep(shopsfile.Schema, chain.Text); err != nil {
+		return err
+	}
+	r, err := c.compare(ctx, t, chain)
 	if err != nil {
 		return err
 	}
-	var page bytes.Buffer
-	if err := cmp.Or(r.WritePage(&page), out.Write(tryJob, r.JobFile(trySchema))); err != nil {
+	if err := write(out, chain, r); err != nil {
 		return err
 	}
-	if err := out.Write(tryPage, page.Bytes()); err != nil {
+	return c.print(t, out, r, chain.Shops)
+}
+
+// findShops returns the shops of the arguments, and says what they are called.
+func (c *Command) findShops(t *cli.Terminal) ([]shopsfile.Shop, error) {
+	shops, left, err := shopsfile.Find(c.Files, c.NodesBy != "")
+	if err != nil {
+		return nil, err
+	}
+	if len(shops) > 1 && c.NodesBy != "" {
+		return nil, cli.Usage(fmt.Sprintf("--nodes-by divides one file, but there are %d", len(shops)),
+			"leave it out, and each file is a node; or join the files into one")
+	}
+	for _, path := range left {
+		fmt.Fprintf(t.Err, "note: %s is left out; if it is a shop, name it too\n", nearby(path))
+	}
+	for i := range shops {
+		shops[i].File = nearby(shops[i].File)
+		if len(shops) > 1 {
+			fmt.Fprintf(t.Err, "shop %s: %s\n", shops[i].Name, shops[i].File)
+		}
+	}
+	return shops, nil
+}
+
+// nearby returns a path from the working directory if it lies below that, so that files and output
+// can be moved together.
+func nearby(path string) string {
+	here, err := os.Getwd()
+	if err != nil {
+		return path
+	}
+	if way, err := filepath.Rel(here, path); err == nil && filepath.IsLocal(way) && way != "." {
+		return way
+	}
+	return path
+}
+
+// output returns the folder to write, or an error if files there must not be written over.
+func (c *Command) output() (rowsfile.Output, error) {
+	name := "shops"
+	if len(c.Files) == 1 {
+		name = c.Files[0]
+	}
+	out := rowsfile.NewOutput(name, c.Out, "-try", c.Force)
+	if cli.Exists(upfolder.Folder(out.Path("")).CoordinatorConfig()) {
+		return out, cli.WithHint(fmt.Errorf("%s holds a federation, whose tables and job rest on its "+
+			"files", out.Path("")), "name another folder with --out; to change this federation, "+
+			"edit its files and use choir data schema FILE and choir job update")
+	}
+	if info, err := os.Stat(out.Path("")); err == nil && !info.IsDir() {
+		return out, cli.WithHint(fmt.Errorf("%s is a file", out.Path("")), "name a folder with --out")
+	}
+	for _, file := range []string{shopsfile.Job, page, shopsfile.Name} {
+		if err := cli.CheckNew(out.Path(file), c.Force); err != nil {
+			return out, err
+		}
+	}
+	return out, nil
+}
+
+// write writes all files, or leaves no new one.
+func write(out rowsfile.Output, chain *rowsfile.Chain, r *tryout.Result) error {
+	shops, err := shopsfile.Encode(out.Path(""), chain.Shops)
+	if err != nil {
 		return err
 	}
-	return c.print(t, out, r, read)
+	var report bytes.Buffer
+	if err := r.WritePage(&report); err != nil {
+		return err
+	}
+	names := []string{shopsfile.Schema, shopsfile.Job, page, shopsfile.Name}
+	undo := out.Undo(names...)
+	for i, body := range [][]byte{chain.Text, r.JobFile(shopsfile.Schema), report.Bytes(), shops} {
+		if err := out.Keep(names[i], body); err != nil {
+			undo()
+			return err
+		}
+	}
+	return nil
 }
 
 // compare trains the models, and shows the progress.
 func (c *Command) compare(
-	ctx context.Context, t *cli.Terminal, out rowsfile.Output, read data.Options,
+	ctx context.Context, t *cli.Terminal, chain *rowsfile.Chain,
 ) (*tryout.Result, error) {
-	schema, err := rowsfile.ReadSchema(out.Path(trySchema))
-	if err != nil {
-		return nil, err
-	}
-	cfg := tryout.Config{Shops: []shopsfile.Shop{{File: c.File, Read: read}}, Schema: schema,
-		NodesBy: c.NodesBy, Seed: c.Seed}
+	cfg := tryout.Config{Shops: chain.Shops, Schema: chain.Schema.WithoutKeys(), NodesBy: c.NodesBy,
+		Seed: c.Seed}
 	if c.Schema != "" { // otherwise the draft has said the same
 		cfg.Skipped = func(s data.Skipped) { rowsfile.PrintSkipped(t, s) }
 	}
@@ -106,33 +182,31 @@ func (c *Command) compare(
 	if ctx.Err() != nil {
 		return nil, errors.New("interrupted")
 	}
-	if cure := rowsfile.Hint(err); cure != "" {
-		return nil, cli.WithHint(err, cure)
-	}
-	return r, err
+	return r, rowsfile.Hinted(err)
 }
 
-// print shows the result, and the commands that come next.
+// print shows the result, and the command that comes next.
 func (c *Command) print(
-	t *cli.Terminal, out rowsfile.Output, r *tryout.Result, read data.Options,
+	t *cli.Terminal, out rowsfile.Output, r *tryout.Result, shops []shopsfile.Shop,
 ) error {
-	schema, job := out.Path(trySchema), out.Path(tryJob)
-	page := out.Path(tryPage)
+	schema, job, report := out.Path(shopsfile.Schema), out.Path(shopsfile.Job), out.Path(page)
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, struct {
 			*tryout.Result
-			Verdict string       `json:"verdict"`
-			Read    data.Options `json:"read"`
-			Schema  string       `json:"schema"`
-			Job     string       `json:"job"`
-			Report  string       `json:"report"`
-		}{r, r.Verdict(), read, schema, job, page})
+			Verdict string           `json:"verdict"`
+			Read    data.Options     `json:"read"` // of the first file
+			Schema  string           `json:"schema"`
+			Job     string           `json:"job"`
+			Report  string           `json:"report"`
+			Shops   []shopsfile.Shop `json:"shops"`
+			Model   string           `json:"model"`
+		}{r, r.Verdict(), shops[0].Read, schema, job, report, shops, shopsfile.ModelName(r.Label)})
 	}
 	if err := r.Print(t.Out); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(t.Out, "\npage: %s\nread the comments in %s; then, in a federation:\n"+
-		"  choir data import --schema %s%s FILE    # on each node\n  choir job submit %s\n",
-		page, schema, cli.ShellWord(schema), rowsfile.FlagsOf(read), cli.ShellWord(job))
+	_, err := fmt.Fprintf(t.Out,
+		"\npage: %s\nread the comments in %s; then train and serve the model %s:\n  choir up %s\n",
+		report, schema, shopsfile.ModelName(r.Label), cli.ShellWord(out.Path("")))
 	return err
 }

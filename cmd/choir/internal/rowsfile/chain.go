@@ -1,0 +1,123 @@
+package rowsfile
+
+import (
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/model/data"
+)
+
+// Chain is one schema for the files of several shops.
+type Chain struct {
+	Schema *data.Schema     // of their tables
+	Text   []byte           // the schema file
+	Shops  []shopsfile.Shop // with the spelling of each file
+}
+
+// exports stands for the shops' files in a call of DraftFor, which never reads it as one.
+type exports struct {
+	io.ReadSeeker
+	names []string
+	files []io.ReadSeeker
+	hows  []data.CSV
+	given *data.Schema
+}
+
+func (e *exports) Exports() ([]string, []io.ReadSeeker, []data.CSV) {
+	return e.names, e.files, e.hows
+}
+
+func (e *exports) Schema() *data.Schema { return e.given }
+
+// DraftChain drafts a schema that the files of all shops fit, or checks that they fit the user's.
+// It prints its warnings. from.File is not read.
+func DraftChain(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*Chain, error) {
+	format, how, err := from.Flags.How(from.Format)
+	if err != nil {
+		return nil, err
+	}
+	c, all := &Chain{Shops: slices.Clone(shops)}, &exports{names: fileNames(shops)}
+	if from.Schema != "" {
+		if all.given, c.Text, err = from.given(); err != nil {
+			return nil, err
+		}
+	}
+	for _, shop := range shops {
+		own := how
+		file, err := openFor(&own, shop.File, all.given)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		all.files, all.hows = append(all.files, file), append(all.hows, own)
+	}
+	d, err := format.DraftFor(all, "", how, from.Draft)
+	if err != nil {
+		return nil, Hinted(err)
+	}
+	printDoubts(t, d)
+	for i := range c.Shops {
+		c.Shops[i].Read = from.Flags.completed(from.Format, all.hows[i])
+	}
+	c.Schema = d.Schema
+	if from.Schema != "" {
+		return c, nil
+	}
+	if from.Draft.Label == "" {
+		fmt.Fprintf(t.Err, "the label is %s; name another with --label\n", d.Schema.Label)
+	}
+	d.Schema.Name = shopsfile.ModelName(d.Schema.Label)
+	explain(t, d)
+	c.Text, err = draftText(d, all.names...)
+	return c, err
+}
+
+// openFor opens a file for a draft, or to be read with a schema, which may want images.
+func openFor(how *data.CSV, path string, s *data.Schema) (io.ReadSeekCloser, error) {
+	if s == nil {
+		return OpenTable(path)
+	}
+	file, err := how.Open(path, s)
+	if err != nil {
+		return nil, cli.FileError("data", err)
+	}
+	return file, nil
+}
+
+// fileNames returns what messages call the files: their names, or their paths if two are alike.
+func fileNames(shops []shopsfile.Shop) (names []string) {
+	for _, shop := range shops {
+		name := filepath.Base(shop.File)
+		if slices.ContainsFunc(shops, func(other shopsfile.Shop) bool {
+			return other.File != shop.File && filepath.Base(other.File) == name
+		}) {
+			name = shop.File
+		}
+		names = append(names, name)
+	}
+	return names
+}
+
+// explain says which key and zone a draft has, on the terminal and in its comments.
+func explain(t *cli.Terminal, d *data.Draft) {
+	if keys := data.NewKeys(d.Schema); keys == nil {
+		fmt.Fprintln(t.Err, "note: no key: no column surely identifies a row, and row numbers do not. "+
+			"Later exports must not overlap, unless you give the schema a key (docs/how-to/keys.md)")
+	} else {
+		const note = "a later row with the same key replaces the stored one, so exports may overlap"
+		fmt.Fprintf(t.Err, "note: the key is %s: %s\n", strings.Join(keys.Columns(), " and "), note)
+		first := keys.Columns()[0]
+		d.Notes[first] = strings.TrimSuffix(note+"; "+d.Notes[first], "; ")
+	}
+	said := slices.ContainsFunc(d.Warnings,
+		func(w string) bool { return strings.Contains(w, "--zone") })
+	if zone := d.Schema.Zone(); zone != "" && !said {
+		fmt.Fprintf(t.Err, "note: hours and days are those of the zone %s; name another with --zone, "+
+			"such as --zone Europe/Berlin\n", zone)
+	}
+}

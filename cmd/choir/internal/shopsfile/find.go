@@ -1,0 +1,179 @@
+package shopsfile
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/imagefile"
+)
+
+// The extensions of files that hold rows, and of those that do only if a folder has no others.
+var (
+	tables        = []string{".csv", ".tsv", ".tab", ".jsonl", ".ndjson", ".parquet", ".xlsx"}
+	perhapsTables = []string{".txt", ".json"}
+)
+
+var (
+	// notData matches hidden files, the lock files of spreadsheets, and notes.
+	notData = regexp.MustCompile(`(?i)^([._]|~\$|(readme|license|licence)(\.|$))`)
+	// partName matches what Spark, Arrow, DuckDB and Dask call the parts of one table.
+	partName = regexp.MustCompile(`(?i)^((part|data|chunk|batch)?[-_.]?\d+([-_.]|$)|[0-9a-f-]{32})`)
+)
+
+// writersMarks are what programs leave in a folder that they have written as one table.
+var writersMarks = []string{"_SUCCESS", "_metadata", "_delta_log"}
+
+// extension returns that of a file in lower case, also if .gz follows it.
+func extension(path string) string {
+	return filepath.Ext(strings.TrimSuffix(strings.ToLower(path), ".gz"))
+}
+
+// Find returns a named shop for each file, and for each file of rows in a folder. A folder of
+// Parquet parts is one shop. With oneTable, so is every folder of Parquet files. Find also returns
+// the files that it has left out of folders, unless they are plainly no data.
+func Find(paths []string, oneTable bool) (shops []Shop, left []string, err error) {
+	var files []string
+	for _, path := range paths {
+		info, err := os.Stat(path)
+		if err != nil {
+			return nil, nil, cli.FileError("data", err)
+		}
+		if !info.IsDir() {
+			files = append(files, path)
+			continue
+		}
+		in, others, err := inFolder(path, oneTable)
+		if err != nil {
+			return nil, nil, err
+		}
+		files, left = append(files, in...), append(left, others...)
+	}
+	return named(files), left, checkOnce(files)
+}
+
+// inFolder returns the files of rows in a folder, or if it has none, in its subfolders.
+func inFolder(dir string, oneTable bool) (files, left []string, err error) {
+	if isParts(dir, oneTable) {
+		return []string{dir}, nil, nil
+	}
+	all, folders, err := list(dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	files, left = rowsAmong(all)
+	if files != nil {
+		return files, append(left, folders...), nil
+	}
+	for _, folder := range folders {
+		if isParts(folder, false) {
+			files = append(files, folder)
+			continue
+		}
+		if all, _, err = list(folder); err != nil {
+			return nil, nil, err
+		}
+		in, others := rowsAmong(all)
+		files, left = append(files, in...), append(left, others...)
+	}
+	switch {
+	case files != nil:
+		return files, left, nil
+	case imagefile.AnyIn(os.DirFS(dir)):
+		return []string{dir}, nil, nil
+	}
+	return nil, nil, cli.WithHint(fmt.Errorf("%s has no file of rows", dir),
+		"a folder counts its files that end in "+strings.Join(tables, ", ")+"; name others one by one")
+}
+
+// list returns the files and subfolders that may hold data. What choir has written holds none.
+func list(dir string) (files, folders []string, err error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, nil, cli.FileError("data", err)
+	}
+	for _, entry := range entries {
+		path := filepath.Join(dir, entry.Name())
+		info, err := os.Stat(path) // it follows links
+		switch {
+		case notData.MatchString(entry.Name()):
+		case slices.Contains([]string{Name, Schema, Job, "report.html"}, entry.Name()):
+		case err != nil || !info.IsDir():
+			files = append(files, path)
+		case !cli.Exists(filepath.Join(path, Schema)) || !cli.Exists(filepath.Join(path, Job)):
+			folders = append(folders, path)
+		}
+	}
+	return files, folders, nil
+}
+
+// rowsAmong divides files into those that hold rows, and the others.
+func rowsAmong(all []string) (files, left []string) {
+	for _, extensions := range [][]string{tables, perhapsTables} {
+		files, left = nil, nil
+		for _, path := range all {
+			if slices.Contains(extensions, extension(path)) {
+				files = append(files, path)
+			} else {
+				left = append(left, path)
+			}
+		}
+		if files != nil {
+			break
+		}
+	}
+	return files, left
+}
+
+// isParts reports whether a folder is one table of Parquet parts: its writer has marked it, its
+// subfolders are partitions such as shop=a, or its files are numbered. With anyNames it is enough
+// that it has Parquet files and no other tables.
+func isParts(dir string, anyNames bool) bool {
+	marked, numbered, parts, others := false, true, false, false
+	// whoever reads the folder reports its errors
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || path == "." {
+			return nil
+		}
+		name, top := entry.Name(), !strings.Contains(path, "/")
+		ext := extension(name)
+		switch {
+		case notData.MatchString(name):
+			marked = marked || top && slices.Contains(writersMarks, name)
+			if entry.IsDir() {
+				return fs.SkipDir
+			}
+		case entry.IsDir():
+			marked = marked || top && strings.Contains(name, "=")
+		case ext == ".parquet", ext == ".parq", ext == ".pq", ext == "" && partName.MatchString(name):
+			parts, numbered = true, numbered && partName.MatchString(name)
+		case slices.Contains(tables, ext):
+			others = true
+		}
+		return nil
+	})
+	return !others && (marked || parts && (numbered || anyNames))
+}
+
+// checkOnce returns an error if two paths lead to the same file.
+func checkOnce(files []string) error {
+	var seen []fs.FileInfo
+	for _, file := range files {
+		info, err := os.Stat(file)
+		if err != nil {
+			return cli.FileError("data", err)
+		}
+		at := slices.IndexFunc(seen, func(other fs.FileInfo) bool { return os.SameFile(info, other) })
+		if at >= 0 {
+			return cli.Usage(fmt.Sprintf("%s and %s are the same file", files[at], file),
+				"each file is a shop, so name it once")
+		}
+		seen = append(seen, info)
+	}
+	return nil
+}

@@ -1,0 +1,104 @@
+package shopsfile
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
+)
+
+// longestName leaves room for what makes a name unique. Nodes and models may have 63 characters.
+const longestName = 40
+
+var (
+	notInNames = regexp.MustCompile(`[^a-z0-9_]+`)
+	ligatures  = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d",
+		"ı", "i")
+)
+
+// plain returns a text in the characters of names. Latin letters lose their accents. Letters of
+// other scripts become their code points, such as u9000, and foreign reports that there were some.
+func plain(text string) (name string, foreign bool) {
+	var b strings.Builder
+	for _, r := range norm.NFC.String(ligatures.Replace(strings.ToLower(text))) {
+		switch base := []rune(norm.NFKD.String(string(r)))[0]; {
+		case base <= unicode.MaxASCII:
+			b.WriteRune(base)
+		case unicode.IsLetter(r):
+			fmt.Fprintf(&b, "-u%04x-", r)
+			foreign = true
+		default:
+			b.WriteByte('-')
+		}
+	}
+	name = strings.Trim(notInNames.ReplaceAllString(b.String(), "-"), "-_")
+	return strings.TrimRight(name[:min(len(name), longestName)], "-"), foreign
+}
+
+// ModelName returns the name of the job, the model and the table that predict a label.
+func ModelName(label string) string {
+	name, _ := plain(label)
+	return cmp.Or(name, "model")
+}
+
+// named returns a shop for each file, with a name that no other has. That is the file's name. If
+// files share it, their folders or else their extensions tell them apart. A file whose name is in
+// another script, or that is still like another, gets its number.
+func named(files []string) []Shop {
+	ways := []func(path string) string{
+		stem,
+		func(path string) string { return folderOf(path) + "-" + stem(path) },
+		filepath.Base,
+	}
+	shops := make([]Shop, len(files))
+	taken := func(name string) bool {
+		return slices.ContainsFunc(shops, func(s Shop) bool { return s.Name == name })
+	}
+	for _, way := range ways {
+		names, count := make([]string, len(files)), map[string]int{}
+		for i, file := range files {
+			if name, foreign := plain(way(file)); !foreign && shops[i].Name == "" {
+				names[i] = name
+				count[name]++
+			}
+		}
+		for i, name := range names {
+			if own, _ := plain(stem(files[i])); own != "" && count[name] == 1 && !taken(name) {
+				shops[i].Name = name
+			}
+		}
+	}
+	for i, file := range files {
+		shops[i].File = file
+		for n := i + 1; shops[i].Name == ""; n++ {
+			if name := fmt.Sprint("shop-", n); !taken(name) {
+				shops[i].Name = name
+			}
+		}
+	}
+	return shops
+}
+
+// stem returns a file's name without its extensions, such as .csv.gz.
+func stem(path string) string {
+	name := filepath.Base(path)
+	for range 2 {
+		ext := strings.ToLower(filepath.Ext(name))
+		if ext == ".gz" || slices.Contains(tables, ext) || slices.Contains(perhapsTables, ext) {
+			name = name[:len(name)-len(ext)]
+		}
+	}
+	return name
+}
+
+func folderOf(path string) string {
+	if whole, err := filepath.Abs(path); err == nil {
+		path = whole
+	}
+	return filepath.Base(filepath.Dir(path))
+}
