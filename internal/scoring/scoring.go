@@ -1,5 +1,5 @@
-// Package scoring answers the rows of a file in batches. The command reads the file into rows of the
-// release's schema. It answers them itself, or sends them to a node, which remembers nothing of them.
+// Package scoring answers the rows of a file in batches. The command reads the file into rows of
+// the release's schema. It answers them itself, or sends them to a node, which remembers none.
 package scoring
 
 import (

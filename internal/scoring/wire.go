@@ -12,8 +12,8 @@ import (
 	"choir.example/model/data"
 )
 
-// A request and its reply are each a line of JSON, followed by little-endian float64s: the values of
-// the rows, or the numbers of the outputs.
+// A request and its reply are each a line of JSON, followed by little-endian float64s: the values
+// of the rows, or the numbers of the outputs.
 
 // EncodeRequest returns the request for a batch.
 func EncodeRequest(q Question, rows []data.Row) []byte {

@@ -186,7 +186,7 @@ func (f *csvFile) describe() {
 	a.DecimalComma = t.comma == ';' && numbers.decimalComma >= numbers.decimalPoint
 }
 
-// describeTyped chooses the CSV for a workbook, as the shop's spreadsheets write it, or for Parquet.
+// describeTyped chooses the CSV for a workbook, as the shop writes it, or for Parquet.
 func (f *csvFile) describeTyped() {
 	how, rows := &f.fields.how, f.table.typed
 	a, sheet := how.asking, rows.parts == nil

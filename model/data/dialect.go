@@ -145,7 +145,7 @@ func (f *csvFile) examine() {
 	}
 }
 
-// contradiction returns an error if the file has contradicted the memory after rows were read by it.
+// contradiction returns an error if the file contradicts the memory after rows were read by it.
 func (f *reading) contradiction() error {
 	fields := &f.fields
 	if err := cmp.Or(fields.times.conflict, fields.signs.conflict, fields.words.conflict); err != nil {

@@ -35,7 +35,10 @@ type fileTimes struct {
 
 // learn takes the order of day and month from the first date that shows it.
 func (f *fileTimes) learn(text string) {
-	if order, certain := core.DateOrder(text); certain && f.order == "" {
+	if f.order != "" {
+		return
+	}
+	if order, certain := core.DateOrder(text); certain {
 		f.order = order
 		if f.guessed && order != f.usual {
 			f.conflict = errkind.Of(fmt.Errorf("%s is not %s", core.Quoted(text), f.usual), ErrDates)

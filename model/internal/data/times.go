@@ -1,10 +1,11 @@
 package data
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -113,13 +114,40 @@ func inForms(text string, zone *time.Location) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// otherDate matches a date with the year last, optionally with a time after it.
-var otherDate = regexp.MustCompile(`^(\d{1,2})([./-])(\d{1,2})[./-](\d{4}|\d\d)(?:,? (.+))?$`)
+// splitDate splits a date with the year last, such as 4.3.2026 or 04/03/26, and the time that may
+// follow it. The parts are the text, a number, the sign after it, a number, the year and the time.
+// A regular expression would take most of the time in which a file is read.
+func splitDate(text string) (m [6]string, ok bool) {
+	digits := func(rest string) (number, after string) {
+		n := 0
+		for n < len(rest) && rest[n] >= '0' && rest[n] <= '9' {
+			n++
+		}
+		return rest[:n], rest[n:]
+	}
+	rest := text
+	for _, i := range []int{1, 3} {
+		m[i], rest = digits(rest)
+		if m[i] == "" || len(m[i]) > 2 || rest == "" || strings.IndexByte("./-", rest[0]) < 0 {
+			return m, false
+		}
+		m[2], rest = cmp.Or(m[2], rest[:1]), rest[1:]
+	}
+	m[0] = text
+	m[4], rest = digits(rest)
+	m[5], ok = strings.CutPrefix(strings.TrimPrefix(rest, ","), " ")
+	ok = rest == "" || ok && m[5] != "" && !strings.Contains(m[5], "\n")
+	return m, ok && (len(m[4]) == 2 || len(m[4]) == 4)
+}
 
-// yearLast returns the groups of otherDate, or nil. 1.2.10 is a version, not a date.
+// yearLast returns the parts of splitDate, or nil. 1.2.10 is a version, not a date.
 func yearLast(text string) []string {
-	m := otherDate.FindStringSubmatch(text)
-	if m == nil || len(m[4]) == 4 {
+	parts, ok := splitDate(text)
+	if !ok {
+		return nil
+	}
+	m := slices.Clone(parts[:])
+	if len(m[4]) == 4 {
 		return m
 	}
 	a, b := digitsValue(m[1]), digitsValue(m[3])
@@ -130,7 +158,7 @@ func yearLast(text string) []string {
 }
 
 func digitsValue(digits string) int {
-	n, _ := strconv.Atoi(digits) // a pattern has matched them
+	n, _ := strconv.Atoi(digits) // they are digits
 	return n
 }
 
@@ -174,5 +202,6 @@ func YearFirst(text, order string) string {
 	default:
 		year = "20" + year
 	}
-	return strings.TrimSpace(fmt.Sprintf("%s-%02s-%02s %s", year, month, day, m[5]))
+	dash := func(number string) string { return "-0"[:3-len(number)] } // and a zero, if it is short
+	return strings.TrimSpace(year + dash(month) + month + dash(day) + day + " " + m[5])
 }

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/format/plaintext"
 	"choir.example/internal/format/written"
 	"choir.example/model/task"
 )
@@ -28,7 +27,7 @@ func (j *jsonLines) Append(
 		j.header = distinct(layout.Header)
 		j.keys = answerKeys(maps.Clone(j.taken), outputs)
 	}
-	start, answered := len(b), 0
+	answered := 0
 	for _, row := range rows {
 		keys := j.keys
 		b = append(b, '{')
@@ -54,7 +53,7 @@ func (j *jsonLines) Append(
 		}
 		b = append(b[:len(b)-1], '}', '\n')
 	}
-	return append(b[:start], plaintext.EscapeBidi(b[start:])...)
+	return b
 }
 
 // distinct gives columns without a name, or with an earlier one's, their number.

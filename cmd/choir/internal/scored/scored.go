@@ -1,5 +1,5 @@
-// Package scored writes the rows of a file again, each with its answers: as CSV that is written like
-// the file, or as JSON lines.
+// Package scored writes the rows of a file again, each with its answers: as CSV that is written
+// like the file, or as JSON lines.
 package scored
 
 import (

@@ -30,7 +30,7 @@ type batch struct {
 }
 
 const (
-	batchBytes = 512 << 10 // of cells, at which a batch is full however few its rows are
+	batchBytes = 256 << 10 // of cells, at which a batch is full however few its rows are
 	cellBytes  = 16        // what an empty cell takes
 	badNamed   = 20        // bad rows that standard error names
 )
@@ -89,7 +89,8 @@ func (b *batcher) read(
 	defer b.shown.Finish()
 	head, from := start(b.path), file
 	// A workbook or Parquet file is not read from start to end.
-	b.counts = size == 0 || bytes.HasPrefix(head, []byte("PK")) || bytes.HasPrefix(head, []byte("PAR1"))
+	b.counts = size == 0 || bytes.HasPrefix(head, []byte("PK")) ||
+		bytes.HasPrefix(head, []byte("PAR1"))
 	if !b.counts {
 		from = cli.WatchFile(file, size, b.shown)
 	}

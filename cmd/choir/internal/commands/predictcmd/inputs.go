@@ -95,8 +95,8 @@ func (s *server) inputs(
 	return a, err
 }
 
-// parseInputs makes inputs of one row from KEY=VALUE. It passes over the ignored keys, so that a row
-// of an export can be given whole.
+// parseInputs makes inputs of one row from KEY=VALUE. It passes over the ignored keys, so that a
+// row of an export can be given whole.
 func parseInputs(known []tensorView, ignored, values []string) ([]tensorView, error) {
 	out := []tensorView{}
 	for _, text := range values {

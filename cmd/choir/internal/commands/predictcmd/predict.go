@@ -42,7 +42,7 @@ type Command struct {
 
 // Help is the text of --help.
 func (Command) Help() string {
-	return `Scores a file of rows: any that choir data import reads, with or without its label. The output has
+	return `Scores a file of rows: any that an import reads, with or without its label. The output has
 the file's rows and columns, and then the answers: as CSV, or as JSON lines for a file of JSON and
 with -o json. A bad row keeps its place, with the reason in the column error. The exit code is then
 1, unless --skip-bad allows so many. The node remembers nothing; outcomes come with the next import.

@@ -229,7 +229,7 @@ type output struct {
 
 // held is the size up to which the output for a file is written at once. Some faults show only at a
 // file's end, and then leave no output at all.
-const held = 4 << 20
+const held = 2 << 20
 
 func (o *output) writeAll(ctx context.Context, batches <-chan batch) error {
 	for b := range batches {
@@ -262,6 +262,9 @@ func (o *output) flush() error {
 	if _, err := o.w.Write(o.text); err != nil {
 		return fmt.Errorf("%w: %w", errWrite, err)
 	}
+	if cap(o.text) > held {
+		o.text = nil
+	}
 	o.text, o.written, o.rows = o.text[:0], o.written+o.rows, 0
 	return nil
 }
@@ -276,7 +279,8 @@ func (o *output) abandon(err error) error {
 		// the error at hand matters more than this one
 		_, _ = o.w.Write(o.format.Append(nil, o.last.layout, []scored.Row{last}, o.answers.Outputs))
 	}
-	cure := fmt.Sprintf("do not use the output, which has %s; score the file again", rowCount(o.written))
+	cure := fmt.Sprintf("do not use the output, which has %s; score the file again",
+		rowCount(o.written))
 	if known, ok := errors.AsType[*cli.Hinted](err); ok {
 		cure = known.Hint + "; " + cure
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/pause"
 	"choir.example/internal/predictor"
 	"choir.example/internal/scoring"
@@ -139,6 +140,9 @@ func (c *Command) patiently(ctx context.Context, t *cli.Terminal, ask func(*serv
 func (c *Command) diagnose(ctx context.Context, err error) (why string, _ time.Duration, _ error) {
 	if errors.As(err, new(*absentError)) {
 		return "the node does not answer", nodeStarts, err
+	}
+	if c.node == nil && c.Config == "" && c.URL == "" && cli.Exists(shopsfile.Name) {
+		return "choir up has not started this node yet", nodeStarts, err
 	}
 	missing, ok := errors.AsType[*notFoundError](err)
 	if !ok {
