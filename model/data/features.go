@@ -43,6 +43,9 @@ func (d *drafting) features(label *observed, out *Draft) {
 	bare := !slices.ContainsFunc(others,
 		func(o *observed) bool { return o.ignored == "" && !o.oneDay })
 	for _, o := range d.columns {
+		if o.nodes && d.taped { // for choir try
+			o.listNodes(d.rows)
+		}
 		switch {
 		case o.ignored == "", bare && o.spare:
 			out.take(o)
@@ -54,6 +57,20 @@ func (d *drafting) features(label *observed, out *Draft) {
 	}
 	if when != nil {
 		d.parts(when, out)
+	}
+}
+
+// listNodes makes the column that says which node holds a row an input, if it names a few shops. A
+// node alone knows which shop it is, so the shared model must know it, too.
+func (o *observed) listNodes(rows int) {
+	const mostShops, rowsPerShop = 100, 10
+	h, shops := o.header, len(o.words)
+	harmless := !h.Person && !h.Staff && !h.Contact && o.personalValues() == "" && !o.saysWho()
+	plain := core.Readable(o.name) && o.mixed == "" && !o.lists && !o.booleans && !o.rounded
+	few := shops > 1 && shops <= min(mostShops, rows/rowsPerShop)
+	if harmless && plain && few && o.list(rows) {
+		o.ignored, o.column.Open = "", true // for shops that join later
+		o.note = join("it says which node holds the row, so that models tell them apart", o.note)
 	}
 }
 
