@@ -184,7 +184,7 @@ func (r *Replica) Open(cfg ReplicaConfig) (err error) {
 // bootstrap writes the founding voters into an empty log.
 func (r *Replica) bootstrap(conf *raft.Config, voters []Voter) error {
 	exists, err := raft.HasExistingState(r.RaftLog, r.RaftLog, r.Snapshots)
-	if err != nil || exists || len(voters) == 0 {
+	if err != nil || exists && !r.isHalfBootstrapped() || len(voters) == 0 {
 		return err
 	}
 	var servers raft.Configuration
@@ -192,11 +192,24 @@ func (r *Replica) bootstrap(conf *raft.Config, voters []Voter) error {
 		servers.Servers = append(servers.Servers,
 			raft.Server{ID: raft.ServerID(v.Name), Address: raft.ServerAddress(v.Address)})
 	}
+	if exists {
+		return r.RaftLog.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration,
+			Data: raft.EncodeConfiguration(servers)})
+	}
 	if err := raft.BootstrapCluster(conf, r.RaftLog, r.RaftLog, r.Snapshots, r.trans,
 		servers); err != nil {
 		return fmt.Errorf("bootstrap raft: %w", err)
 	}
 	return nil
+}
+
+// isHalfBootstrapped reports whether a crash came between the two writes of raft's bootstrap: the
+// first term, and the entry with the voters. Without that entry nobody would ever be elected.
+func (r *Replica) isHalfBootstrapped() bool {
+	term, noTerm := r.RaftLog.GetUint64([]byte(keyTerm))
+	last, noIndex := r.RaftLog.LastIndex()
+	snapshots, noList := r.Snapshots.List()
+	return errors.Join(noTerm, noIndex, noList) == nil && term == 1 && last == 0 && len(snapshots) == 0
 }
 
 // State is the latest applied state.

@@ -698,3 +698,18 @@ func TestCommittedCountsCommands(t *testing.T) {
 		t.Errorf("alone: %v", err)
 	}
 }
+
+// raft's bootstrap writes the term first, and then the voters.
+func TestAFounderThatCrashedInItsBootstrapLeads(t *testing.T) {
+	s := newSite(t, "ada")
+	x := s.seat(t, "ada")
+	log := openStore(t, filepath.Join(x.dir, LogFile), x.box.Sub("raft"))
+	if err := errors.Join(log.SetUint64([]byte(keyTerm), 1), log.Close()); err != nil {
+		t.Fatal(err)
+	}
+	s.open(t, x, 50*time.Millisecond)
+	if !x.HasVote("ada") {
+		t.Fatal("it has no vote")
+	}
+	leader(t, []*seat{x})
+}
