@@ -25,6 +25,8 @@ import (
 
 const askAgain = 100 * time.Millisecond
 
+const removed = "coordinator %s was removed; the nodes use the others"
+
 // startCoordinator founds the federation if it is new, and runs its coordinator. address and at
 // are the flags --address and --listen.
 func (ch *chain) startCoordinator(ctx context.Context, address, at string) error {
@@ -54,13 +56,19 @@ func (ch *chain) startCoordinator(ctx context.Context, address, at string) error
 	}
 	replica, err := coordinator.New(cfg, deps)
 	if errors.Is(err, coordinator.ErrRemoved) {
-		ch.say("coordinator %s was removed; the nodes use the others", cfg.Name)
+		ch.say(removed, cfg.Name)
 		ch.dial = daemon.DialOut
 		return deps.Listener.Close()
 	} else if err != nil {
 		return err
 	}
-	ch.parts.spawn(ctx, replica.Run)
+	ch.parts.spawn(ctx, func(ctx context.Context) error {
+		if err := replica.Run(ctx); !errors.Is(err, coordinator.ErrRemoved) {
+			return err
+		}
+		ch.say(removed, cfg.Name)
+		return nil
+	})
 	ch.shortenWay(file.Address, cfg.Address, deps.Listener.Addr())
 	if cfg.Address != file.Address || cfg.Listen != file.Listen {
 		return ch.finishMove(ctx, cfg)
