@@ -29,7 +29,7 @@ import (
 // each of its commands.
 type commandLine struct {
 	Demo        democmd.Command            `cmd:"" help:"Run a whole federation on this machine."`
-	Try         trycmd.Command             `cmd:"" help:"Find out whether a federation pays for a file of rows."`
+	Try         trycmd.Command             `cmd:"" help:"Find out whether joining pays for your shops' files."`
 	Up          upcmd.Command              `cmd:"" help:"Run the federation of a folder that choir try has written."`
 	Invite      upcmd.InviteCommand        `cmd:"" help:"Write the file with which another machine joins."`
 	Join        upcmd.JoinCommand          `cmd:"" help:"Enrol this machine with an invitation, and run its node."`
@@ -45,8 +45,8 @@ type commandLine struct {
 	Simulate    simulatecmd.Command        `cmd:"" help:"Run experiments with simulated federations."`
 	Model       modelcmd.Command           `cmd:"" help:"Show, fetch and export released models."`
 	Data        datacmd.Command            `cmd:"" help:"Manage the private data of the node on this machine."`
-	Predict     predictcmd.Command         `cmd:"" help:"Ask the node on this machine for a prediction."`
-	Feedback    predictcmd.FeedbackCommand `cmd:"" help:"Tell the node on this machine the true outcome of a prediction."`
+	Predict     predictcmd.Command         `cmd:"" help:"Score a file, or ask for one prediction."`
+	Feedback    predictcmd.FeedbackCommand `cmd:"" help:"Tell the node the true outcome of a prediction."`
 	Console     consolecmd.Command         `cmd:"" help:"Show the cluster in a browser."`
 	Privacy     privacycmd.Command         `cmd:"" help:"Plan and check differential privacy."`
 	Audit       auditcmd.Command           `cmd:"" help:"Read and verify the audit log."`

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os/exec"
 	"slices"
 	"strings"
@@ -52,6 +53,50 @@ func TestEveryCommandHasAnExample(t *testing.T) {
 		}
 		if _, err := parser.Parse(args); err != nil {
 			t.Errorf("the example %q is not understood: %v", example, err)
+		}
+	}
+}
+
+// choir --help has a short line for each command or group, and nothing else.
+func TestHelpFitsAScreen(t *testing.T) {
+	parser, err := kong.New(&commandLine{}, durations())
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, _, _ := choir(t, "--help")
+	for _, n := range parser.Model.Children {
+		if strings.Count(out, fmt.Sprintf("\n  %-12s %s\n", n.Name, n.Help)) != 1 {
+			t.Errorf("%s does not have one line", n.Name)
+		}
+	}
+	for line := range strings.SplitSeq(out, "\n") {
+		if len(line) > 80 || strings.HasSuffix(line, " ") {
+			t.Errorf("this line is too long, or names no command: %q", line)
+		}
+	}
+	if lines := strings.Count(out, "\n"); lines > 50 {
+		t.Errorf("%d lines:\n%s", lines, out)
+	}
+}
+
+func TestOtherWaysToAskForHelp(t *testing.T) {
+	for typed, means := range map[string]string{
+		"help": "--help", "-h": "--help", "help job": "job --help", "help help": "--help",
+		"help data import": "data import --help", "help node": "node --help",
+		"--version": "version", "--version -o json": "version -o json",
+	} {
+		want, _, _ := choir(t, strings.Fields(means)...)
+		if got, errs, code := choir(t, strings.Fields(typed)...); got != want || code != exitOK {
+			t.Errorf("choir %s: exit code %d: %s%s", typed, code, got, errs)
+		}
+	}
+	for typed, hint := range map[string]string{
+		"help sing": "choir --help", "job": "choir job --help", "job sing": "choir job --help",
+		"node --sing": "choir node --help", "data import": "choir data import --help",
+	} {
+		if _, errs, code := choir(t, strings.Fields(typed)...); code != exitUsage ||
+			!strings.Contains(errs, "hint: "+hint) {
+			t.Errorf("choir %s: exit code %d: %s", typed, code, errs)
 		}
 	}
 }

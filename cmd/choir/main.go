@@ -61,6 +61,7 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 	if err := kernel.Check(); err != nil {
 		return printError(t.Err, cli.Usage(err.Error(), "unset CHOIR_KERNEL to use the fastest"))
 	}
+	args = withAliases(args)
 	exited := -1
 	parser, err := kong.New(commandsFor(args), kong.Name("choir"), kong.UsageOnError(),
 		kong.Description("Federated learning for fleets of edge nodes: many voices, one song."),
@@ -69,17 +70,12 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 	if err != nil {
 		return printError(t.Err, err)
 	}
-	if len(args) == 0 {
-		args = []string{"--help"}
-	}
 	k, err := parser.Parse(joinNegative(args))
 	if exited >= 0 {
 		return exited
 	}
 	if err != nil {
-		fmt.Fprintf(t.Err,
-			"choir: error: %v\nhint: choir --help lists the commands, choir COMMAND --help their flags\n",
-			err)
+		fmt.Fprintf(t.Err, "choir: error: %v\nhint: %s\n", err, usageHint(err))
 		return exitUsage
 	}
 	if command, ok := k.Selected().Target.Addr().Interface().(nodeChooser); ok {
@@ -105,29 +101,6 @@ func joinNegative(args []string) (out []string) {
 		out = append(out, arg)
 	}
 	return out
-}
-
-// help prints the help of a command. For a command with a default subcommand, such as choir node,
-// it prints the help of that one and lists the others.
-func help(options kong.HelpOptions, ctx *kong.Context) error {
-	n := ctx.Selected()
-	if n == nil || n.DefaultCmd == nil {
-		return kong.DefaultHelpPrinter(options, ctx)
-	}
-	run, err := kong.Trace(ctx.Kong, strings.Fields(n.DefaultCmd.Path()))
-	if err != nil {
-		return err
-	}
-	if err := kong.DefaultHelpPrinter(options, run); err != nil {
-		return err
-	}
-	fmt.Fprintln(ctx.Stdout, "\nCommands:")
-	for _, below := range n.Children {
-		if below != n.DefaultCmd {
-			fmt.Fprintf(ctx.Stdout, "  %s    %s\n", below.Path(), below.Help)
-		}
-	}
-	return nil
 }
 
 // printError prints the error with its hint and returns the exit code.

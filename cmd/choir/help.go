@@ -1,0 +1,108 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/alecthomas/kong"
+)
+
+// withAliases rewrites the other ways to ask for help or the version.
+func withAliases(args []string) []string {
+	switch {
+	case len(args) == 0:
+		return []string{"--help"}
+	case args[0] == "help":
+		return append(slices.DeleteFunc(slices.Clone(args), func(a string) bool { return a == "help" }),
+			"--help")
+	case args[0] == "--version":
+		return append([]string{"version"}, args[1:]...)
+	}
+	return args
+}
+
+// help prints the help of a command. For a command with a default subcommand, such as choir node,
+// it prints the help of that one and lists the others.
+func help(options kong.HelpOptions, ctx *kong.Context) error {
+	n := ctx.Selected()
+	switch {
+	case n == nil:
+		return overview(ctx.Stdout, ctx.Model.Node)
+	case n.DefaultCmd == nil:
+		return kong.DefaultHelpPrinter(options, ctx)
+	}
+	run, err := kong.Trace(ctx.Kong, strings.Fields(n.DefaultCmd.Path()))
+	if err != nil {
+		return err
+	}
+	if err := kong.DefaultHelpPrinter(options, run); err != nil {
+		return err
+	}
+	fmt.Fprintln(ctx.Stdout, "\nCommands:")
+	list := tabwriter.NewWriter(ctx.Stdout, 0, 0, 2, ' ', 0)
+	for _, below := range n.Children {
+		if below != n.DefaultCmd {
+			fmt.Fprintf(list, "  %s\t%s\n", below.Path(), below.Help)
+		}
+	}
+	return list.Flush()
+}
+
+// section is a heading of choir --help, with the commands under it.
+type section struct {
+	title    string
+	commands []string
+}
+
+// sections has each command of commandLine once, and one daily command from a group.
+func sections() []section {
+	return []section{
+		{"From files to answers", []string{"try", "up", "predict", "data import", "status", "console"}},
+		{"More machines", []string{"invite", "join", "node", "coordinator", "cluster", "token",
+			"credential"}},
+		{"Rows and models", []string{"data", "job", "model", "feedback", "query"}},
+		{"Privacy", []string{"privacy", "audit"}},
+		{"Research", []string{"demo", "simulate", "train"}},
+		{"This program", []string{"version", "completion", "manual"}},
+	}
+}
+
+// overview prints choir --help: the daily commands, and a line for each group.
+func overview(w io.Writer, root *kong.Node) error {
+	summaries := map[string]string{}
+	for _, n := range slices.Concat(root.Children, root.Leaves(true)) {
+		summaries[n.Path()] = n.Help
+	}
+	var text strings.Builder
+	fmt.Fprintf(&text, "Usage: choir COMMAND\n\n%s\n", root.Help)
+	for _, s := range sections() {
+		fmt.Fprintf(&text, "\n%s:\n", s.title)
+		for _, command := range s.commands {
+			fmt.Fprintf(&text, "  %-12s %s\n", command, summaries[command])
+		}
+	}
+	text.WriteString("\nchoir help COMMAND explains a command, or lists those of a group. To start:\n" +
+		"  choir try north.csv south.csv --label returned --out chain\n  choir up chain\n")
+	_, err := io.WriteString(w, text.String())
+	return err
+}
+
+// usageHint says where the help is for arguments that the parser refuses.
+func usageHint(err error) string {
+	var refused *kong.ParseError
+	if !errors.As(err, &refused) || refused.Context.Selected() == nil {
+		return "choir --help lists the commands"
+	}
+	n := refused.Context.Selected()
+	if n.Parent.DefaultCmd == n {
+		n = n.Parent
+	}
+	if len(n.Children) > 0 {
+		return n.FullPath() + " --help lists its commands"
+	}
+	return n.FullPath() + " --help explains its flags, with an example"
+}
