@@ -157,6 +157,8 @@ func (f *fleet) follow(ctx context.Context) (Night, error) {
 	if err == nil {
 		err = f.awaitPersonal(ctx)
 	}
+	// Nodes note arrivals in seconds, so rows of the second in which a run began would not be new.
+	f.skipped.Add(int64(time.Second))
 	if ctx.Err() != nil {
 		return n, context.Cause(ctx)
 	}
