@@ -57,8 +57,8 @@ func (c operatorsService) ControlJob(
 	if !ok { // deleted since
 		return &choirv1.ControlJobReply{}, nil
 	}
-	spec := j.MustSpec()
-	return &choirv1.ControlJobReply{Rounds: spec.Rounds}, nil
+	early := req.Action == state.ActionContinue && was.Shown() == state.JobResting
+	return &choirv1.ControlJobReply{Rounds: j.MustSpec().Rounds, Early: early}, nil
 }
 
 // DeleteJob forgets a job that has ended.

@@ -57,7 +57,7 @@ func (t *transition) controlJob(c *choirv1.ControlJob) error {
 	case ActionStop:
 		changed, err = j.stop()
 	case ActionContinue:
-		if j.State == JobRunning && c.Rounds == 0 && t.hurry(j) {
+		if j.State == JobRunning && c.Rounds == 0 && (t.hurry(j) || t.wakeEarly(j)) {
 			return nil
 		}
 		changed, err = true, t.continueJob(j, c.Rounds)
@@ -122,6 +122,12 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 	failed := j.State == JobFailed && t.Speaks() >= protocol.V2
 	if j.Shown() == JobResting {
 		_, reason := t.Result(j)
+		switch {
+		case j.keepsCalendar():
+			reason += "; a private, masked or approved job keeps its calendar"
+		case rounds > 0 && j.Ending.Time > 0:
+			reason += "; without --rounds its next run begins now"
+		}
 		return fmt.Errorf("continue job %s, which is resting: %w: %s", j.Name, ErrState, reason)
 	}
 	if j.State != JobStopped && j.State != JobFinished && !failed {

@@ -43,6 +43,20 @@ func (t *transition) beginRest(j *Job, spec *choirv1.JobSpec, from int64, reason
 	t.record(&audit.JobControlled{Job: j.Name, Action: actionRest, Spec: sha256.Sum256(j.Spec)})
 }
 
+// wakeEarly makes a resting job's next run due now, for an operator who has new rows. It reports
+// whether it could. Before protocol V4 no run has an Ending, so old logs keep their refusals.
+func (s *State) wakeEarly(j *Job) bool {
+	if j.Wakes == 0 || j.Ending.Time == 0 || j.keepsCalendar() || s.HeldByRecall(j) {
+		return false
+	}
+	j.Wakes = min(j.Wakes, j.Ending.Time)
+	return true
+}
+
+// keepsCalendar reports whether a job may not run more often than its terms say. Budgets count
+// periods, and masked sums of runs in quick succession differ by the rows of few nodes.
+func (j *Job) keepsCalendar() bool { return j.Approved != "" || j.Declared().Guarded() }
+
 // trainAgain starts the next rounds of a resting job.
 func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 	plan := review.PlanOf(c.Plan)

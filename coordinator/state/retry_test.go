@@ -43,6 +43,18 @@ func TestAFailedRunRestsLongerEachTime(t *testing.T) {
 	d.wantPause(time.Minute)
 }
 
+func TestAnOperatorStartsTheNextRunEarly(t *testing.T) {
+	d := backedByAll(t, "")
+	d.wantPause(day)
+	d.refuses(d.control("continue", 1), "without --rounds")
+	d.must(d.control("continue", 0))
+	d.wantPause(0)
+	d.run(everybody, state.RunReleased)
+	d.wantPause(day)
+	d.job().Approved = "olga"
+	d.refuses(d.control("continue", 0), "keeps its calendar")
+}
+
 // A run fails at each place, with and without plans, and the verifier reads the log. The proof lets
 // each failure follow each other.
 func TestARunMayFailAnywhere(t *testing.T) {
@@ -136,7 +148,7 @@ func TestGuardAPrivateJobBeginsOneRunInAPeriod(t *testing.T) {
 	if d.job().Ending.Failed != 12 {
 		t.Errorf("%+v", d.job().Ending)
 	}
-	d.refuses(d.control("continue", 0), "not possible")
+	d.refuses(d.control("continue", 0), "keeps its calendar")
 	d.wake()
 	d.wantNext("2.1")
 }

@@ -7744,6 +7744,7 @@ func (x *ControlJobRequest) GetKeepModels() uint32 {
 type ControlJobReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rounds        uint64                 `protobuf:"varint,1,opt,name=rounds,proto3" json:"rounds,omitempty"` // number of its last training round, unless training ends early
+	Early         bool                   `protobuf:"varint,2,opt,name=early,proto3" json:"early,omitempty"`   // continue: a recurring job has ended its rest; rounds is of its last run
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7783,6 +7784,13 @@ func (x *ControlJobReply) GetRounds() uint64 {
 		return x.Rounds
 	}
 	return 0
+}
+
+func (x *ControlJobReply) GetEarly() bool {
+	if x != nil {
+		return x.Early
+	}
+	return false
 }
 
 type DeleteJobRequest struct {
@@ -18255,9 +18263,10 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x16\n" +
 	"\x06rounds\x18\x03 \x01(\x04R\x06rounds\x12\x1f\n" +
 	"\vkeep_models\x18\x04 \x01(\rR\n" +
-	"keepModels\")\n" +
+	"keepModels\"?\n" +
 	"\x0fControlJobReply\x12\x16\n" +
-	"\x06rounds\x18\x01 \x01(\x04R\x06rounds\"&\n" +
+	"\x06rounds\x18\x01 \x01(\x04R\x06rounds\x12\x14\n" +
+	"\x05early\x18\x02 \x01(\bR\x05early\"&\n" +
 	"\x10DeleteJobRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x10\n" +
 	"\x0eDeleteJobReply\"F\n" +

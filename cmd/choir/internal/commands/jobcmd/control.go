@@ -31,7 +31,9 @@ func (c jobName) control(
 	if err != nil {
 		return client.JobError(c.Name, err)
 	}
-	if action == state.ActionResume || action == state.ActionContinue {
+	if reply.Early {
+		says = "begins its next run"
+	} else if action == state.ActionResume || action == state.ActionContinue {
 		says += fmt.Sprintf(" to round %d", reply.Rounds)
 	}
 	return c.Tell(t, t.Err, map[string]any{"name": c.Name, "action": action,
@@ -82,8 +84,10 @@ func (continueCommand) Help() string {
 	return `A job that was stopped after round 5 of 10 trains five more rounds without --rounds, and six more
 with --rounds 1. A failed job tries the failed round again, up to max_attempts times. A finished
 job needs --rounds; its new rounds are numbered after its evaluation, and it publishes another
-release. Where the policy asks for approvals, a job with added rounds waits for a new one. A
-recurring job that rests after a failed run tries again at once.
+release. Where the policy asks for approvals, a job with added rounds waits for a new one.
+
+A recurring job that rests begins its next run now. If it is private, masked or approved by an
+officer, it keeps its calendar, and only a failed run is tried again.
 
 Example: choir job continue purchase --rounds 10`
 }

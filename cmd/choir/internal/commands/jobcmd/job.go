@@ -13,7 +13,7 @@ type Command struct {
 	Stop     stopCommand     `cmd:"" help:"Stop a job after the current round."`
 	Pause    pauseCommand    `cmd:"" help:"Pause a job after the current round."`
 	Resume   resumeCommand   `cmd:"" help:"Resume a paused job."`
-	Continue continueCommand `cmd:"" help:"Continue a job that has ended or failed, or train more rounds."`
+	Continue continueCommand `cmd:"" help:"Train more rounds, or begin a recurring job's next run now."`
 	Regroup  regroupCommand  `cmd:"" help:"Give the nodes of a masked job new fixed sets. This can reveal single nodes."`
 	Approve  approveCommand  `cmd:"" help:"Approve a job, as an officer."`
 	Halt     haltCommand     `cmd:"" help:"Halt a job, as an officer."`
