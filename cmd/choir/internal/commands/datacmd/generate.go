@@ -3,43 +3,45 @@ package datacmd
 import (
 	"cmp"
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/sampleorders"
 	"choir.example/model/data"
 )
 
 // generateCommand is `choir data generate`.
 type generateCommand struct {
 	cli.OutputFlag
-	What     string `arg:"" help:"What to generate: ${enum}." enum:"shop"`
+	What     string `arg:"" help:"What to generate: ${enum}." enum:"orders,shop"`
 	Seed     uint64 `help:"Random seed: the same flags give the same data. Use several seeds for several nodes." default:"1"`
-	Users    int    `help:"How many users." default:"500"`
-	Items    int    `help:"How many items." default:"200"`
-	Sessions int    `help:"How many sessions, which are the rows to learn from." default:"4000"`
-	To       string `help:"Directory for the files; it must not have them yet. Default: shop." placeholder:"DIR" type:"path" aliases:"out"`
+	Users    int    `help:"shop: how many users." default:"500"`
+	Items    int    `help:"shop: how many items." default:"200"`
+	Sessions int    `help:"shop: how many sessions, which are the rows to learn from." default:"4000"`
+	To       string `help:"Directory for the files; it must not have them yet. Default: orders or shop." placeholder:"DIR" type:"path" aliases:"out"`
 }
 
 // Help is the text of --help.
 func (generateCommand) Help() string {
-	return `Generates data that models can learn from, to try things out: sessions.csv, purchases.csv,
-users.csv, items.csv, and shop.yaml, the schema of the sessions. The type Shop in package
-model/data documents the formula.
+	return `orders are the exports of a chain: north.csv, south.csv and west.csv with 5,000 orders each,
+open-orders.csv to be scored, and the next day's exports in day2.
+
+shop is one web shop: sessions.csv, purchases.csv, users.csv, items.csv, and shop.yaml, the schema
+of the sessions. The type Shop in package model/data documents the formula.
 
 Example: choir data generate shop --seed 7 --to shop7`
 }
 
 // Run writes the files.
 func (c *generateCommand) Run(t *cli.Terminal) error {
-	shop, err := data.GenerateShop(c.Seed, c.Users, c.Items, c.Sessions)
-	if err != nil {
-		return cli.Usage(err.Error(), "")
+	write := c.writeShop
+	if c.What == "orders" {
+		write = c.writeOrders
 	}
-	dir := cmp.Or(c.To, c.What)
-	m := cli.NewMeter(t.Err, "generate "+c.What)
-	paths, err := shop.Write(dir, func(done, all int64) { m.Count(done, all, "sessions") })
-	m.Finish()
+	paths, err := write(t, cmp.Or(c.To, c.What))
 	if err != nil {
-		return cli.WithHint(err, "name another directory with --to")
+		return err
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"files": paths})
@@ -50,4 +52,40 @@ func (c *generateCommand) Run(t *cli.Terminal) error {
 		}
 	}
 	return nil
+}
+
+const otherDirectory = "name another directory with --to"
+
+func (c *generateCommand) writeShop(t *cli.Terminal, dir string) ([]string, error) {
+	shop, err := data.GenerateShop(c.Seed, c.Users, c.Items, c.Sessions)
+	if err != nil {
+		return nil, cli.Usage(err.Error(), "")
+	}
+	m := cli.NewMeter(t.Err, "generate "+c.What)
+	paths, err := shop.Write(dir, func(done, all int64) { m.Count(done, all, "sessions") })
+	m.Finish()
+	if err != nil {
+		return nil, cli.WithHint(err, otherDirectory)
+	}
+	return paths, nil
+}
+
+func (c *generateCommand) writeOrders(_ *cli.Terminal, dir string) (paths []string, _ error) {
+	files := sampleorders.Generate(c.Seed)
+	for _, f := range files {
+		path := filepath.Join(dir, f.Path)
+		if _, err := os.Lstat(path); err == nil {
+			return nil, cli.WithHint(fmt.Errorf("%s exists", path), otherDirectory)
+		}
+		paths = append(paths, path)
+	}
+	for i, path := range paths {
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			return nil, cli.WithHint(err, otherDirectory)
+		}
+		if err := cli.WriteNew(path, files[i].Text, false); err != nil {
+			return nil, err
+		}
+	}
+	return paths, nil
 }
