@@ -203,8 +203,8 @@ func demoRuns(t *testing.T, choir ...string) {
 	}
 }
 
-// stranger runs docs/tutorials/quickstart.md up to its first prediction, in a directory with the
-// examples, on free ports. The rest of the page needs curl.
+// stranger runs docs/how-to/three-coordinators.md up to its first prediction, in a directory with
+// the examples, on free ports. The rest of the page needs curl.
 func stranger(t *testing.T, examples, dir string, shell []string, before string) {
 	t.Helper()
 	s := &site{t: t, ports: map[string]string{}}
@@ -218,7 +218,7 @@ func stranger(t *testing.T, examples, dir string, shell []string, before string)
 		}
 	}
 	script := "set -eu\n" + before + "\n"
-	page, _, _ := strings.Cut(read(t, "../docs/tutorials/quickstart.md"), "\n## Ask over HTTP")
+	page, _, _ := strings.Cut(read(t, "../docs/how-to/three-coordinators.md"), "\n## Ask over HTTP")
 	for _, m := range block.FindAllStringSubmatch(page, -1) {
 		script += m[1]
 	}
@@ -232,7 +232,7 @@ func stranger(t *testing.T, examples, dir string, shell []string, before string)
 	}
 }
 
-// With nothing but the package and a shell, the quickstart leads to a prediction.
+// With nothing but the package and a shell, the guide leads to a prediction.
 func TestReleasePackageLeadsToPrediction(t *testing.T) {
 	t.Parallel()
 	root := installedPackage(t)
@@ -258,7 +258,7 @@ func TestReleaseImage(t *testing.T) {
 	demoRuns(t, "chroot", "--userspec=65532:65532", root, "/choir")
 }
 
-// With nothing but the image, the quickstart leads to a prediction, too.
+// With nothing but the image, the guide leads to a prediction, too.
 func TestReleaseImageLeadsToPrediction(t *testing.T) {
 	t.Parallel()
 	_, _, root := releasedImage(t)

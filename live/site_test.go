@@ -26,7 +26,7 @@ type site struct {
 	binary string // what start, choir and try run
 }
 
-// loopback matches the ports that the files of deploy/local and the quickstart name.
+// loopback matches the ports that the files of deploy/local and the guides name.
 var loopback = regexp.MustCompile(`\b(127\.0\.0\.1|localhost):([0-9]{4,5})\b`)
 
 // newSite copies deploy/local.

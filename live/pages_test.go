@@ -15,7 +15,7 @@ import (
 	"choir.example/internal/testutil/slow"
 )
 
-// block matches the code blocks of the quickstart that are meant to be typed.
+// block matches the code blocks of a page that are meant to be typed.
 var block = regexp.MustCompile("(?ms)^```sh\n(.*?)^```$")
 
 // commandsOf returns the blocks of commands of a page in docs.
@@ -54,20 +54,20 @@ func (s *site) follow(t *testing.T, page string) string {
 	return p.log.String()
 }
 
-// The commands of docs/tutorials/quickstart.md work as described.
-func TestQuickstart(t *testing.T) {
+// The commands of docs/how-to/three-coordinators.md work as described.
+func TestThreeCoordinators(t *testing.T) {
 	slow.Proof(t)
 	s := newSite(t)
-	said := s.follow(t, "tutorials/quickstart")
+	said := s.follow(t, "how-to/three-coordinators")
 	for _, want := range []string{`"model_name":"purchase"`, "coordinators signed the head",
 		"1 example kept"} {
 		if !strings.Contains(said, want) {
-			t.Errorf("the quickstart never prints %q", want)
+			t.Errorf("the guide never prints %q", want)
 		}
 	}
-	// All files are in the folder, so a second quickstart does not disturb the first.
+	// All files are in the folder, so a second federation does not disturb the first.
 	if _, err := os.Stat(s.path(".config", "choir")); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the quickstart leaves a context in the home directory: %v", err)
+		t.Errorf("the guide leaves a context in the home directory: %v", err)
 	}
 	s.nothingSecretForGit()
 }
