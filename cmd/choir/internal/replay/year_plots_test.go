@@ -38,6 +38,22 @@ func outlivesShops(t *testing.T) {
 	})
 }
 
+// Three shops lower their fares, and a small one does not. Its few rows show that the new release
+// is worse for it.
+func refusesOnFewRows(t *testing.T) {
+	tell(t, 4, yearSchema("car, van"), "", func(s *story) {
+		s.sellSome(0, 40, "car", 22, 1)
+		for at := 1; at < len(s.nodes); at++ {
+			s.sellAt(at, "car", 16, 1)
+		}
+		rows := s.Node("shop-1").Tables().List()[0].Rows[node.Validation]
+		if n := s.pass(); n.Release == 0 || !slices.Equal(n.Refused, []string{"shop-1"}) || rows >= 100 {
+			s.t.Errorf("release %d is refused by %v, want shop-1 on its %d rows; the job says %q",
+				n.Release, n.Refused, rows, n.Reason)
+		}
+	})
+}
+
 // The first release is judged on all rows of four shops. Then one closes, and the others lower
 // their fares, so the next is judged on the newest rows of three.
 func showsBasis(t *testing.T) {
