@@ -20,7 +20,8 @@ func TestTheSecondDayRepeatsOrdersAndClosesTheOpenOnes(t *testing.T) {
 	count := func(path, in string) (all, found int) {
 		_, rows, _ := strings.Cut(text[path], "\n")
 		for row := range strings.Lines(rows) {
-			if all++; strings.Contains(text[in], strings.TrimSpace(row)) {
+			all++
+			if strings.Contains(text[in], strings.TrimSpace(row)) {
 				found++
 			}
 		}
