@@ -38,20 +38,66 @@ func commandsOf(t *testing.T, page string) []string {
 // follow runs the commands of a page on free ports in one shell, and returns what they print.
 func (s *site) follow(t *testing.T, page string) string {
 	t.Helper()
+	return s.typeIn(t, path.Base(page), commandsOf(t, page))
+}
+
+// typeIn runs blocks of commands in one shell, and returns what they print.
+func (s *site) typeIn(t *testing.T, name string, blocks []string) string {
+	t.Helper()
 	// Each block ends with a mark, so that a failure names its block; the daemons end with the shell's
 	// process group.
 	script := "set -eu -o pipefail\n"
-	for i, b := range commandsOf(t, page) {
+	for i, b := range blocks {
 		script += s.move(b) + "\necho \"done $((" + strconv.Itoa(i+1) + ")) $(date +%s.%N)\"\n"
 	}
 	script += "\nkill $(jobs -p)\nwait\n"
-	page = path.Base(page)
-	write(t, s.path(page+".sh"), script)
-	p := spawn(t, page, s.dir, s.env(), "bash", page+".sh")
+	write(t, s.path(name+".sh"), script)
+	p := spawn(t, name, s.dir, s.env(), "bash", name+".sh")
 	if code := p.wait(t, 3*time.Minute); code != 0 {
-		t.Fatalf("%s ended with exit code %d", page, code)
+		t.Fatalf("%s ended with exit code %d", name, code)
 	}
 	return p.log.String()
+}
+
+// The README's first commands are the quickstart's, which lead through the second day.
+func TestQuickstart(t *testing.T) {
+	slow.Proof(t)
+	blocks := commandsOf(t, "tutorials/quickstart")
+	for i, b := range blocks { // in place of a second terminal
+		blocks[i] = strings.Replace(b, "choir up chain\n", "choir up chain &\n", 1)
+	}
+	opening, _, _ := strings.Cut(read(t, "../README.md"), "\n## ")
+	for _, m := range block.FindAllStringSubmatch(opening, -1) {
+		for line := range strings.Lines(m[1]) {
+			command, _, _ := strings.Cut(line, "#")
+			if !strings.Contains(strings.Join(blocks, ""), strings.TrimSpace(command)+"\n") {
+				t.Errorf("the quickstart lacks the README's command %q", command)
+			}
+		}
+	}
+	blocks = append(blocks, `until choir job show returned | grep '^is judged on the newest' &&
+		choir job list | grep resting; do sleep .2; done; choir model list`)
+	s := newSite(t)
+	said := s.typeIn(t, "quickstart", blocks)
+	for want, times := range map[string]int{"Joining pays on these rows": 1, "\nprobability 0.": 1,
+		"50 rows added, 0 replaced, 300 unchanged": 3, "3 of 3\n": 1, "begins its next run": 1} {
+		if got := strings.Count(said, want); got < times {
+			t.Errorf("the quickstart prints %q %d times, want %d", want, got, times)
+		}
+	}
+	scored := strings.Split(read(t, s.path("orders", "chain", "scored.csv")), "\n")
+	open := strings.Split(read(t, s.path("orders", "open-orders.csv")), "\n")
+	if len(scored) != len(open) {
+		t.Fatalf("%d lines are scored, of %d", len(scored), len(open))
+	}
+	for i := 1; i < len(open)-1; i++ {
+		if !strings.HasPrefix(scored[i], open[i]+",0.") {
+			t.Errorf("%q is scored as %q", open[i], scored[i])
+		}
+	}
+	if _, err := os.Stat(s.path(".config", "choir")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the quickstart leaves a context in the home directory: %v", err)
+	}
 }
 
 // The commands of docs/how-to/three-coordinators.md work as described.

@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chromedp/chromedp"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the generated files in docs anew")
@@ -29,6 +31,7 @@ func TestPictures(t *testing.T) {
 	}
 	for name, picture := range map[string]func(*testing.T) []byte{
 		"console.png": consolePicture, "curves.svg": curvesPicture, "round.svg": roundPicture,
+		"try.png": tryPicture,
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join("..", "..", "docs", "pictures", name)
@@ -56,6 +59,31 @@ func smallPNG(t *testing.T, picture image.Image, part image.Rectangle) []byte {
 		t.Fatal(err)
 	}
 	return file.Bytes()
+}
+
+// tryPicture photographs the top of the quickstart's page.
+func tryPicture(t *testing.T) []byte {
+	dir := t.TempDir()
+	in := func(name string) string { return filepath.Join(dir, name) }
+	for _, args := range [][]string{
+		{"data", "generate", "orders", "--to", dir},
+		{"try", in("north.csv"), in("south.csv"), in("west.csv"), "--label", "returned", "--out",
+			in("chain")},
+	} {
+		if _, errs, code := choir(t, args...); code != exitOK {
+			t.Fatalf("choir %v: exit %d\n%s", args, code, errs)
+		}
+	}
+	b := openTab(t)
+	b.do(chromedp.Navigate("file://" + in("chain/report.html")))
+	b.shape(look{scheme: "light", width: 900})
+	height := loaded[int](b,
+		`Math.floor(document.querySelectorAll("h2")[2].getBoundingClientRect().top) - 8`)
+	page, err := png.Decode(bytes.NewReader(get(b, chromedp.FullScreenshot(100))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return smallPNG(t, page, image.Rect(0, 0, page.Bounds().Dx(), height))
 }
 
 // curvesPicture runs a sweep, and returns the chart of its report.
