@@ -14,7 +14,7 @@ import (
 
 // shared is a column in the files of a chain.
 type shared struct {
-	name string      // as the first file that has it writes it
+	name string      // in the schema
 	in   []*observed // by file; nil where it is absent
 	all  *observed   // of the rows of all files
 
@@ -63,6 +63,21 @@ func (c *chain) match() {
 			if len(c.shops) == 1 {
 				c.shared[at].all = o
 			}
+		}
+	}
+	c.nameAsCaller()
+}
+
+// nameAsCaller takes the names from the first file that writes the label as the caller does.
+func (c *chain) nameAsCaller() {
+	at := slices.IndexFunc(c.shops, func(e *export) bool {
+		_, has := e.byName[core.Composed(c.want.Label)]
+		return has && c.want.Label != ""
+	})
+	for _, s := range c.shared {
+		if at >= 0 && s.in[at] != nil &&
+			!slices.ContainsFunc(c.shared, func(t *shared) bool { return t.name == s.in[at].name }) {
+			s.name = s.in[at].name
 		}
 	}
 }
