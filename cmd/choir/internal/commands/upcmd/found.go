@@ -26,7 +26,7 @@ const (
 	passphraseWork = 10
 )
 
-const coordinatorConfig = `# The coordinator. choir up runs it, and so does choir coordinator --config with this file.
+const coordinatorConfig = `# The coordinator. choir up runs it, or choir coordinator --config.
 # docs/reference/configuration.md explains all keys.
 name: c1
 cluster: %q

@@ -43,9 +43,9 @@ type InviteCommand struct {
 
 // Help is the text of --help.
 func (InviteCommand) Help() string {
-	return `Run it in the folder of choir up, while that runs with --address. The file has a token for one
-machine, the schema, and how the shops write numbers and dates. It holds no rows. Anybody who has
-it can join, so send it by a way you trust. On that machine, run choir join with it.
+	return `Run it in the folder of choir up, while that runs with --address. The file has a token
+for one machine, the schema, and how the shops write numbers and dates. It holds no rows. Anybody
+who has it can join, so send it by a way you trust. On that machine, run choir join with it.
 
 Example: choir invite east`
 }

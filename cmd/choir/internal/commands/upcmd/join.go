@@ -37,9 +37,9 @@ type JoinCommand struct {
 
 // Help is the text of --help.
 func (JoinCommand) Help() string {
-	return `Enrols this machine, makes its table, and runs its node until Ctrl-C. The same command goes on
-where it was. The node serves the present release at once, and its rows count from the job's next
-run. choir data import and choir predict need no flags on this machine.
+	return `Enrols this machine, makes its table, and runs its node until Ctrl-C. The same command
+goes on where it was. The node serves the present release at once, and its rows count from the job's
+next run. choir data import and choir predict need no flags on this machine.
 
 The table expects numbers and dates as the inviting shops write them. If this shop's differ, give
 the flags here, with its first file; the table remembers them. The command also writes a unit for

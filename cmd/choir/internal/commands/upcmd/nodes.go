@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-const nodeConfig = `# A shop's node. choir %s runs it, and so does choir node --config with this file.
+const nodeConfig = `# A shop's node. choir %s runs it, or choir node --config.
 # docs/reference/configuration.md explains all keys.
 name: %q
 dir: %q

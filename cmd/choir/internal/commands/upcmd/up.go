@@ -26,9 +26,10 @@ type Command struct {
 
 // Help is the text of --help.
 func (Command) Help() string {
-	return `Starts a coordinator and a node for each shop in shops.yaml, imports their files, trains job.yaml,
-and serves its model. It runs until Ctrl-C, so type further commands in a second terminal. Inside
-the folder they need no flags. A script may put it into the background: choir predict waits for it.
+	return `Starts a coordinator and a node for each shop in shops.yaml, imports their files,
+trains job.yaml, and serves its model. It runs until Ctrl-C, so type further commands in a second
+terminal. Inside the folder they need no flags. A script may put it into the background:
+choir predict waits for it.
 
 The same command goes on where it was. It then imports the files that have changed, adds new shops,
 and applies edits of schema.yaml and job.yaml. With -o json it prints one object when the start is
