@@ -133,6 +133,13 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
+// ChooseNode names no node if a model file or another server answers.
+func (c *Command) ChooseNode(t *cli.Terminal) {
+	if !c.namesFile() && c.URL == "" {
+		c.serverFlag.ChooseNode(t)
+	}
+}
+
 // namesFile reports whether the model is a file, and no name.
 func (c *Command) namesFile() bool {
 	return strings.HasSuffix(c.Name, modelfile.Suffix) ||
