@@ -2,6 +2,7 @@ package data
 
 import (
 	"fmt"
+	"strings"
 
 	"choir.example/internal/errkind"
 	core "choir.example/model/internal/data"
@@ -21,14 +22,33 @@ func isBoolean(text string) bool {
 	return text != "" && core.FromText(&Column{Kind: Boolean}, text, make([]float64, 1)) == nil
 }
 
+// alike returns the remembered word that a label equals but for case, if both remembered words are
+// ordinary ones. Otherwise Nein would be false in a table where nein counts as true.
+func (w *usualWords) alike(text string) string {
+	for _, own := range []string{w.yes, w.no} {
+		if text != own && strings.EqualFold(text, own) && isBoolean(w.yes) && isBoolean(w.no) {
+			return own
+		}
+	}
+	return text
+}
+
+// mean reports whether the remembered words for true and false are ordinary words for these values.
+func (w *usualWords) mean(yes, no bool) bool {
+	ordinary := OddForms{Positive: ordinaryWords}
+	first, known := ordinary.label(w.yes)
+	second, alsoKnown := ordinary.label(w.no)
+	return known && alsoKnown && first == yes && second == no
+}
+
 // foresee looks at the label of one of the first rows.
 func (w *usualWords) foresee(text string) {
 	if w.yes == "" {
 		return
 	}
-	text = core.Composed(text)
+	text = w.alike(core.Composed(text))
 	switch own := text == w.yes || text == w.no; {
-	case own && !isBoolean(text):
+	case own && (!isBoolean(text) || w.mean(false, true)):
 		w.ordinary--
 	case !own && isBoolean(text):
 		w.ordinary++
@@ -37,6 +57,7 @@ func (w *usualWords) foresee(text string) {
 
 // read returns a label in words that need no setting.
 func (w *usualWords) read(text string) (string, error) {
+	text = w.alike(text)
 	own := text == w.yes || text == w.no
 	switch {
 	case w.ordinary > 0, !own && !w.usedYes && !w.usedNo && w.ordinary == 0 && isBoolean(text):
@@ -45,6 +66,8 @@ func (w *usualWords) read(text string) (string, error) {
 	case own:
 		w.usedYes, w.usedNo = w.usedYes || text == w.yes, w.usedNo || text == w.no
 		return fmt.Sprint(text == w.yes), nil
+	case isBoolean(text) && w.mean(true, false):
+		return text, nil
 	}
 	err := errkind.Of(fmt.Errorf("%s is neither %s, which counts as true, nor %s", core.Quoted(text),
 		core.Quoted(w.yes), core.Quoted(w.no)), ErrLabelWords)

@@ -56,6 +56,7 @@ func TestMemoryDecidesOnlyWhatAFileLeavesOpen(t *testing.T) {
 	english := Dialect{Separator: ",", Numbers: NumbersGroupedByComma}
 	western, chinese := Dialect{Encoding: EncodingWindows}, Dialect{Encoding: EncodingGBK}
 	ja, two := Dialect{Positive: "ja", Negative: "nein"}, Dialect{Positive: "2", Negative: "1"}
+	nein := Dialect{Positive: "nein", Negative: "ja"}
 	for _, c := range []struct {
 		earlier           Dialect
 		how               CSV
@@ -106,6 +107,9 @@ func TestMemoryDecidesOnlyWhatAFileLeavesOpen(t *testing.T) {
 		{earlier: ja, column: "back", values: "nein nein", last: "0", remembers: "ja"},
 		{earlier: ja, column: "back", values: "no yes", last: "1"},
 		{earlier: ja, column: "back", values: "jaa", err: ErrLabelWords},
+		{earlier: nein, column: "back", values: "Ja Nein", last: "1", remembers: "nein"},
+		{earlier: nein, column: "back", values: "ja 1 nein", err: ErrLabelWords},
+		{earlier: nein, column: "back", values: "false true", last: "1"},
 		{earlier: two, column: "back", values: "2 1", last: "0"},
 		{earlier: two, column: "back", values: "1 0 1", last: "1"},
 		{earlier: two, how: CSV{SkipBad: 9}, column: "back", values: "… 0", err: ErrLabelWords},
@@ -134,6 +138,19 @@ func TestMemoryDecidesOnlyWhatAFileLeavesOpen(t *testing.T) {
 			t.Errorf("%s: read %s and remembers [%v], want %s and %s", name, value, got.Dialect, c.last,
 				c.remembers)
 		}
+	}
+}
+
+func TestALateOrdinaryWordContradictsNoJaAndNein(t *testing.T) {
+	t.Parallel()
+	file := "at,price,city,back\n" + strings.Repeat("2026-01-01,7,Ulm,nein\n", readAhead/10) +
+		"2026-01-01,7,Ulm,yes\n"
+	s, yes := ordersWithTime(t, ""), 0.0
+	how := CSV{Earlier: &Dialect{Positive: "ja", Negative: "nein"}}
+	_, err := how.Read(strings.NewReader(file), "f", s,
+		func(_ int, row Row) error { yes += row[s.LabelPlace()]; return nil })
+	if err != nil || yes != 1 {
+		t.Errorf("%v true labels, error %v", yes, err)
 	}
 }
 
