@@ -159,21 +159,3 @@ func isParts(dir string, anyNames bool) bool {
 	})
 	return !others && (marked || parts && (numbered || anyNames))
 }
-
-// checkOnce returns an error if two paths lead to the same file.
-func checkOnce(files []string) error {
-	var seen []fs.FileInfo
-	for _, file := range files {
-		info, err := os.Stat(file)
-		if err != nil {
-			return cli.FileError("data", err)
-		}
-		at := slices.IndexFunc(seen, func(other fs.FileInfo) bool { return os.SameFile(info, other) })
-		if at >= 0 {
-			return cli.Usage(fmt.Sprintf("%s and %s are the same file", files[at], file),
-				"each file is a shop, so name it once")
-		}
-		seen = append(seen, info)
-	}
-	return nil
-}
