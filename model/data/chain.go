@@ -200,7 +200,14 @@ func (c *chain) fit(s *Schema) (*Draft, error) {
 		}
 	}
 	for _, e := range unfit {
-		if _, err := c.check(e, s); err != nil {
+		_, err := c.check(e, s)
+		if err != nil && len(c.shops) == 1 { // one file can be tried, whatever its keys are
+			refusal := err
+			if _, err = c.check(e, s.WithoutKeys()); err == nil {
+				out.Warnings = append(out.Warnings, "an import would refuse the file: "+refusal.Error())
+			}
+		}
+		if err != nil {
 			return nil, err
 		}
 	}

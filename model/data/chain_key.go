@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 
 	core "choir.example/model/internal/data"
 )
@@ -26,6 +25,9 @@ const (
 var (
 	rowNumbers = regexp.MustCompile(
 		`(?i)^(row|zeile|index|idx|unnamed|lfd|序号|行号)([^a-z]|$|id|n[our])`)
+	// rowCount matches a count with a word for row before it, or with signs between its thousands.
+	rowCount = regexp.MustCompile(
+		`(?i)^(?:row|zeile|line|rec|record|index|idx)?[ _#-]*(\d{1,3}(?:\D\d{3})+|\d+)(?:[.,]0+)?$`)
 	lineNames = regexp.MustCompile(
 		`(?i)(^|[^a-z]|order|invoice)(line|pos|position|行号)([^a-z]|$|id|n[our])`)
 )
@@ -132,8 +134,8 @@ func (c *chain) counts(s *shared, rows int) bool {
 	c.each(s, func(e *export, o *observed) {
 		low, high, next := math.Inf(1), math.Inf(-1), o.tape.play()
 		for range e.rows {
-			x, err := strconv.ParseFloat(strings.TrimPrefix(next(), "#"), 64)
-			if err != nil {
+			x, isCount := countIn(next())
+			if !isCount {
 				return
 			}
 			low, high = min(low, x), max(high, x)
@@ -141,6 +143,23 @@ func (c *chain) counts(s *shared, rows int) bool {
 		counts = counts || low <= start && high <= float64(sparse*rows)
 	})
 	return counts
+}
+
+// countIn reads a number that may count rows, such as 7, #7, Row7 or 1,007.
+func countIn(text string) (n float64, ok bool) {
+	if n, err := strconv.ParseFloat(text, 64); err == nil {
+		return n, true
+	}
+	m := rowCount.FindStringSubmatch(text)
+	if m == nil {
+		return 0, false
+	}
+	for _, r := range m[1] {
+		if r >= '0' && r <= '9' {
+			n = 10*n + float64(r-'0')
+		}
+	}
+	return n, true
 }
 
 // series returns the time with the fewest columns, up to three, that name a series.

@@ -236,6 +236,21 @@ func TestFilesGetTheirSpellingForAGivenSchema(t *testing.T) {
 	}
 }
 
+// A try of one file reads no keys, so it only warns of what an import would refuse.
+func TestOneFileNeedNotFitTheKey(t *testing.T) {
+	const schema = `{name: own, unit: row, label: back, columns: [{name: id, key: true},
+  {name: total, kind: numeric, max: 99}, {name: back, kind: boolean}]}`
+	for _, file := range []string{with("id", cycle("a b")), labelled("yes no")} {
+		d, err := draftChain(t, Flags{}, schema, file)
+		if err != nil || !strings.Contains(d.said, "warning: an import would refuse the file") {
+			t.Errorf("%q, %v", d.said, err)
+		}
+	}
+	if _, err := draftChain(t, Flags{}, schema, "id,total,back\n1,500,no\n"); err == nil {
+		t.Error("a value outside the schema is accepted")
+	}
+}
+
 func TestKeyOfAChain(t *testing.T) {
 	ids := with("order_id", from("%d", 7000))
 	lines := func(second string, value func(int) string) string {
@@ -256,7 +271,14 @@ func TestKeyOfAChain(t *testing.T) {
 		"0001 to n":             {"", []string{with("id", from("%04d", 1))}},
 		"1 to n in one shop":    {"", []string{ids, with("order_id", from("%d", 1))}},
 		"named as row numbers":  {"", []string{with("row_id", from("%d", 5000))}},
-		"absent in one shop":    {"", []string{ids, labelled("yes no")}},
+		"Row0 to Rown":          {"", []string{with("id", from("Row%d", 0))}},
+		"rec_001 to n":          {"", []string{with("record_id", from("rec_%03d", 1))}},
+		"a shop's own numbers":  {"order_id", []string{with("order_id", from("N-%04d", 1))}},
+		"1 to 1,000": {"", []string{rows("id,total,back", 1000, func(i int) string {
+			id := strings.Replace(fmt.Sprint(i+1), "1000", `"1,000"`, 1)
+			return fmt.Sprintf("%s,%d.25,%v", id, i%50, i%3 == 0)
+		})}},
+		"absent in one shop": {"", []string{ids, labelled("yes no")}},
 		"repeats in one shop": {"", []string{ids,
 			with("order_id", func(i int) string { return fmt.Sprint(7000 + i/2) })}},
 		"lines of an order": {"line order_id", []string{lines("line", cycle("1 2 3"))}},
