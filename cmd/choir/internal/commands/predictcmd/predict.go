@@ -18,6 +18,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/shopsfile"
 )
 
 // Command is `choir predict`.
@@ -95,7 +96,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	path := "/v2/models/" + url.PathEscape(c.Name)
+	path := c.modelPath(ctx, s)
 	inputs, err := s.inputs(ctx, path, c.Values)
 	if err != nil {
 		return err
@@ -131,6 +132,19 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	_, err = fmt.Fprintf(t.Out, "model %s, release %s, %s; prediction %s\n", answer.ModelName,
 		answer.ModelVersion, answer.Parameters["variant"], answer.Parameters["prediction_id"])
 	return err
+}
+
+// modelPath returns the path of the model on a node. The name may also be a label, after which
+// choir try has named the model.
+func (c *Command) modelPath(ctx context.Context, node *server) string {
+	name := c.Name
+	if named := shopsfile.ModelName(name); named != name {
+		served, _ := node.models(ctx) // an error recurs in the request for the model
+		if !slices.Contains(served, name) && slices.Contains(served, named) {
+			name = named
+		}
+	}
+	return "/v2/models/" + url.PathEscape(name)
 }
 
 // ChooseNode names no node if a model file or another server answers.

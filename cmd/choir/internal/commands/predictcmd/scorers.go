@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -69,8 +68,9 @@ func (c *Command) fileScorer() (*scorer, error) {
 // file.
 func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, error) {
 	s := &scorer{strange: "the node has no rows of them that the model knows"}
-	path := "/v2/models/" + url.PathEscape(c.Name) + "/scores"
+	var path string
 	err := c.patiently(ctx, t, func(node *server) error {
+		path = c.modelPath(ctx, node) + "/scores"
 		return node.call(ctx, http.MethodGet, path, nil, &s.Model)
 	})
 	if err != nil {
@@ -148,18 +148,18 @@ func (c *Command) diagnose(ctx context.Context, err error) (why string, _ time.D
 	if !ok {
 		return "", 0, err
 	}
-	var served struct{ Models []string }
-	if c.node.call(ctx, http.MethodGet, "/v2/models", nil, &served) != nil {
+	served, unlisted := c.node.models(ctx)
+	if unlisted != nil {
 		return "", 0, err
 	}
 	switch {
 	case missing.path:
 		return "", 0, cli.WithHint(errors.New("the node is too old to score files"),
 			"update it, or score with a file of choir model pull")
-	case len(served.Models) == 0:
+	case len(served) == 0:
 		return "the node serves no model yet", firstRelease, cli.WithHint(missing,
 			"choir job list shows whether it is trained yet, and choir node status what the node does")
 	}
 	return "the node does not serve " + c.Name, releaseArrives,
-		cli.WithHint(missing, cli.Suggest(c.Name, served.Models))
+		cli.WithHint(missing, cli.Suggest(c.Name, served))
 }

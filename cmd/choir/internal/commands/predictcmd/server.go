@@ -89,6 +89,13 @@ func (s serverFlag) server() (*server, error) {
 	return out, nil
 }
 
+// models returns the names of the models that the node serves.
+func (s *server) models(ctx context.Context) ([]string, error) {
+	var served struct{ Models []string }
+	err := s.call(ctx, http.MethodGet, "/v2/models", nil, &served)
+	return served.Models, err
+}
+
 // call sends body as JSON, unless it is nil, and decodes the answer.
 func (s *server) call(ctx context.Context, method, path string, body, into any) error {
 	var text []byte
