@@ -97,6 +97,16 @@ func TestTrainerOnRows(t *testing.T) {
 	if again, other := answer("n1"), answer("n2"); again != before || other == before {
 		t.Errorf("n1 says %q, after a restart %q; n2 says %q", before, again, other)
 	}
+	var keys, values []string
+	for input := range strings.FieldsSeq(session) {
+		key, value, _ := strings.Cut(input, "=")
+		keys, values = append(keys, key), append(values, value)
+	}
+	file := strings.Join(keys, ",") + "\n" + strings.Join(values, ",") + "\n"
+	if err := os.WriteFile(s.path("asked.csv"), []byte(file), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.prints("predict mine asked.csv --config n1.yaml", ","+strings.Fields(before)[1]+",")
 	s.submitText("more", job+"model: mine\nstart: mine\n")
 	s.prints("job watch more", "release 2")
 	s.choir("model", "rollback", "mine", "--to", "1")

@@ -72,6 +72,18 @@ type Question struct {
 	Adjust func(outputs []float32)
 }
 
+// List returns names as a question's JSON has them. A nil slice is no list.
+func List(names []string) any {
+	if names == nil {
+		return nil
+	}
+	list := make([]any, len(names))
+	for i, name := range names {
+		list[i] = name
+	}
+	return list
+}
+
 // ErrQuestion is wrapped by errors about a question that asks for too much. All other errors of
 // Answer are a trainer's.
 var ErrQuestion = errors.New("the question cannot be answered")

@@ -117,8 +117,8 @@ func StepRows(m *model.Model) int {
 func (s Scorer) Score(q Question, rows []data.Row, owned [][]int32) (a Answers, err error) {
 	step, width := StepRows(s.Model), s.Model.Network.Inputs()
 	x, logits := make([]float32, min(step, len(rows))*width), []float32(nil)
-	one := predictor.Question{Items: q.Items, Reasons: q.Reasons, Exclude: asList(q.Exclude),
-		Candidates: asList(q.Candidates)}
+	one := predictor.Question{Items: q.Items, Reasons: q.Reasons,
+		Exclude: predictor.List(q.Exclude), Candidates: predictor.List(q.Candidates)}
 	for from := 0; from == 0 || from < len(rows); from += step {
 		if s.Pause != nil {
 			s.Pause()
@@ -160,16 +160,4 @@ func (a *Answers) add(outputs []task.Tensor) error {
 		all.Texts = append(all.Texts, t.Texts...)
 	}
 	return nil
-}
-
-// asList returns names as a request's JSON has them. A nil slice is no list.
-func asList(names []string) any {
-	if names == nil {
-		return nil
-	}
-	list := make([]any, len(names))
-	for i, name := range names {
-		list[i] = name
-	}
-	return list
 }

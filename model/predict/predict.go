@@ -106,7 +106,7 @@ func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 		q.Items = o.Items
 	}
 	if f := o.Filter; f != nil {
-		q.Exclude, q.Candidates = asList(f.Exclude), asList(f.Candidates)
+		q.Exclude, q.Candidates = predictor.List(f.Exclude), predictor.List(f.Candidates)
 	}
 	outputs, err := r.answers.Answer(q, &warnings, new([]float32))
 	if err != nil {

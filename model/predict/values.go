@@ -25,18 +25,6 @@ func asJSON(value any) (_ any, err error) {
 	return list, nil
 }
 
-// asList is asJSON for names. A nil slice is no list.
-func asList(names []string) any {
-	if names == nil {
-		return nil
-	}
-	list := make([]any, len(names))
-	for i, name := range names {
-		list[i] = name
-	}
-	return list
-}
-
 // scalar is asJSON for a single value. It refuses a float32, which may have lost digits of an id.
 func scalar(value any) (any, error) {
 	if n, ok := value.(json.Number); ok {

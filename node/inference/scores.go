@@ -58,13 +58,7 @@ var errModelChanged = errors.New("the node now answers with another release or p
 
 // score handles POST /v2/models/NAME/scores.
 func (s *Server) score(w http.ResponseWriter, r *http.Request, m *release) {
-	var answers scoring.Answers
-	s.scoring.Lock() // before the body takes memory that predictions may wait for
-	err := s.readBody(w, r, func(body []byte) (err error) {
-		answers, err = s.scoreBatch(m, body)
-		return err
-	})
-	s.scoring.Unlock()
+	answers, err := s.scoreInTurn(w, r, m)
 	switch {
 	case errors.Is(err, errModelChanged):
 		ReplyError(w, http.StatusConflict, err)
@@ -75,6 +69,19 @@ func (s *Server) score(w http.ResponseWriter, r *http.Request, m *release) {
 		h["Content-Type"], h["X-Content-Type-Options"] = binaryType, noSniff
 		_, _ = w.Write(answers.Encode()) // the caller may be gone
 	}
+}
+
+// scoreInTurn waits for its turn before the body takes memory that predictions may wait for.
+func (s *Server) scoreInTurn(
+	w http.ResponseWriter, r *http.Request, m *release,
+) (answers scoring.Answers, err error) {
+	s.scoring.Lock()
+	defer s.scoring.Unlock() // net/http goes on after a panic
+	err = s.readBody(w, r, func(body []byte) (err error) {
+		answers, err = s.scoreBatch(m, body)
+		return err
+	})
+	return answers, err
 }
 
 func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Answers, err error) {

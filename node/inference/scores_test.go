@@ -89,6 +89,19 @@ func TestOneModelScoresAWholeFile(t *testing.T) {
 	want("after a release", http.StatusConflict, http.StatusConflict)
 }
 
+func TestAPanicDoesNotBlockScoring(t *testing.T) {
+	s, _ := toyServer(t)
+	s.deps.Personal = func(*model.Model) func([]data.Row, []float32) { panic("a bug") }
+	func() {
+		defer func() { _ = recover() }() // as net/http does
+		scores(t, s, "personal", data.Row{30, 100, 0, 1, 0})
+		t.Error("no panic")
+	}()
+	if !s.scoring.TryLock() {
+		t.Error("no further batch gets its turn")
+	}
+}
+
 func TestScoringRefusesRowsOutsideTheSchema(t *testing.T) {
 	s, m := toyServer(t)
 	good := data.Row{30, 100, 0, 1, 0}
