@@ -21,6 +21,7 @@ type asking struct {
 	unread  []bool              // by column: the model does not need it
 	history int                 // the column that a node fills in for a row's owner; -1 if none
 	words   []map[string]string // by column: its categories, by their own and their folded forms
+	percent []bool              // by column: whether an earlier value was in per cent
 	judged  bool                // whether the keys of a file of JSON have been judged
 }
 
@@ -29,7 +30,7 @@ func (c CSV) forAsking(file *written.File, release *Schema) (CSV, *Schema) {
 	s := *release
 	s.Columns = slices.Clone(s.Columns)
 	a := &asking{File: file, unread: make([]bool, len(s.Columns)), history: -1,
-		words: make([]map[string]string, len(s.Columns))}
+		words: make([]map[string]string, len(s.Columns)), percent: make([]bool, len(s.Columns))}
 	if core.NewHoldings(&s, nil) != nil {
 		a.history = slices.IndexFunc(s.Columns,
 			func(c Column) bool { return core.Gathered(&c) && c.Of == s.Label })
@@ -103,6 +104,27 @@ func (a *asking) value(s *Schema, k int, v any, into []float64) error {
 		unseen = func(column string, _ int, why, taken string) { a.Unknown(column, why, taken) }
 	}
 	return core.FromInput(s, k, v, into, unseen)
+}
+
+// mostFraction is the end of the widest range that a draft gives to fractions of 1.
+const mostFraction = 2
+
+// checkPercent refuses a value in per cent among fractions, and the reverse. An import doubts the
+// whole file for that, but the other rows can have their answers. text was read as x. a may be nil.
+func (a *asking) checkPercent(c *Column, k int, text string, x float64) error {
+	if a == nil || c.Kind != Numeric || text == "" {
+		return nil
+	}
+	switch marked := strings.HasSuffix(strings.TrimSpace(text), "%"); {
+	case marked && !a.percent[k] && c.Max <= mostFraction && x >= c.Max:
+		return fmt.Errorf("%s is in %%, but the model knows values up to %v; write 10%% as 0.1",
+			core.Quoted(text), c.Max)
+	case marked:
+		a.percent[k] = true
+	case a.percent[k] && x > 0 && x <= 1:
+		return fmt.Errorf("%s has no %%, unlike earlier values; write 0.1 as 10%%", core.Quoted(text))
+	}
+	return nil
 }
 
 // inputs returns the columns that a file should have, and those of them that it lacks.

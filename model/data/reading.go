@@ -311,6 +311,9 @@ func (f *reading) setText(row Row, k int, text string) error {
 		if err := f.fields.read(f.schema, k, text, into); err != nil {
 			return err
 		}
+		if err := f.fields.how.asking.checkPercent(c, k, text, into[0]); err != nil {
+			return err
+		}
 		return f.watch.text(c, k, text, into[0])
 	})
 	if err != nil || len(f.faults) > faults || f.schema.Columns[k].Kind != Time {

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/job/review"
+	"choir.example/internal/present/fit"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -13,8 +15,8 @@ import (
 // leastFailedRuns in a row are a concern. A recurring job gets over fewer by itself.
 const leastFailedRuns = 3
 
-// checkJob adds at most one concern about a job's progress, and one about its update. A job that a
-// person has paused, stopped or halted has none.
+// checkJob adds at most one concern about a job's progress, one about its update and one about its
+// schema. A job that a person has paused, stopped or halted has none.
 func (a *assessor) checkJob(j *state.Job) {
 	s, spec := a.State, j.MustSpec()
 	if j.IsQuery() {
@@ -51,6 +53,35 @@ func (a *assessor) checkJob(j *state.Job) {
 	if s.UpdateAwaitsApproval(j) {
 		add(overview.Approval, "has an update that waits for an officer's approval", approve)
 	}
+	if left := uncovered(j.Review); left != "" && spec.EveryMs > 0 && j.Update == nil {
+		add(overview.Schema, "has a schema that does not cover the nodes' rows: "+left,
+			"if the values are right, add them to the schema that the job's file names, and run "+
+				"choir job update "+j.Name+" JOBFILE; choir data schema on a node lists its values")
+	}
+}
+
+// A column that a job cannot use in so many rows, and in one of so many, needs a person: new
+// categories stay on their nodes until somebody puts them into the job's schema.
+const leastUncovered, uncoveredOneIn = 30, 100
+
+// uncovered words what a job's schema loses of the columns that need a person. r may be nil.
+func uncovered(r *review.Review) string {
+	if r == nil {
+		return ""
+	}
+	var rows, leftOut int64
+	for _, n := range r.Rows {
+		rows += n
+	}
+	var columns []fit.Column
+	for _, c := range r.Columns {
+		if c.LeftOutRows+c.LeftOutValues >= max(leastUncovered, rows/uncoveredOneIn) {
+			columns = append(columns, fit.Column{Name: c.Name, Rows: c.LeftOutRows,
+				Values: c.LeftOutValues})
+			leftOut = max(leftOut, c.LeftOutRows)
+		}
+	}
+	return fit.LeftOut(leftOut, columns)
 }
 
 func (a *assessor) because(j *state.Job) string {

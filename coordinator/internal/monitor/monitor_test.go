@@ -10,6 +10,7 @@ import (
 
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
+	"choir.example/internal/job/review"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/quality"
@@ -154,6 +155,10 @@ func TestOrdinaryLifeRaisesNoConcern(t *testing.T) {
 			}
 			w.job.Ending.Owed = w.ago(80 * time.Hour)
 		},
+		"a few values that the job's schema lacks": func(w *world) {
+			w.job.Review = &review.Review{Rows: []int64{6000},
+				Columns: []review.Column{{Name: "brand", LeftOutValues: 59}}}
+		},
 		"an announced rest": func(w *world) {
 			w.switchOff(w.Nodes[0], 5*day)
 			w.Nodes[0].Condition.RestsUntilMs = w.ago(-day)
@@ -237,6 +242,10 @@ func TestConcerns(t *testing.T) {
 		},
 		"warning overdue: job once has been overdue for 5 days": func(w *world) {
 			w.submit("once", 5*day, &choirv1.JobSpec{Model: "churn"})
+		},
+		"warning schema: job daily *unknown, in brand (60 rows) → *job update daily": func(w *world) {
+			w.job.Review = &review.Review{Rows: []int64{6000}, Columns: []review.Column{
+				{Name: "brand", LeftOutValues: 60}, {Name: "price", LeftOutValues: 3}}}
 		},
 		"warning job: job daily has failed 3 runs in a row": func(w *world) {
 			w.job.Ending.Failed, w.job.Ending.Owed = 3, w.ago(4*day)

@@ -19,6 +19,7 @@ const (
 	Fork        = "fork"        // nodes have seen two histories of the audit log
 	Quality     = "quality"     // a model has become worse
 	Drift       = "drift"       // a column is unlike what the model has learnt from
+	Schema      = "schema"      // a job's schema does not cover many of the nodes' rows
 	Job         = "job"         // it has failed, or its runs fail
 	Overdue     = "overdue"     // a job makes no progress
 	Damage      = "damage"      // of a node's files
@@ -33,8 +34,8 @@ const (
 
 // Kinds returns all kinds, worst first.
 func Kinds() []string {
-	return []string{Coordinator, Fork, Quality, Drift, Job, Overdue, Damage, Silent, Import, Disk,
-		Blocked, Certificate, Approval, Canary}
+	return []string{Coordinator, Fork, Quality, Drift, Schema, Job, Overdue, Damage, Silent, Import,
+		Disk, Blocked, Certificate, Approval, Canary}
 }
 
 // Compare orders concerns worst first: critical ones, then by kind, then those of more nodes.

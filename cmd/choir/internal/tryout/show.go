@@ -92,6 +92,9 @@ func (r *Result) Print(w io.Writer) error {
 	if err := table.Print(w, ""); err != nil {
 		return err
 	}
+	if len(r.Models) > 1 {
+		fmt.Fprintf(w, "the validation rows choose: %s\n", r.Best)
+	}
 	fmt.Fprintf(w, "the best that nodes reach alone: %v\n", r.BestAlone)
 	fmt.Fprintf(w, "trivial answer (%s): %v\n", r.TrivialWords(), r.Trivial)
 	if note := r.SharedNote(); note != "" {

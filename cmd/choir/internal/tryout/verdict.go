@@ -138,9 +138,14 @@ func (r *Result) Reason() string {
 		return trivial
 	}
 	reason := against(fmt.Sprintf("%v alone", r.BestAlone), r.Gain)
-	if r.blind && (r.Outcome == tooClose || r.Outcome == doesNotPay) {
+	switch {
+	case r.blind && (r.Outcome == tooClose || r.Outcome == doesNotPay):
 		reason += " The nodes differ, and no column tells the shared model which node a row is from. " +
 			"Add one that names the shop, and try again."
+	case r.Outcome == tooClose && *r.Gain.Low == *r.Gain.High:
+		reason += " Together and alone, the models do the same on all test rows."
+	case r.Outcome == tooClose:
+		reason += " More rows or more shops narrow the interval."
 	}
 	return reason
 }
