@@ -79,14 +79,16 @@ func run(ctx context.Context, args []string, t *cli.Terminal) int {
 		return exitUsage
 	}
 	if command, ok := k.Selected().Target.Addr().Interface().(nodeChooser); ok {
-		command.ChooseNode(t)
+		if err := command.ChooseNode(t); err != nil {
+			return printError(t.Err, err)
+		}
 	}
 	k.BindTo(ctx, (*context.Context)(nil))
 	return printError(t.Err, k.Run(t, cli.Version(version)))
 }
 
 // nodeChooser is a command about one node of this machine.
-type nodeChooser interface{ ChooseNode(*cli.Terminal) }
+type nodeChooser interface{ ChooseNode(*cli.Terminal) error }
 
 // joinNegative turns `--nodes -1` into `--nodes=-1`. No flag is a digit, so the parser would not
 // take -1 as the value.

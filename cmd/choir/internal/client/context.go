@@ -93,7 +93,12 @@ func Open(dir string) (*Federation, error) {
 	path := filepath.Join(dir, "context.yaml")
 	switch err := yamlfile.Read(path, &f.ContextFile); {
 	case errors.Is(err, os.ErrNotExist):
-		return nil, cli.WithHint(fmt.Errorf("no context in %s", dir), contextHint)
+		hint := contextHint
+		if _, err := os.Stat(filepath.Join(dir, "node.yaml")); err == nil {
+			hint = "this machine has only a node, which choir node status shows. Run the command on " +
+				"an operator's machine, or give a copy of its context with --context DIR"
+		}
+		return nil, cli.WithHint(fmt.Errorf("no context in %s", dir), hint)
 	case err != nil:
 		return nil, fmt.Errorf("read context: %w", err)
 	}

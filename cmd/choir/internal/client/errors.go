@@ -58,7 +58,8 @@ func unavailableHint(err, text error) error {
 			"check that the coordinators run; "+passThrough)
 	}
 	return cli.WithHint(fmt.Errorf("no coordinator answers: %w", text),
-		"check that a majority of them runs, and the addresses in context.yaml")
+		"check that a majority of them runs, and the addresses in context.yaml; in the folder of "+
+			"choir up, start that")
 }
 
 // passThrough is the cure for a load balancer that changes the stream.

@@ -14,17 +14,64 @@ import (
 )
 
 // ChooseNode settles which shop a command in the folder of choir up is about. Where that is open,
-// it says which one it takes.
-func (n *Flag) ChooseNode(t *cli.Terminal) { n.ChooseNodeFor(t, "") }
-
-// ChooseNodeFor is ChooseNode for a file of rows, whose name may say whose they are.
-func (n *Flag) ChooseNodeFor(t *cli.Terminal, file string) {
-	_, shops, err := n.shops()
-	if err != nil || n.Node != "" || len(shops) < 2 {
-		return // ReadConfig reports the error, if the command needs a node
+// it takes the first, and says so.
+func (n *Flag) ChooseNode(t *cli.Terminal) error {
+	if shops := n.open(); shops != nil {
+		n.take(t, shops[0].Name)
 	}
-	n.Node = shopOf(file, shops)
-	fmt.Fprintf(t.Err, "choir: node %s; --node NAME picks another\n", n.Node)
+	return nil
+}
+
+// ChooseNodeFor is ChooseNode for a file that is to be stored. Its name must say whose it is,
+// because nothing later would tell rows in the wrong shop from that shop's own.
+func (n *Flag) ChooseNodeFor(t *cli.Terminal, file string) error {
+	shops := n.open()
+	if shops == nil {
+		return nil
+	}
+	shop := shopOf(file, shops)
+	if shop == "" {
+		return cli.Usage(fmt.Sprintf("the name %q does not say whose rows these are",
+			filepath.Base(file)), "add --node NAME; the shops are "+namesOf(shops))
+	}
+	n.take(t, shop)
+	return nil
+}
+
+// open returns the shops if there are several, and no flag has chosen. It writes the shop's name in
+// place of another one that --node has.
+func (n *Flag) open() []shopsfile.Shop {
+	_, shops, _ := n.shops() // ReadConfig reports the error, if the command needs a node
+	is := func(name string) bool { return strings.EqualFold(name, n.Node) }
+	if n.Node != "" && !slices.ContainsFunc(shops, func(s shopsfile.Shop) bool { return is(s.Name) }) {
+		if at := slices.IndexFunc(shops, func(s shopsfile.Shop) bool { return is(stem(s)) }); at >= 0 {
+			n.Node = shops[at].Name
+		}
+	}
+	if n.Node != "" || len(shops) < 2 {
+		return nil
+	}
+	return shops
+}
+
+func (n *Flag) take(t *cli.Terminal, shop string) {
+	n.Node = shop
+	fmt.Fprintf(t.Err, "choir: node %s; --node NAME picks another\n", shop)
+}
+
+// stem is the name of a shop's file without its extensions. It may have letters that the name of a
+// node cannot have.
+func stem(s shopsfile.Shop) string {
+	name, _, _ := strings.Cut(filepath.Base(s.File), ".")
+	return name
+}
+
+func namesOf(shops []shopsfile.Shop) string {
+	var names []string
+	for _, s := range shops {
+		names = append(names, s.Name)
+	}
+	return strings.Join(names, ", ")
 }
 
 // shopConfig returns the configuration of the chosen shop, or "" outside a folder of choir up.
@@ -36,15 +83,13 @@ func (n Flag) shopConfig() (string, error) {
 	case n.Node == "":
 		return folder.NodeConfig(shops[0].Name), nil
 	}
-	var names []string
 	for _, s := range shops {
 		if strings.EqualFold(s.Name, n.Node) {
 			return folder.NodeConfig(s.Name), nil
 		}
-		names = append(names, s.Name)
 	}
 	return "", cli.Usage(fmt.Sprintf("no node of %s is called %q", folder, n.Node),
-		"it has "+strings.Join(names, ", ")+"; for a node on another machine, run the command there")
+		"it has "+namesOf(shops)+"; for a node on another machine, run the command there")
 }
 
 // shops returns the shops among which --node chooses. It returns none if --config has chosen.
@@ -74,29 +119,40 @@ func (n Flag) shops() (upfolder.Folder, []shopsfile.Shop, error) {
 	return "", nil, nil
 }
 
-// shopOf returns the shop that a file is listed for, or else named after, or else the first one.
+// shopOf returns the shop that a file is listed for, or else named after; "" if that is not clear.
 func shopOf(file string, shops []shopsfile.Shop) string {
-	info, err := os.Stat(file)
-	if err != nil {
-		return shops[0].Name
-	}
-	listed := slices.IndexFunc(shops, func(s shopsfile.Shop) bool {
-		its, err := os.Stat(s.File)
-		return err == nil && os.SameFile(info, its)
-	})
-	if listed >= 0 {
-		return shops[listed].Name
-	}
-	longest := ""
-	for _, s := range shops {
-		if len(s.Name) > len(longest) && mentions(filepath.Base(file), s.Name) {
-			longest = s.Name
+	if info, err := os.Stat(file); err == nil {
+		for _, s := range shops {
+			if its, err := os.Stat(s.File); err == nil && os.SameFile(info, its) {
+				return s.Name
+			}
 		}
 	}
-	if longest == "" {
-		return shops[0].Name
+	named := mentioned(file, shops, func(s shopsfile.Shop) string { return s.Name })
+	if len(named) == 0 {
+		named = mentioned(file, shops, stem)
 	}
-	return longest
+	if len(named) != 1 {
+		return ""
+	}
+	return named[0]
+}
+
+// mentioned returns the shops whose word a file's name has, other than as a part of another's.
+func mentioned(file string, shops []shopsfile.Shop, word func(shopsfile.Shop) string) []string {
+	found := slices.DeleteFunc(slices.Clone(shops), func(s shopsfile.Shop) bool {
+		return word(s) == "" || !mentions(filepath.Base(file), word(s))
+	})
+	var names []string
+	for _, s := range found {
+		hasIt := func(other shopsfile.Shop) bool {
+			return len(word(other)) > len(word(s)) && mentions(word(other), word(s))
+		}
+		if !slices.ContainsFunc(found, hasIt) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
 }
 
 // mentions reports whether a file's name has a shop's name as a word: south2.csv has south, but

@@ -1,6 +1,8 @@
 package localnode
 
 import (
+	"cmp"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -84,17 +86,33 @@ func TestAFileGoesToTheShopThatItIsNamedAfter(t *testing.T) {
 		"south2.csv":              "south",
 		"Orders South 12-30.xlsx": "south",
 		"south_west.csv":          "south-west",
-		"southwest.csv":           "north",
+		"southwest.csv":           "",
+		"shop12-to-north.csv":     "",
+		"north-to-south.csv":      "",
+		"of-NORTHS 2.csv":         "north", // named like the listed file
 		"shop1-2026.csv":          "shop1",
 		"shop12.csv":              "shop12",
-		"shop13.csv":              "north",
+		"shop13.csv":              "",
 	} {
 		var flag Flag
 		var said strings.Builder
 		put(t, filepath.Join(dir, file), "")
-		flag.ChooseNodeFor(&cli.Terminal{Err: &said}, filepath.Join(dir, file))
-		if flag.Node != want || !strings.Contains(said.String(), "node "+want+";") {
+		err := flag.ChooseNodeFor(&cli.Terminal{Err: &said}, filepath.Join(dir, file))
+		if flag.Node != want || (err != nil) != (want == "") ||
+			err == nil && !strings.Contains(said.String(), "node "+want+";") {
 			t.Errorf("%s goes to %s, want %s: %s", file, flag.Node, want, said.String())
 		}
+	}
+}
+
+func TestAShopIsAlsoKnownByItsFilesName(t *testing.T) {
+	dir := chain(t, "shop-1", "shop-2")
+	put(t, filepath.Join(dir, "shops.yaml"),
+		"shops: [{name: shop-1, file: 北京.csv}, {name: shop-2, file: 上海.csv.gz}]")
+	byFlag, byFile := Flag{Node: "上海"}, Flag{}
+	quiet := &cli.Terminal{Err: io.Discard}
+	err := cmp.Or(byFlag.ChooseNode(quiet), byFile.ChooseNodeFor(quiet, "上海-12-30.csv"))
+	if err != nil || byFlag.Node != "shop-2" || byFile.Node != "shop-2" {
+		t.Errorf("--node gives %q, and the file %q: %v", byFlag.Node, byFile.Node, err)
 	}
 }

@@ -67,13 +67,13 @@ Text from a pipe must end with a line break, so that an export that was cut off 
 
 The command works while the node runs. Without --config it uses the node that enrolled first with
 this context, and prints its name. In the folder of choir up it uses the shop that --node or else
-the file's name gives, or the first one.
+the file's name gives.
 
 Example: choir data import --schema shop.yaml sessions.csv`
 }
 
 // ChooseNode takes the shop that the file is named after.
-func (c *Command) ChooseNode(t *cli.Terminal) { c.ChooseNodeFor(t, c.File) }
+func (c *Command) ChooseNode(t *cli.Terminal) error { return c.ChooseNodeFor(t, c.File) }
 
 // idx reports whether the flags describe an IDX file of images.
 func (c *Command) idx() (bool, error) {

@@ -148,10 +148,11 @@ func (c *Command) modelPath(ctx context.Context, node *server) string {
 }
 
 // ChooseNode names no node if a model file or another server answers.
-func (c *Command) ChooseNode(t *cli.Terminal) {
-	if !c.namesFile() && c.URL == "" {
-		c.serverFlag.ChooseNode(t)
+func (c *Command) ChooseNode(t *cli.Terminal) error {
+	if c.namesFile() || c.URL != "" {
+		return nil
 	}
+	return c.serverFlag.ChooseNode(t)
 }
 
 // namesFile reports whether the model is a file, and no name.
