@@ -76,6 +76,10 @@ type prediction struct {
 
 // Run asks for a prediction.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
+	if len(c.Values) == 0 && isTable(c.Name) {
+		return cli.Usage(c.Name+" is a file of rows, and no model",
+			"name the model first: choir predict MODEL "+cli.ShellWord(c.Name))
+	}
 	if !c.namesFile() && c.URL == "" && c.Wait == 0 {
 		if err := c.AwaitUp(ctx, t); err != nil {
 			return err

@@ -42,6 +42,13 @@ func namesRows(word string) bool {
 	return !bytes.HasPrefix(head, []byte("\x89PNG")) && !bytes.HasPrefix(head, []byte("\xff\xd8\xff"))
 }
 
+// isTable reports whether a word names an existing file with the extension of a file of rows.
+func isTable(word string) bool {
+	extension := filepath.Ext(strings.TrimSuffix(strings.ToLower(word), ".gz"))
+	return cli.Exists(word) && slices.Contains(
+		[]string{".csv", ".tsv", ".txt", ".jsonl", ".json", ".xlsx", ".parquet"}, extension)
+}
+
 // start returns the first bytes of a regular file. It uses up nothing of a pipe.
 func start(path string) []byte {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {

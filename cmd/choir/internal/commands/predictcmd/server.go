@@ -130,7 +130,8 @@ func (s *server) send(ctx context.Context, method, path, kind string, body []byt
 	resp, err := s.client.Do(req)
 	if err != nil {
 		return nil, cli.WithHint(unanswered(err),
-			"does the node run, and does its configuration have this http address?")
+			"does the node run, and does its configuration have this http address? "+
+				"After choir up, change to its folder")
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(resp.Body, 32<<20))
