@@ -61,6 +61,9 @@ func (c *chain) draft() (*Draft, error) {
 			return nil, err
 		}
 	}
+	if err := c.hideStrays(c.shops, nil); err != nil {
+		return nil, err
+	}
 	warnings, err := c.borrowSpelling()
 	if err != nil {
 		return nil, err
@@ -70,7 +73,12 @@ func (c *chain) draft() (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	out.Warnings = slices.Concat(warnings, out.Warnings)
+	out.Warnings = slices.Concat(c.passStrays(out.Schema), c.oddClasses(out.Schema), warnings,
+		out.Warnings)
+	c.skipUndated(out.Schema)
+	if len(c.shops) == 1 {
+		out.How = c.shops[0].how
+	}
 	if err := c.setKey(all, out); err != nil {
 		return nil, err
 	}
@@ -105,7 +113,6 @@ func (c *chain) draftRows() (*drafting, *Draft, error) {
 		return nil, nil, err
 	}
 	c.nameSpellings(out)
-	c.skipUndated(out.Schema)
 	out.How = CSV{}
 	out.Warnings = slices.Concat(warnings, c.differences(out.Schema), out.Warnings)
 	return all, out, nil
@@ -116,7 +123,8 @@ func (c *chain) observe(e *export) error {
 	if _, err := e.file.Seek(0, io.SeekStart); err != nil {
 		return fmt.Errorf("read %s: %w", e.name, err)
 	}
-	d, err := c.format.observe(e.file, drafting{name: e.name, how: e.how, want: c.want, taped: true})
+	d, err := c.format.observe(e.file, drafting{name: e.name, how: e.how, want: c.want, taped: true,
+		hidden: e.hidden})
 	if err == nil {
 		e.drafting = d
 	}
@@ -167,7 +175,7 @@ func (c *chain) skipUndated(s *Schema) {
 	at := slices.IndexFunc(s.Columns, func(c Column) bool { return c.Kind == Time && c.Required })
 	for i := 0; at >= 0 && i < len(c.shops); i++ {
 		if e, o := c.shops[i], c.column(s.Columns[at].Name).in[i]; o != nil {
-			e.how.SkipBad = max(e.how.SkipBad, e.skipped.Rows+o.missing(e.rows))
+			e.how.SkipBad = max(e.how.SkipBad, e.skipped.Rows+e.spoilt+o.missing(e.rows))
 		}
 	}
 }
@@ -189,10 +197,14 @@ func (c *chain) fit(s *Schema) (*Draft, error) {
 			e.how = given // if it could not be observed, the check says why
 		}
 	}
-	var err error
+	err := c.hideStrays(unfit, s)
+	if err != nil {
+		return nil, err
+	}
 	if out.Warnings, err = c.borrowSpelling(); err != nil {
 		return nil, err
 	}
+	out.Warnings = append(out.Warnings, c.passStrays(s)...)
 	c.match()
 	if label := c.column(s.Label); label != nil && positive != "" && len(c.shops) > 1 {
 		if err := c.givePositive(label, positive); err != nil {
@@ -217,6 +229,7 @@ func (c *chain) fit(s *Schema) (*Draft, error) {
 // checkAll reads all files as imports would, and notes what those would say.
 func (c *chain) checkAll(out *Draft) error {
 	var all Skipped
+	var unlabelled []string
 	for _, e := range c.shops {
 		s, err := c.check(e, out.Schema)
 		if err != nil {
@@ -232,9 +245,16 @@ func (c *chain) checkAll(out *Draft) error {
 		if s.OneLabel != "" {
 			all.Warnings = append(all.Warnings, s.OneLabel)
 		}
+		if s.NoOutcome > 0 {
+			unlabelled = append(unlabelled, fmt.Sprintf("%d in %s", s.NoOutcome, e.name))
+		}
 	}
 	if len(c.shops) > 1 { // the draft of a single file has said the same
 		out.Skipped = all
+	}
+	if unlabelled != nil {
+		out.Skipped.Notes = append(out.Skipped.Notes, fmt.Sprintf("rows without a value of %s are "+
+			"left out: %s", out.Schema.Label, strings.Join(unlabelled, ", ")))
 	}
 	return nil
 }

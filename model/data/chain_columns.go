@@ -256,8 +256,7 @@ func (c *chain) checkCommon(label *shared) error {
 		}
 		if !common {
 			return fmt.Errorf("%s: beside the label %s, no other file has its columns with values of "+
-				"the same kind: %.500s; give the same columns the same names, or try the file alone",
-				e.name, label.name, quotedList(own))
+				"the same kind: %.500s; %s", e.name, label.name, quotedList(own), otherHeaders)
 		}
 	}
 	return nil
@@ -315,8 +314,11 @@ func (c *chain) differences(schema *Schema) (warnings []string) {
 		if schema.Columns[k].Kind == Numeric {
 			warnings = append(warnings, c.otherUnits(s)...)
 		}
+		if schema.Columns[k].Kind == Category && s.name != schema.Label {
+			warnings = append(warnings, c.otherWords(s)...)
+		}
 	}
-	return warnings
+	return slices.Concat(warnings, c.twins(schema), c.overlaps())
 }
 
 // otherUnits compares each file's typical value and currency with those of the middle file.

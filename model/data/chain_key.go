@@ -17,7 +17,8 @@ import (
 const (
 	keyRows    = 20  // fewer rows differ by chance
 	peopleRows = 100 // and fewer customers may each have come once
-	// Rows are series if chance would have put so many of them on the same day of the same series.
+	// A column names series if chance would have given it one value in so many pairs of rows that
+	// agree in the rest of the key.
 	seriesEvidence = 10
 	seriesColumns  = 8 // most columns among which those of a series are sought
 )
@@ -167,6 +168,9 @@ func (c *chain) series(when *shared, things []*shared, events bool) [][]*shared 
 	if !events && c.daily(when) {
 		return [][]*shared{{when}}
 	}
+	if !c.regular(when) || slices.ContainsFunc(c.shared, (*shared).groupsLines) {
+		return nil
+	}
 	level := [][]int{nil} // places in things
 	for range 3 {
 		var wider [][]int
@@ -206,19 +210,61 @@ func (c *chain) daily(when *shared) bool {
 	return daily
 }
 
+// groupsLines reports whether the column names orders with several rows. Those share their time
+// and differ in their items, but another order may have the same time and item.
+func (s *shared) groupsLines() bool {
+	return s.all.header.Reference && s.all.column.Kind == ID &&
+		!s.every(func(o *observed) bool { return o.unique })
+}
+
+// regular reports whether the times are periods such as days or months, and not moments: most of
+// them follow the one before by the same step.
+func (c *chain) regular(when *shared) bool {
+	const day, month = 24 * 60 * 60, 30 * 24 * 60 * 60
+	all, usual := 0, 0
+	c.each(when, func(_ *export, o *observed) {
+		times, steps, most := slices.Compact(sortedNumbers(o.sampled(Time))), map[int64]int{}, 0
+		for i := 1; i < len(times); i++ {
+			before, _ := core.TimeOf(times[i-1])
+			now, _ := core.TimeOf(times[i])
+			step := now.Unix() - before.Unix()
+			if step > 27*day {
+				step = (step + month/2) / month * month
+			}
+			steps[step]++
+			all, most = all+1, max(most, steps[step])
+		}
+		usual += most
+	})
+	return 2*usual >= all
+}
+
 // fillsGrid reports whether the rows fill so much of the grid of times and series that no two of
-// them would share a cell only by design.
+// them would share a cell only by design. Each column must show that: one that parts a few equal
+// rows may do so by chance.
 func (c *chain) fillsGrid(when *shared, of []*shared) bool {
 	const leastFilled = .2
-	collisions := 0.
+	clashes := make([]float64, len(of)) // expected, if the column had its values at random
 	for i, e := range c.shops {
 		rows, series := float64(e.rows), float64(c.different(i, of, false))
 		filled := rows / series / float64(c.different(i, []*shared{when}, false))
-		if filled >= leastFilled && rows >= 2*series {
-			collisions += rows * filled / 2
+		if filled < leastFilled || rows < 2*series {
+			continue
+		}
+		for k := range of {
+			rest := slices.Concat([]*shared{when}, of[:k], of[k+1:])
+			clashes[k] += c.pairs(i, rest) * c.pairs(i, of[k:k+1]) / (rows * (rows - 1) / 2)
 		}
 	}
-	return collisions >= seriesEvidence
+	return slices.Min(clashes) >= seriesEvidence
+}
+
+// pairs counts the pairs of a file's rows that agree in some columns.
+func (c *chain) pairs(file int, columns []*shared) (pairs float64) {
+	for _, n := range c.combinations(file, columns, maphash.MakeSeed()) {
+		pairs += float64(n) * float64(n-1) / 2
+	}
+	return pairs
 }
 
 // identifies reports whether no two rows of a file agree in some columns.

@@ -18,7 +18,7 @@ func (c *chain) label() (label *shared, warnings []string, err error) {
 		e := c.shops[i]
 		if o == nil {
 			_, err := e.named(label.name)
-			return nil, nil, fmt.Errorf("%w; every shop's file needs the label", err)
+			return nil, nil, fmt.Errorf("%w; every shop's file needs the label; %s", err, otherHeaders)
 		}
 		if o.values == o.nothing {
 			return nil, nil, fmt.Errorf("%s: column %s has no value; every shop's file needs the label",

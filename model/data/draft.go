@@ -114,6 +114,12 @@ type drafting struct {
 	skipped Skipped
 	taped   bool // whether its columns keep all their values
 	objects bool // whether it is JSON
+
+	// In the file of a chain: where each row stands, and the cells that are not looked at.
+	lines  []int
+	folder parts
+	hidden []*strays
+	spoilt int // rows that an import leaves out for such cells
 }
 
 // read observes all rows.
@@ -278,6 +284,7 @@ func (d *drafting) add(name string, among int) *observed {
 	d.columns, o.line = append(d.columns, o), &d.line
 	if d.taped {
 		o.tape, o.row = &tape{}, &d.rows
+		o.fields.missing = append(o.fields.missing, d.hiddenIn(name)...)
 	}
 	return o
 }
@@ -302,7 +309,7 @@ func (d *drafting) readTable(r io.Reader) error {
 		d.add(name, len(t.header)).fields.doubting = t.comma == ';'
 	}
 	columns := d.columns
-	d.comma = t.comma
+	d.comma, d.folder = t.comma, t.parts()
 	t.describe(columns)
 	for i, o := range columns {
 		o.zone = t.zoneOf(i)
@@ -356,6 +363,9 @@ func (d *drafting) each(next func() (int, Row, error)) error {
 		}
 		if err != nil {
 			return err
+		}
+		if d.taped {
+			d.lines = append(d.lines, d.line)
 		}
 		d.rows++
 	}

@@ -49,6 +49,9 @@ func (d *drafting) features(label *observed, out *Draft) {
 		switch {
 		case o.ignored == "", bare && o.spare:
 			out.take(o)
+		case o.phrases():
+			o.texts()
+			out.ignore(Ignored{o.name, "its texts are short, and may be names", &o.column})
 		case o.spare && o.column.Categories == nil: // a comment shows no values
 			out.ignore(Ignored{o.name, o.ignored, &o.column})
 		default:
@@ -58,6 +61,12 @@ func (d *drafting) features(label *observed, out *Draft) {
 	if when != nil {
 		d.parts(when, out)
 	}
+}
+
+// phrases reports whether what was taken for ids are mostly several words, as in short notes.
+func (o *observed) phrases() bool {
+	return o.column.Kind == ID && o.personal == "" && !o.header.ID && !o.header.Reference &&
+		!o.numbers && 2*o.digits < o.values && 2*o.blanks >= o.values
 }
 
 // listNodes makes the column that says which node holds a row an input, if it names a few shops. A

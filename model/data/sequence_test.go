@@ -147,7 +147,7 @@ func TestSequenceSchemaRefuses(t *testing.T) {
 		"no length": {column(`{"name":"x","kind":"sequence","max":3}`),
 			"length 0, want 1 to 4096"},
 		"text of no length": {column(`{"name":"x","kind":"text","buckets":3,"words":1}`),
-			"length 0, want 1 to 4096"},
+			`length 0, want 1 to 4096; a usual text is {name: "x", kind: text, length: 64, buckets:`},
 		"text too long": {column(`{"name":"x","kind":"text","buckets":3,"words":1,"length":4097}`),
 			"length 4097"},
 		"text of no buckets": {column(`{"name":"x","kind":"text","words":1,"length":4}`),

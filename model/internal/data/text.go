@@ -183,10 +183,15 @@ func (c *Column) tokeniser() Tokeniser {
 }
 
 func (c *Column) validateText() error {
+	err := c.tokeniser().Validate()
 	if c.Length < 1 || c.Length > MaxLength {
-		return fmt.Errorf("length %d, want 1 to %d", c.Length, MaxLength)
+		err = fmt.Errorf("length %d, want 1 to %d", c.Length, MaxLength)
 	}
-	return c.tokeniser().Validate()
+	if err != nil {
+		return fmt.Errorf("%w; a usual text is {name: %s, kind: text, length: 64, buckets: 20000, "+
+			"words: 2, characters: 4}", err, Quoted(c.Name))
+	}
+	return nil
 }
 
 // hash converts a text to ids. A text without a word counts as missing; where one is required,

@@ -73,6 +73,7 @@ func DraftChain(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*Ch
 	}
 	d.Schema.Name = shopsfile.ModelName(d.Schema.Label)
 	explain(t, d)
+	printIgnored(t, d)
 	c.Text, err = draftText(d, all.names...)
 	return c, err
 }
@@ -119,5 +120,21 @@ func explain(t *cli.Terminal, d *data.Draft) {
 	if zone := d.Schema.Zone(); zone != "" && !said {
 		fmt.Fprintf(t.Err, "note: hours and days are those of the zone %s; name another with --zone, "+
 			"such as --zone Europe/Berlin\n", zone)
+	}
+}
+
+// printIgnored names the columns that no model will read.
+func printIgnored(t *cli.Terminal, d *data.Draft) {
+	const most = 8
+	var names []string
+	for _, c := range d.Ignored[:min(len(d.Ignored), most)] {
+		names = append(names, fmt.Sprintf("%.40q", c.Name))
+	}
+	if more := len(d.Ignored) - most; more > 0 {
+		names = append(names, fmt.Sprint(more, " more"))
+	}
+	if names != nil {
+		fmt.Fprintf(t.Err, "note: columns left out: %s; %s says why\n", strings.Join(names, ", "),
+			shopsfile.Schema)
 	}
 }

@@ -57,7 +57,12 @@ func (c Config) read() (all []*record, err error) {
 func (c Config) readRows(shop shopsfile.Shop, each func(line int, row data.Row) error) error {
 	return c.open(shop, func(f io.Reader, format data.Format, how data.CSV) error {
 		s, err := format.Read(f, shop.File, c.Schema, how, each)
-		doubtful := s.Rows > 0 || len(s.Doubts) > 0 || len(s.Warnings) > 0 || s.OneLabel != ""
+		if s.NoOutcome > 0 {
+			s.Notes = append(s.Notes, fmt.Sprintf("rows without a value of %s are left out: %d in %s",
+				c.Schema.Label, s.NoOutcome, shop.File))
+		}
+		doubtful := s.Rows > 0 || len(s.Doubts) > 0 || len(s.Warnings) > 0 || s.OneLabel != "" ||
+			s.NoOutcome > 0
 		if err == nil && doubtful && c.Skipped != nil {
 			c.Skipped(s)
 		}
