@@ -28,8 +28,20 @@ func (p *Tracker) Survey(
 		&choirv1.PresenceRequest{Job: job, SeenMs: uint64(within / time.Millisecond)}) {
 		all.take(peer, reply)
 	}
+	all.dropOutdated(s.Jobs[job])
 	all.markBroken(s.Jobs[job])
 	return all
+}
+
+// dropOutdated drops what nodes hold against a job as it was before an update, which may have cured
+// the cause. They are invited once more, and judge anew. j may be nil.
+func (s Statuses) dropOutdated(j *state.Job) {
+	for node, one := range s {
+		if j != nil && one.unfitTerms != "" && one.unfitTerms != string(j.Terms[:]) {
+			one.Unfit, one.Spent = "", false
+			s[node] = one
+		}
+	}
 }
 
 // PresentNodes returns the present nodes and the newest protocol version that each speaks.
@@ -97,7 +109,7 @@ func (p *Tracker) Answer(req *choirv1.PresenceRequest, reply *choirv1.PresenceRe
 		told := &choirv1.Sighting{
 			Node: name, AgoMs: uint64((one.Ago + time.Millisecond - 1) / time.Millisecond),
 			Protocol: one.Protocol, Working: one.Working, Left: one.Left, Unfit: one.Unfit,
-			Spent: one.Spent, Resting: one.Resting,
+			Spent: one.Spent, Resting: one.Resting, UnfitTerms: []byte(one.unfitTerms),
 		}
 		if req.Job != "" {
 			told.Progress, told.StalledMs = one.Progress, uint64(one.Stalled/time.Millisecond)
@@ -122,7 +134,8 @@ func (s Statuses) take(peer string, reply *choirv1.PresenceReply) {
 			Ago: time.Duration(x.AgoMs) * time.Millisecond, Protocol: protocol.Of(x.Protocol),
 			Working: x.Working, Left: x.Left, Unfit: printable(x.Unfit), Spent: x.Spent,
 			Report: x.Report, Expires: x.CertificateExpiresMs, Resting: x.Resting,
-			reportAgo: time.Duration(x.ReportAgoMs) * time.Millisecond,
+			unfitTerms: string(x.UnfitTerms),
+			reportAgo:  time.Duration(x.ReportAgoMs) * time.Millisecond,
 			condition: heardCondition{x.ConditionDigest,
 				time.Duration(x.ConditionAgoMs) * time.Millisecond, peer},
 			Progress: x.Progress, Stalled: time.Duration(x.StalledMs) * time.Millisecond,

@@ -115,6 +115,27 @@ func TestSurveySaysWhoCannotTakePartInAJob(t *testing.T) {
 	})
 }
 
+func TestAnUpdateOutdatesWhatNodesHoldAgainstAJob(t *testing.T) {
+	withTwo(t, func(t *testing.T, here, there *Tracker, s *state.State) {
+		old, now := state.Digest{1}, state.Digest{2}
+		s.Jobs["job"].Terms = now
+		unfit := func(terms []byte) *choirv1.PollRequest {
+			return &choirv1.PollRequest{Unfit: []*choirv1.Unfit{{Job: "job", Reason: "x", Terms: terms}}}
+		}
+		call(here, "before, here", unfit(old[:]))
+		call(there, "before, there", unfit(old[:]))
+		call(there, "since", unfit(now[:]))
+		call(there, "older program", unfit(nil))
+		all := here.Survey(t.Context(), s, "job", 0)
+		for node, want := range map[string]string{"before, here": "", "before, there": "", "since": "x",
+			"older program": "x"} {
+			if one, heard := all[node]; !heard || one.Unfit != want {
+				t.Errorf("%s: %+v, want the reason %q", node, one, want)
+			}
+		}
+	})
+}
+
 // Declines count for their own attempt, wherever they were heard. The commonest reason comes first.
 func TestDeclinesAreMerged(t *testing.T) {
 	withTwo(t, func(t *testing.T, here, there *Tracker, s *state.State) {

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
+	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -158,7 +159,8 @@ func (p *Tracker) NotePoll(node string, req *choirv1.PollRequest) {
 		if r.unfit == nil {
 			r.unfit = map[string]*choirv1.Unfit{}
 		}
-		r.unfit[u.Job] = &choirv1.Unfit{Reason: printable(u.Reason), Spent: u.Spent}
+		r.unfit[u.Job] = &choirv1.Unfit{Reason: printable(u.Reason), Spent: u.Spent,
+			Terms: u.Terms[:min(len(u.Terms), len(state.Digest{}))]}
 	}
 }
 
@@ -205,7 +207,8 @@ func (p *Tracker) Recent(now time.Time, within time.Duration, job string) Status
 		s := Status{Protocol: protocol.Of(r.protocol), Working: r.working,
 			Left:  r.leaving && r.exchanges == 0,
 			Unfit: r.unfit[job].GetReason(), Spent: r.unfit[job].GetSpent(), Recalled: r.recalled,
-			Report: r.report, Expires: r.expires, reportAgo: max(now.Sub(r.polled), 0)}
+			unfitTerms: string(r.unfit[job].GetTerms()),
+			Report:     r.report, Expires: r.expires, reportAgo: max(now.Sub(r.polled), 0)}
 		s.Progress, s.Stalled = r.task.at(now)
 		if !r.confirmed.IsZero() {
 			s.condition = heardCondition{digest: r.condition.digest,

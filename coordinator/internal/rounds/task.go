@@ -13,6 +13,9 @@ func TaskOf(s *state.State, j *state.Job, r *state.Round) *choirv1.Task {
 	if start := r.Start(); !start.IsZero() {
 		t.Model, t.Shadowed = start[:], !r.Shadow.IsZero()
 	}
+	if t.Job.EveryMs > 0 {
+		t.Terms = j.Terms[:]
+	}
 	if r.Masks != nil {
 		t.Grouping = r.Masks.Grouping
 	}

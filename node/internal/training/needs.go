@@ -1,6 +1,7 @@
 package training
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 
@@ -15,6 +16,7 @@ type Needs struct {
 	job    *Spec
 	schema *data.Schema // of the job; nil if it needs tensors
 	memory int64        // bytes that its model takes
+	terms  []byte       // as in the task
 }
 
 // checkExamples explains why the node cannot work for a job with its present data.
@@ -57,11 +59,16 @@ func (w *Trainer) NeedsOf(t Task) (Needs, error) {
 	if err != nil {
 		return Needs{}, err
 	}
-	return Needs{t.Spec, s.Schema, memoryFor(t.Task, s)}, nil
+	return Needs{t.Spec, s.Schema, memoryFor(t.Task, s), t.Terms}, nil
 }
 
 // Job returns the name of the job.
 func (of Needs) Job() string { return of.job.Name }
+
+// OutdatedBy reports whether a task shows that the job has been updated since.
+func (of Needs) OutdatedBy(t Task) bool {
+	return of.Job() == t.Key.GetJob() && !bytes.Equal(of.terms, t.Terms)
+}
 
 // WhyUnfit tells coordinators why the node's present data, budget or policy do not suit a job. It
 // returns nil if they do. It changes nothing.
@@ -71,5 +78,5 @@ func (w *Trainer) WhyUnfit(of Needs) *choirv1.Unfit {
 	if !unfit {
 		return nil
 	}
-	return &choirv1.Unfit{Job: of.job.Name, Reason: why.Public, Spent: spent != nil}
+	return &choirv1.Unfit{Job: of.job.Name, Reason: why.Public, Spent: spent != nil, Terms: of.terms}
 }

@@ -22,6 +22,7 @@ var ErrRoundOver = errors.New("the round ended before this node was done")
 // it asks for them afterwards.
 func (w *Worker) Do(ctx context.Context, arrived *choirv1.Task) bool {
 	t := training.NewTask(arrived)
+	w.forgetOutdated(t)
 	defer w.Progress.begin(t)()
 	disk := w.Fetcher.Cache.TransfersFor(arrived)
 	whole, err := w.Fetcher.Begin(ctx, arrived)

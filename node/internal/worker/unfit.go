@@ -16,7 +16,7 @@ import (
 const MaxUnfit = 64
 
 // rememberUnfit remembers a job whose task the node declined because of its data. Polls report the
-// job until the data change.
+// job until the data change, or the job does.
 func (w *Worker) rememberUnfit(t training.Task) {
 	needs, err := w.Trainer.NeedsOf(t)
 	if err != nil || !w.ReportUnfit || t.Spec.Declared.Query { // a query has no further round
@@ -25,6 +25,12 @@ func (w *Worker) rememberUnfit(t training.Task) {
 	w.unfitJobs = slices.DeleteFunc(w.unfitJobs,
 		func(old training.Needs) bool { return old.Job() == needs.Job() })
 	w.unfitJobs = append(w.unfitJobs[max(0, len(w.unfitJobs)-MaxUnfit+1):], needs)
+}
+
+// forgetOutdated forgets why the node declined a task's job before an update.
+func (w *Worker) forgetOutdated(t training.Task) {
+	w.unfitJobs = slices.DeleteFunc(w.unfitJobs,
+		func(old training.Needs) bool { return old.OutdatedBy(t) })
 }
 
 // Unfit returns the jobs that a poll would now report as unsuitable.

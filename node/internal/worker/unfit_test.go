@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"context"
 	"testing"
 
 	"choir.example/node/internal/nodetest"
@@ -54,6 +55,30 @@ func TestSchemaDifferenceIsReported(t *testing.T) {
 	want := "its data are of another schema: column colour lacks blue, which the job wants"
 	if len(told) != 1 || told[0].Reason != want || w.declined[0].Reason != want {
 		t.Errorf("told %v and %v, want %q", told, w.declined, want)
+	}
+}
+
+func TestAnUpdatedJobIsJudgedAnew(t *testing.T) {
+	t.Parallel()
+	p := newTestFederation(t, "test")
+	w := p.worker(t.TempDir(), outbox.Observer{})
+	if err := w.Store().SetSchema(nodetest.Schema(t)); err != nil {
+		t.Fatal(err)
+	}
+	storetest.Import(t, w.Store(), store.Train, nodetest.CSV(6))
+	task := toyTask(p).Task
+	task.Job.MinimumExamples, task.Terms = 100, []byte("old")
+	w.Do(t.Context(), task)
+	if told := w.Unfit(); len(told) != 1 || string(told[0].Terms) != "old" {
+		t.Fatalf("before the update it tells %v", told)
+	}
+	task = toyTask(p).Task
+	task.Terms = []byte("new")
+	ended, cancel := context.WithCancel(t.Context())
+	cancel() // no coordinator would take the update
+	w.Do(ended, task)
+	if told := w.Unfit(); len(told) > 0 {
+		t.Errorf("after the update it tells %v", told)
 	}
 }
 

@@ -2243,6 +2243,7 @@ type Unfit struct {
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
 	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"` // as in Decline
 	Spent         bool                   `protobuf:"varint,3,opt,name=spent,proto3" json:"spent,omitempty"`  // the node began this private job, and its owner's epsilon allows no further round
+	Terms         []byte                 `protobuf:"bytes,4,opt,name=terms,proto3" json:"terms,omitempty"`   // as in the task that it declined. Once the job has others, it is invited again.
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2296,6 +2297,13 @@ func (x *Unfit) GetSpent() bool {
 		return x.Spent
 	}
 	return false
+}
+
+func (x *Unfit) GetTerms() []byte {
+	if x != nil {
+		return x.Terms
+	}
+	return nil
 }
 
 type Decline struct {
@@ -2936,6 +2944,7 @@ type Task struct {
 	// evaluate: indexes of the candidates that the update's review covers; empty: it has no review
 	Reviewed      []uint32 `protobuf:"varint,83,rep,packed,name=reviewed,proto3" json:"reviewed,omitempty"`
 	AgainstServed bool     `protobuf:"varint,84,opt,name=against_served,json=againstServed,proto3" json:"against_served,omitempty"` // the last of them is the served model, which the others must beat
+	Terms         []byte   `protobuf:"bytes,85,opt,name=terms,proto3" json:"terms,omitempty"`                                       // of a recurring job: the digest of its terms, which each update changes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3150,6 +3159,13 @@ func (x *Task) GetAgainstServed() bool {
 		return x.AgainstServed
 	}
 	return false
+}
+
+func (x *Task) GetTerms() []byte {
+	if x != nil {
+		return x.Terms
+	}
+	return nil
 }
 
 type ExchangeRequest struct {
@@ -10486,14 +10502,15 @@ func (x *NodeServing) GetServing() *Serving {
 type Sighting struct {
 	state                protoimpl.MessageState `protogen:"open.v1"`
 	Node                 string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	AgoMs                uint64                 `protobuf:"varint,2,opt,name=ago_ms,json=agoMs,proto3" json:"ago_ms,omitempty"`             // time since its last call ended; 0 during a call
-	Protocol             uint32                 `protobuf:"varint,3,opt,name=protocol,proto3" json:"protocol,omitempty"`                    // newest version that it speaks
-	Working              string                 `protobuf:"bytes,4,opt,name=working,proto3" json:"working,omitempty"`                       // job of the task that the node got and has not answered yet
-	Left                 bool                   `protobuf:"varint,5,opt,name=left,proto3" json:"left,omitempty"`                            // it said that it was leaving, or its connections closed
-	Unfit                string                 `protobuf:"bytes,6,opt,name=unfit,proto3" json:"unfit,omitempty"`                           // why it cannot take part in the requested job
-	Spent                bool                   `protobuf:"varint,7,opt,name=spent,proto3" json:"spent,omitempty"`                          // as in Unfit
-	Progress             *Progress              `protobuf:"bytes,8,opt,name=progress,proto3" json:"progress,omitempty"`                     // with its task
-	StalledMs            uint64                 `protobuf:"varint,9,opt,name=stalled_ms,json=stalledMs,proto3" json:"stalled_ms,omitempty"` // time since that last advanced
+	AgoMs                uint64                 `protobuf:"varint,2,opt,name=ago_ms,json=agoMs,proto3" json:"ago_ms,omitempty"`                // time since its last call ended; 0 during a call
+	Protocol             uint32                 `protobuf:"varint,3,opt,name=protocol,proto3" json:"protocol,omitempty"`                       // newest version that it speaks
+	Working              string                 `protobuf:"bytes,4,opt,name=working,proto3" json:"working,omitempty"`                          // job of the task that the node got and has not answered yet
+	Left                 bool                   `protobuf:"varint,5,opt,name=left,proto3" json:"left,omitempty"`                               // it said that it was leaving, or its connections closed
+	Unfit                string                 `protobuf:"bytes,6,opt,name=unfit,proto3" json:"unfit,omitempty"`                              // why it cannot take part in the requested job
+	Spent                bool                   `protobuf:"varint,7,opt,name=spent,proto3" json:"spent,omitempty"`                             // as in Unfit
+	UnfitTerms           []byte                 `protobuf:"bytes,13,opt,name=unfit_terms,json=unfitTerms,proto3" json:"unfit_terms,omitempty"` // as in Unfit
+	Progress             *Progress              `protobuf:"bytes,8,opt,name=progress,proto3" json:"progress,omitempty"`                        // with its task
+	StalledMs            uint64                 `protobuf:"varint,9,opt,name=stalled_ms,json=stalledMs,proto3" json:"stalled_ms,omitempty"`    // time since that last advanced
 	Report               *NodeReport            `protobuf:"bytes,10,opt,name=report,proto3" json:"report,omitempty"`
 	CertificateExpiresMs int64                  `protobuf:"varint,11,opt,name=certificate_expires_ms,json=certificateExpiresMs,proto3" json:"certificate_expires_ms,omitempty"`
 	ReportAgoMs          uint64                 `protobuf:"varint,12,opt,name=report_ago_ms,json=reportAgoMs,proto3" json:"report_ago_ms,omitempty"` // time since the poll that brought or confirmed both
@@ -10582,6 +10599,13 @@ func (x *Sighting) GetSpent() bool {
 		return x.Spent
 	}
 	return false
+}
+
+func (x *Sighting) GetUnfitTerms() []byte {
+	if x != nil {
+		return x.UnfitTerms
+	}
+	return nil
 }
 
 func (x *Sighting) GetProgress() *Progress {
@@ -17786,11 +17810,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\alatency\x18\x06 \x03(\x03R\alatency\x12\x1a\n" +
 	"\bexamples\x18\a \x01(\x03R\bexamples\x12\x18\n" +
 	"\acorrect\x18\b \x01(\x03R\acorrect\x12\x12\n" +
-	"\x04loss\x18\t \x01(\x03R\x04loss\"G\n" +
+	"\x04loss\x18\t \x01(\x03R\x04loss\"]\n" +
 	"\x05Unfit\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05spent\x18\x03 \x01(\bR\x05spent\"t\n" +
+	"\x05spent\x18\x03 \x01(\bR\x05spent\x12\x14\n" +
+	"\x05terms\x18\x04 \x01(\fR\x05terms\"t\n" +
 	"\aDecline\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
@@ -17838,7 +17863,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"ReleaseRef\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xe0\x06\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xf6\x06\n" +
 	"\x04Task\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.choir.v1.RoundKindR\x04kind\x12\x12\n" +
@@ -17874,7 +17899,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\fjudge_window\x18Q \x01(\v2\x13.choir.v1.RowWindowR\vjudgeWindow\x12\x14\n" +
 	"\x05began\x18R \x01(\x04R\x05began\x12\x1a\n" +
 	"\breviewed\x18S \x03(\rR\breviewed\x12%\n" +
-	"\x0eagainst_served\x18T \x01(\bR\ragainstServed\"\xc2\x01\n" +
+	"\x0eagainst_served\x18T \x01(\bR\ragainstServed\x12\x14\n" +
+	"\x05terms\x18U \x01(\fR\x05terms\"\xc2\x01\n" +
 	"\x0fExchangeRequest\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\"\n" +
 	"\x04step\x18\x02 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x18\n" +
@@ -18515,7 +18541,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vNodeServing\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
 	"\x06ago_ms\x18\x02 \x01(\x04R\x05agoMs\x12+\n" +
-	"\aserving\x18\x03 \x01(\v2\x11.choir.v1.ServingR\aserving\"\xf1\x03\n" +
+	"\aserving\x18\x03 \x01(\v2\x11.choir.v1.ServingR\aserving\"\x92\x04\n" +
 	"\bSighting\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
 	"\x06ago_ms\x18\x02 \x01(\x04R\x05agoMs\x12\x1a\n" +
@@ -18523,7 +18549,9 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aworking\x18\x04 \x01(\tR\aworking\x12\x12\n" +
 	"\x04left\x18\x05 \x01(\bR\x04left\x12\x14\n" +
 	"\x05unfit\x18\x06 \x01(\tR\x05unfit\x12\x14\n" +
-	"\x05spent\x18\a \x01(\bR\x05spent\x12.\n" +
+	"\x05spent\x18\a \x01(\bR\x05spent\x12\x1f\n" +
+	"\vunfit_terms\x18\r \x01(\fR\n" +
+	"unfitTerms\x12.\n" +
 	"\bprogress\x18\b \x01(\v2\x12.choir.v1.ProgressR\bprogress\x12\x1d\n" +
 	"\n" +
 	"stalled_ms\x18\t \x01(\x04R\tstalledMs\x12,\n" +
