@@ -74,6 +74,18 @@ func namesOf(shops []shopsfile.Shop) string {
 	return strings.Join(names, ", ")
 }
 
+// Shop returns the chosen shop. It reports false outside a folder of choir up, and after an error,
+// which ReadConfig returns.
+func (n Flag) Shop() (shopsfile.Shop, bool) {
+	_, shops, _ := n.shops()
+	for _, s := range shops {
+		if n.Node == "" || strings.EqualFold(s.Name, n.Node) {
+			return s, true
+		}
+	}
+	return shopsfile.Shop{}, false
+}
+
 // shopConfig returns the configuration of the chosen shop, or "" outside a folder of choir up.
 func (n Flag) shopConfig() (string, error) {
 	folder, shops, err := n.shops()

@@ -67,13 +67,28 @@ Text from a pipe must end with a line break, so that an export that was cut off 
 
 The command works while the node runs. Without --config it uses the node that enrolled first with
 this context, and prints its name. In the folder of choir up it uses the shop that --node or else
-the file's name gives.
+the file's name gives. Without --table and --schema, that shop's sheet and skip_bad in shops.yaml
+are the defaults.
 
 Example: choir data import --schema shop.yaml sessions.csv`
 }
 
-// ChooseNode takes the shop that the file is named after.
-func (c *Command) ChooseNode(t *cli.Terminal) error { return c.ChooseNodeFor(t, c.File) }
+// ChooseNode takes the shop that the file is named after, and from its line in shops.yaml what its
+// table does not remember. as_is is not among that, because it vouches for one file.
+func (c *Command) ChooseNode(t *cli.Terminal) error {
+	if err := c.ChooseNodeFor(t, c.File); err != nil {
+		return err
+	}
+	shop, listed := c.Shop()
+	if !listed || c.Labels != "" || c.Table != "" || c.Schema != "" {
+		return nil // the file may be for another table
+	}
+	c.Sheet, c.SkipBad = cmp.Or(c.Sheet, shop.Read.Sheet), cmp.Or(c.SkipBad, shop.Read.SkipBad)
+	if filepath.Ext(c.File) == filepath.Ext(shop.File) {
+		c.Format = cmp.Or(c.Format, shop.Read.Format)
+	}
+	return nil
+}
 
 // idx reports whether the flags describe an IDX file of images.
 func (c *Command) idx() (bool, error) {
