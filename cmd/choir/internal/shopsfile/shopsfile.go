@@ -6,11 +6,10 @@ import (
 	"bytes"
 	"fmt"
 	"path/filepath"
-	"strings"
 
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/setting"
 	"choir.example/model/data"
-	"choir.example/privacy/seal"
 )
 
 // The files of a folder that choir try has written and choir up reads.
@@ -27,7 +26,7 @@ type File struct {
 
 // Shop is one shop with its rows.
 type Shop struct {
-	Name string       `json:"name" yaml:"name"` // of its node: letters, digits, ., _ and -
+	Name string       `json:"name" yaml:"name"` // of its node: a-z, digits, ., _ and -
 	File string       `json:"file" yaml:"file"` // its rows; the path is relative to shops.yaml
 	Read data.Options `json:"read" yaml:"read"` // how the file is written
 }
@@ -48,19 +47,18 @@ func Read(dir string) ([]Shop, error) {
 		if err := s.check(); err != nil {
 			return nil, fmt.Errorf("%s: shop %d: %w", path, i+1, err)
 		}
-		folded := strings.ToLower(s.Name) // names become paths, and some disks ignore case
-		if seen[folded] {
+		if seen[s.Name] {
 			return nil, fmt.Errorf("%s: two shops are called %s", path, s.Name)
 		}
-		seen[folded] = true
+		seen[s.Name] = true
 		yamlfile.ResolvePaths(path, &s.File)
 	}
 	return f.Shops, nil
 }
 
 func (s Shop) check() error {
-	if err := seal.CheckName(seal.RoleNode, s.Name); err != nil {
-		return err
+	if err := setting.CheckName(s.Name); err != nil {
+		return fmt.Errorf("name %w", err)
 	}
 	if s.File == "" {
 		return fmt.Errorf("%s has no file", s.Name)

@@ -41,7 +41,8 @@ func TestWrongShopsAreNamed(t *testing.T) {
 		`[{name: a/b, file: a}]`: `shop 1: name "a/b"`,
 		`[{name: a}]`:            "a has no file",
 		`[{name: a, files: a}]`:  "files",
-		`[{name: a, file: a}, {name: A, file: b}]`: "two shops are called A",
+		`[{name: a, file: a}, {name: a, file: b}]`: "two shops are called a",
+		`[{name: North, file: a}]`:                 "of a-z", // no coordinator would enrol it
 		`[{name: a, file: a, read: {dates: odd}}]`: "odd",
 	} {
 		dir := t.TempDir()

@@ -5,14 +5,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/shopsfile"
@@ -54,7 +52,7 @@ type shop struct {
 	node   *node.Node
 }
 
-// openChain reads what choir try has written. It changes nothing.
+// openChain reads the shops that choir try has listed. It changes nothing.
 func openChain(dir string, t *cli.Terminal, version cli.Version) (*chain, error) {
 	for _, name := range []string{"CHOIR_NAME", "CHOIR_ADDRESS"} {
 		if os.Getenv(name) != "" {
@@ -78,7 +76,7 @@ func openChain(dir string, t *cli.Terminal, version cli.Version) (*chain, error)
 	for _, s := range listed {
 		ch.shops = append(ch.shops, &shop{Shop: s})
 	}
-	return ch, ch.readJob()
+	return ch, nil
 }
 
 func (ch *chain) dir() string { return string(ch.folder) }
@@ -137,26 +135,6 @@ func ignoreInGit(path, lines string) error {
 		text = append(text, '\n')
 	}
 	return seal.WriteFile(path, append(text, lines...))
-}
-
-// maxLog is the size in bytes from which a start sets a log aside, in place of the one before.
-const maxLog = 16 << 20
-
-// openLog opens the log of a part. Its file is closed when all parts have ended.
-func (ch *chain) openLog(name string, keys daemon.LogKeys) (*slog.Logger, error) {
-	path := ch.folder.Path("logs", name+".log")
-	if info, err := os.Stat(path); err == nil && info.Size() > maxLog {
-		if err := osfile.Rename(path, path+".old"); err != nil {
-			return nil, err
-		}
-	}
-	file, err := osfile.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND)
-	if err != nil {
-		return nil, err
-	}
-	ch.parts.closeAtEnd(file)
-	log, _, err := keys.Start(file)
-	return log, err
 }
 
 func (ch *chain) say(format string, args ...any) { fmt.Fprintf(ch.t.Err, format+"\n", args...) }

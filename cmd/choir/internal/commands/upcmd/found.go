@@ -3,8 +3,6 @@ package upcmd
 import (
 	"cmp"
 	"crypto/rand"
-	"crypto/x509"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -119,35 +117,3 @@ func (ch *chain) rootFlags() *client.RootFlags {
 }
 
 func (ch *chain) readRoot() (*seal.Root, error) { return ch.rootFlags().ReadKey(ch.t) }
-
-// renewOperator renews the context's certificate if it ends soon and the root key is at hand.
-// Otherwise opening the context says how to renew it.
-func (ch *chain) renewOperator() error {
-	path := filepath.Join(ch.folder.Context(), "operator.crt")
-	chain, err := client.ReadPEM(path, "CERTIFICATE")
-	if err != nil {
-		return nil
-	}
-	old, err := x509.ParseCertificate(chain[0])
-	if err != nil || old.NotAfter.Sub(clock.Now()) >= client.ExpiryNotice {
-		return nil
-	}
-	f, err := client.Open(ch.folder.Context())
-	if err != nil || client.RevokedHere(f.Dir, seal.Fingerprint(old.Raw)) {
-		return nil
-	}
-	root, err := ch.rootFlags().OpenRoot(ch.t, f)
-	if err != nil {
-		return nil
-	}
-	id, err := f.Roots.VerifyChain(chain, old.NotAfter)
-	if err == nil {
-		chain, err = root.Certify(id.Role, id.Name, id.Key, clock.Now(), client.PersonLife)
-	}
-	if err != nil {
-		return fmt.Errorf("renew %s: %w", path, err)
-	}
-	ch.say("the certificate of operator %s is renewed", id.Name)
-	return errors.Join(client.WritePEM(path, "CERTIFICATE", chain...),
-		client.KeepIssued(f.Dir, chain[0]))
-}

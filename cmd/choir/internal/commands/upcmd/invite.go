@@ -17,6 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/internal/setting"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
@@ -27,6 +28,7 @@ import (
 type invitation struct {
 	Name     string       `json:"name"` // of the node
 	Token    string       `json:"token"`
+	Job      string       `json:"job"`
 	Model    string       `json:"model"`
 	Schema   string       `json:"schema"` // the text of its file
 	Spelling data.Dialect `json:"spelling"`
@@ -52,8 +54,8 @@ Example: choir invite east`
 
 // Run writes an invitation.
 func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	if err := seal.CheckName(seal.RoleNode, c.Name); err != nil {
-		return cli.Usage(err.Error(), "")
+	if err := setting.CheckName(c.Name); err != nil {
+		return cli.Usage("name "+err.Error(), "")
 	}
 	if c.Expiry < time.Millisecond || c.Expiry > 30*24*time.Hour {
 		return cli.Usage(fmt.Sprintf("--expiry is %v, want more than 0 and at most 30d", c.Expiry), "")
@@ -99,6 +101,9 @@ func (c *InviteCommand) openChain(ctx context.Context, t *cli.Terminal) (*chain,
 	if err != nil {
 		return nil, err
 	}
+	if err := ch.readJob(); err != nil {
+		return nil, err
+	}
 	runsApart := func() bool {
 		_, err := ch.tableOf(ctx, ch.shops[0].Name)
 		return err == nil
@@ -135,7 +140,8 @@ func (c *InviteCommand) describe(ctx context.Context, ch *chain) (inv invitation
 		return inv, err
 	}
 	schema, err := os.ReadFile(ch.job.SchemaFile)
-	inv = invitation{Name: c.Name, Model: ch.model, Schema: string(schema), Spelling: table.Dialect}
+	inv = invitation{Name: c.Name, Job: ch.written.Name, Model: ch.model, Schema: string(schema),
+		Spelling: table.Dialect}
 	inv.Spelling.Odd = data.Dialect{}.Odd
 	return inv, err
 }
@@ -185,8 +191,10 @@ func readInvitation(path string) (inv invitation, err error) {
 	}
 	defer file.Close()
 	err = json.NewDecoder(io.LimitReader(file, maxInvitation)).Decode(&inv)
-	if err != nil || !strings.HasPrefix(inv.Token, "choir-token-") || inv.Schema == "" ||
-		seal.CheckName(seal.RoleNode, inv.Name) != nil {
+	// The names get into paths, a unit for systemd, and commands that people paste.
+	err = cmp.Or(err, setting.CheckName(inv.Name), setting.CheckName(inv.Job),
+		setting.CheckName(inv.Model))
+	if err != nil || !strings.HasPrefix(inv.Token, "choir-token-") || inv.Schema == "" {
 		return inv, cli.WithHint(fmt.Errorf("%s is no invitation, or is damaged", path),
 			"choir invite writes one; for a bare token, use choir node --join-file")
 	}

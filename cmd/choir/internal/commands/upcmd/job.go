@@ -19,6 +19,7 @@ import (
 	"choir.example/internal/format"
 	"choir.example/internal/format/plaintext"
 	"choir.example/internal/job"
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/pause"
 	"choir.example/internal/present/jobwatch"
 	choirv1 "choir.example/proto/choir/v1"
@@ -64,9 +65,9 @@ func (ch *chain) trainsAlone() bool {
 	return len(ch.shops) == 1 && yamlfile.Position(path, "minimum_cohort") == path
 }
 
-// updateEarly applies an edit of the job before the nodes start, because a node that declines the
-// old settings is left out of the job. It does not wait for other coordinators, and leaves it to
-// train to report a refusal.
+// updateEarly applies an edit of the job before the nodes start, so that a run that is due has the
+// new settings. It does not wait for other coordinators, and leaves it to train to report a
+// refusal.
 func (ch *chain) updateEarly(ctx context.Context) {
 	if ch.done.Job.Name != ch.written.Name || ch.done.Job == ch.written {
 		return
@@ -188,8 +189,16 @@ func (ch *chain) update(ctx context.Context, f *client.Federation, to *choirv1.J
 	}
 	if waits := reply.Update.GetWaits(); waits != "" {
 		ch.say("the update waits %s", waits)
+	} else if len(reply.Update.GetChanges()) > 0 && ch.beginsOnRequest() {
+		ch.say("choir job continue %s begins that run now", to.Name)
 	}
 	return nil
+}
+
+// beginsOnRequest reports whether choir job continue can begin the job's next run early. A private
+// or masked job keeps its calendar.
+func (ch *chain) beginsOnRequest() bool {
+	return ch.job.Spec.EveryMs > 0 && !jobspec.Declare(ch.job.Spec).Guarded()
 }
 
 // isWorking reports whether a job has a round under way.

@@ -13,7 +13,6 @@ import (
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/tableimport"
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/platform/osfile"
@@ -39,7 +38,8 @@ type JoinCommand struct {
 func (JoinCommand) Help() string {
 	return `Enrols this machine, makes its table, and runs its node until Ctrl-C. The same command
 goes on where it was. The node serves the present release at once, and its rows count from the job's
-next run. choir data import and choir predict need no flags on this machine.
+next run, which choir job continue begins at once in the folder of choir up. choir data import and
+choir predict need no flags on this machine.
 
 The table expects numbers and dates as the inviting shops write them. If this shop's differ, give
 the flags here, with its first file; the table remembers them. The command also writes a unit for
@@ -165,12 +165,16 @@ func joinError(err error) error {
 	return daemon.EnrolError(err)
 }
 
+// invitedSchema is the copy of the schema that the table got from an invitation. It is not called
+// schema.yaml, because the folder may have its owner's file of that name.
+const invitedSchema = "invited-schema.yaml"
+
 // fillTable sets the invitation's schema, unless it has done so before, and imports the file.
 func (c *JoinCommand) fillTable(ctx context.Context, m *member) error {
 	flag := localnode.Flag{Config: m.configPath()}
-	path := filepath.Join(m.dir, shopsfile.Schema)
+	path := filepath.Join(m.dir, invitedSchema)
 	if had, _ := os.ReadFile(path); string(had) != m.Schema {
-		pending := filepath.Join(m.dir, "invited-"+shopsfile.Schema)
+		pending := filepath.Join(m.dir, "pending-"+invitedSchema)
 		if err := seal.WriteFile(pending, []byte(m.Schema)); err != nil {
 			return err
 		}
@@ -243,6 +247,8 @@ func (c *JoinCommand) report(m *member) error {
 		"\nNode %s has joined, and answers at %s. Its keys and rows are in %s.\n%s"+
 			"\nThis runs until Ctrl-C. In a second terminal:\n"+
 			"  choir data import%s FILE\n  choir predict%[5]s %s FILE > scored.csv\n"+
-			"\nTo make it a service, press Ctrl-C, and %s",
-		m.Name, urlOf(m.config), m.dir, spelling, flag, m.Model, install)
+			"\nIts rows count from the job's next run. To begin that now, in the folder of choir up:\n"+
+			"  choir job continue %[7]s\n"+
+			"\nTo make it a service, press Ctrl-C, and %[8]s",
+		m.Name, urlOf(m.config), m.dir, spelling, flag, m.Model, m.Job, install)
 }

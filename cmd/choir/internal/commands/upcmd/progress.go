@@ -14,6 +14,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/model/data"
 	"choir.example/privacy/seal"
 )
 
@@ -30,8 +31,9 @@ type progress struct {
 
 // loaded has the digests of the files that a shop's node has last taken.
 type loaded struct {
-	Schema string `json:"schema"`
-	Rows   string `json:"rows"`
+	Schema string       `json:"schema"`
+	Rows   string       `json:"rows"`
+	Read   data.Options `json:"read,omitzero"` // as shops.yaml had it for those rows
 }
 
 // applied is the job that was last submitted or updated, with the digest of its files.

@@ -75,14 +75,21 @@ func (ch *chain) load(ctx context.Context, s *shop) error {
 		return nil
 	case err != nil:
 		return cli.FileError("its file", err)
-	case rows == had.Rows:
+	case rows == had.Rows && s.Read == had.Read:
 		return nil
 	}
-	if err := ch.importFile(ctx, s, flag); err != nil {
+	if err := ch.importFile(ctx, s, flag, had.optionsFor(rows, s.Read)); err != nil {
 		return err
 	}
-	had.Rows = rows
+	had.Rows, had.Read = rows, s.Read
 	return ch.noteLoaded(s, had)
+}
+
+// optionsFor returns how to read the file with the digest rows. as_is vouches for one file, so it
+// must not switch off the checks of all later exports.
+func (had loaded) optionsFor(rows string, read data.Options) data.Options {
+	read.AsIs = read.AsIs && (!had.Read.AsIs || rows == had.Rows)
+	return read
 }
 
 func (ch *chain) noteLoaded(s *shop, now loaded) error {
@@ -90,9 +97,11 @@ func (ch *chain) noteLoaded(s *shop, now loaded) error {
 	return ch.saveProgress()
 }
 
-func (ch *chain) importFile(ctx context.Context, s *shop, flag localnode.Flag) error {
-	c := tableimport.Command{Flag: flag, File: s.File, Format: s.Read.Format,
-		Flags: rowsfile.FlagsFor(s.Read), RefuseOverlap: true}
+func (ch *chain) importFile(
+	ctx context.Context, s *shop, flag localnode.Flag, read data.Options,
+) error {
+	c := tableimport.Command{Flag: flag, File: s.File, Format: read.Format,
+		Flags: rowsfile.FlagsFor(read), RefuseOverlap: true}
 	c.Table = ch.schema.Name
 	err := c.Run(ctx, talking(ch.t))
 	if errors.Is(err, store.ErrOverlap) {

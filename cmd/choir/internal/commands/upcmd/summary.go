@@ -24,6 +24,7 @@ type summary struct {
 	RootKey     string     `json:"root_key,omitempty"` // absent once it has been taken away
 
 	opened bool
+	again  string // the job, if choir job continue can begin its next run
 }
 
 type nodeLine struct {
@@ -37,6 +38,9 @@ type nodeLine struct {
 func (ch *chain) summarise(ctx context.Context, standing string) summary {
 	sum := summary{Folder: ch.dir(), Coordinator: ch.address, Model: ch.model, Job: standing,
 		opened: ch.done.Opened}
+	if ch.beginsOnRequest() {
+		sum.again = ch.written.Name
+	}
 	if cli.Exists(ch.folder.RootKey()) {
 		sum.RootKey = ch.folder.RootKey()
 	}
@@ -140,4 +144,7 @@ func (s summary) printNext(b *bytes.Buffer) {
 	}
 	fmt.Fprintf(b, "  choir predict %s FILE > scored.csv\n"+
 		"  choir data import --node %s FILE\n  choir status\n", s.Model, s.Nodes[0].Name)
+	if s.again != "" {
+		fmt.Fprintf(b, "  choir job continue %s    # begins the next run now\n", s.again)
+	}
 }

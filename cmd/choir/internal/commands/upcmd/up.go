@@ -32,8 +32,9 @@ terminal. Inside the folder they need no flags. A script may put it into the bac
 choir predict waits for it.
 
 The same command goes on where it was. It then imports the files that have changed, adds new shops,
-and applies edits of schema.yaml and job.yaml. With -o json it prints one object when the start is
-done. docs/how-to/grow.md adds other machines.
+and applies edits of shops.yaml, schema.yaml and job.yaml. New rows and settings count from the
+job's next run, which choir job continue NAME begins at once. With -o json it prints one object when
+the start is done. docs/how-to/grow.md adds other machines.
 
 Example: choir up chain`
 }
@@ -52,6 +53,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal, version cli.Version)
 		return err
 	}
 	defer unlock()
+	if err := ch.readJob(); err != nil { // under the lock, because public rows may take long to read
+		return err
+	}
 	ch.started = started
 	err = ch.parts.run(ctx, func(ctx context.Context) error { return c.start(ctx, ch) })
 	if err == nil {
@@ -110,6 +114,7 @@ func (c *Command) start(ctx context.Context, ch *chain) error {
 		ch.say("choir: warning: %s does not serve %s yet; see choir job show %s and choir node status "+
 			"--node %[1]s", late[0], ch.model, ch.written.Name)
 	}
+	ch.parts.spawn(ctx, ch.renewDaily)
 	defer ch.started()
 	return ch.summarise(ctx, standing).print(ch.t, c.JSON())
 }

@@ -1,0 +1,57 @@
+package upcmd
+
+import (
+	"log/slog"
+	"os"
+	"sync"
+
+	"choir.example/cmd/choir/internal/daemon"
+	"choir.example/internal/platform/osfile"
+)
+
+// maxLog is the size in bytes from which a log is set aside, in place of the one before.
+const maxLog = 16 << 20
+
+// openLog opens the log of a part. Its file is closed when all parts have ended.
+func (ch *chain) openLog(name string, keys daemon.LogKeys) (*slog.Logger, error) {
+	file := &logFile{path: ch.folder.Path("logs", name+".log"), limit: maxLog}
+	if err := file.open(); err != nil {
+		return nil, err
+	}
+	ch.parts.closeAtEnd(file)
+	log, _, err := keys.Start(file)
+	return log, err
+}
+
+// logFile appends to a file, and renames it to NAME.old when it is full.
+type logFile struct {
+	path  string
+	limit int64 // in bytes
+
+	mu   sync.Mutex // guards file
+	file *os.File
+}
+
+func (l *logFile) open() (err error) {
+	l.file, err = osfile.OpenFile(l.path, os.O_WRONLY|os.O_CREATE|os.O_APPEND)
+	return err
+}
+
+func (l *logFile) Write(line []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if info, err := l.file.Stat(); l.file == nil || err == nil && info.Size() >= l.limit {
+		_ = l.file.Close()                       // Windows renames no open file
+		_ = osfile.Rename(l.path, l.path+".old") // otherwise the next line tries again
+		if err := l.open(); err != nil {
+			return 0, err
+		}
+	}
+	return l.file.Write(line)
+}
+
+func (l *logFile) Close() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.file.Close()
+}

@@ -1,0 +1,57 @@
+package upcmd
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/clock"
+	"choir.example/internal/pause"
+	"choir.example/privacy/seal"
+)
+
+// renewDaily keeps the operator's certificate valid in a folder whose choir up never stops.
+func (ch *chain) renewDaily(ctx context.Context) error {
+	for pause.For(ctx, 24*time.Hour) == nil {
+		if err := ch.renewOperator(); err != nil {
+			ch.warn(err)
+		}
+	}
+	return nil
+}
+
+// renewOperator renews the context's certificate if it ends soon and the root key is at hand.
+// Otherwise opening the context says how to renew it.
+func (ch *chain) renewOperator() error {
+	path := filepath.Join(ch.folder.Context(), "operator.crt")
+	chain, err := client.ReadPEM(path, "CERTIFICATE")
+	if err != nil {
+		return nil
+	}
+	old, err := x509.ParseCertificate(chain[0])
+	if err != nil || old.NotAfter.Sub(clock.Now()) >= client.ExpiryNotice {
+		return nil
+	}
+	f, err := client.Open(ch.folder.Context())
+	if err != nil || client.RevokedHere(f.Dir, seal.Fingerprint(old.Raw)) {
+		return nil
+	}
+	root, err := ch.rootFlags().OpenRoot(ch.t, f)
+	if err != nil {
+		return nil
+	}
+	id, err := f.Roots.VerifyChain(chain, old.NotAfter)
+	if err == nil {
+		chain, err = root.Certify(id.Role, id.Name, id.Key, clock.Now(), client.PersonLife)
+	}
+	if err != nil {
+		return fmt.Errorf("renew %s: %w", path, err)
+	}
+	ch.say("the certificate of operator %s is renewed", id.Name)
+	return errors.Join(client.WritePEM(path, "CERTIFICATE", chain...),
+		client.KeepIssued(f.Dir, chain[0]))
+}

@@ -1,0 +1,34 @@
+package upcmd
+
+import (
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/upfolder"
+)
+
+func TestTheOperatorOutlivesAYearWithoutAStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ch := &chain{t: &cli.Terminal{Err: io.Discard}, folder: upfolder.Folder(t.TempDir())}
+		if err := ch.makeRoot("chain"); err != nil {
+			t.Fatal(err)
+		}
+		root, err := ch.readRoot()
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = client.CreateContext(ch.folder.Context(), "olga", "chain", anyPort, root, time.Now())
+		if err != nil {
+			t.Fatal(err)
+		}
+		go ch.renewDaily(t.Context())
+		time.Sleep(400*24*time.Hour + time.Hour)
+		if _, err := (client.ContextFlag{Context: ch.folder.Context()}).Open(ch.t); err != nil {
+			t.Error(err)
+		}
+	})
+}
