@@ -44,8 +44,9 @@ It writes a folder that choir up runs: schema.yaml, whose comments you should re
 trains the best model every day; shops.yaml, with each shop's file and spelling; and report.html,
 a page with curves. docs/tutorials/try.md explains the figures and the keys of -o json.
 
-Example: choir try north.csv south.csv west.xlsx --label returned --out chain
-Example: choir try orders.csv --label returned --nodes-by shop`
+For one file of all shops: choir try orders.csv --label returned --nodes-by shop
+
+Example: choir try north.csv south.csv west.xlsx --label returned --out chain`
 }
 
 // page is the file that choir try writes beside those of package shopsfile.
