@@ -14,7 +14,8 @@ import (
 // A new field of a task must enter the digest, or be listed here.
 func TestWorkDigestCoversTheTask(t *testing.T) {
 	ignored := []protoreflect.Name{"keys", "signatures", "remaining_ms", "protocol", "grouped",
-		"next", "shadowed", "grouping", "regrouping"} // older nodes share groups, and know no sets
+		"next", "shadowed", "grouping", "regrouping", // older nodes share groups, and know no sets
+		"terms"} // only a refusal names them, and no update follows from them
 	fields := (&choirv1.Task{}).ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {
 		f, task := fields.Get(i), &choirv1.Task{}
