@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnxfile"
@@ -146,7 +147,7 @@ func (r *reader) oneHot(n *onnxfile.Node, x value) (_ value, err error) {
 	var codes []float32
 	if f.text {
 		codes, err = codesOf(n.Strings("cats_strings"), r.columns[f.at])
-	} else {
+	} else if codes = codesOfNumbers(n.Ints("cats_int64s"), f, r.columns[f.at]); codes == nil {
 		for _, v := range n.Ints("cats_int64s") {
 			codes = append(codes, float32(v))
 		}
@@ -163,9 +164,15 @@ func (r *reader) oneHot(n *onnxfile.Node, x value) (_ value, err error) {
 }
 
 // codesOf returns the raw value of each text: its index among the column's categories, missing for
-// the empty text, and -1, which no row has, for others.
+// the text that stands for a gap, and -1, which no row has, for others.
 func codesOf(texts []string, c Column) (codes []float32, err error) {
-	places := map[string]float32{"": missing}
+	places := map[string]float32{}
+	for _, gap := range []string{"", "nan", "None", "<NA>"} { // as skl2onnx writes pandas' gaps
+		if slices.Contains(texts, gap) && !slices.Contains(c.Categories, gap) {
+			places[gap] = missing
+			break
+		}
+	}
 	for i, name := range c.Categories {
 		places[name] = float32(i + 1)
 	}
@@ -176,4 +183,22 @@ func codesOf(texts []string, c Column) (codes []float32, err error) {
 		err = fmt.Errorf("it knows no category of column %s; spell them as the model does", c.Name)
 	}
 	return codes, err
+}
+
+// codesOfNumbers is codesOf for a graph that lists a category's values as numbers. It returns nil
+// if they may be places as well, which is the documented reading.
+func codesOfNumbers(numbers []int64, f feature, c Column) []float32 {
+	var texts []string
+	certain := false
+	for _, n := range numbers {
+		text := strconv.FormatInt(n, 10)
+		texts = append(texts, text)
+		noPlace := n < 0 || n >= int64(len(c.Categories))
+		certain = certain || noPlace && slices.Contains(c.Categories, text)
+	}
+	if !certain || slices.ContainsFunc(f.steps, func(s step) bool { return s.op != truncate }) {
+		return nil
+	}
+	codes, _ := codesOf(texts, c) // one of them is a category
+	return codes
 }

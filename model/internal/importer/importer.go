@@ -33,6 +33,8 @@ type Result struct {
 	Params  []float32
 	Classes []string // the graph's own labels, if it has any
 	Removed string   // "sigmoid", "softmax" or "logsoftmax" if the graph ended in it
+	// whether the outputs cannot leave 0 to 1, although no sigmoid or softmax was removed
+	Bounded bool
 }
 
 // A builder runs through a graph once, and computes with values instead of numbers.
@@ -176,8 +178,9 @@ func (b *builder) finish(out value) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	bounded := removed == "" && staysInUnit(last)
 	r, err := b.network(last)
-	r.Removed = removed
+	r.Removed, r.Bounded = removed, bounded
 	return r, err
 }
 

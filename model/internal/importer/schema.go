@@ -38,6 +38,9 @@ func ForSchema(g *onnxfile.Graph, t *data.Statistics, positive string) (Result, 
 		g = unrounded(g)
 	}
 	r, err := Import(g, in)
+	if err == nil && r.Bounded && !in.Numbers {
+		err = errProbabilities
+	}
 	if err == nil && s.Image != nil && !own {
 		r, err = r.withPixels(s)
 	}

@@ -24,6 +24,7 @@ type Command struct {
 	Prune      cli.Percent `help:"Share of the weights that pruned-int8 lacks; 0% for no such variant." default:"50%"`
 	Out        string      `help:"Write each variant to DIR/VARIANT.safetensors, whether or not it passes its gate." placeholder:"DIR" type:"path"`
 	Force      bool        `help:"Overwrite existing files."`
+	modelfile.AnswersFlag
 	StudentFlags
 	rowsfile.Flags
 }
@@ -83,7 +84,8 @@ func (c *Command) check() error {
 }
 
 func (c *Command) plan(t *cli.Terminal) (*work, error) {
-	source := modelfile.Source{Schema: c.Schema, Validation: c.Validation, Flags: c.Flags}
+	source := modelfile.Source{Schema: c.Schema, Validation: c.Validation,
+		AnswersFlag: c.AnswersFlag, Flags: c.Flags}
 	if c.TeacherOutputs != "" {
 		return c.fromOutputs(t, source)
 	}

@@ -7,25 +7,26 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/model/data"
 )
 
 // readOutputs returns a teacher's outputs for each row: logits as choir's models have them, or a
 // number in the label's unit. gives is the flag --teacher-gives.
 func readOutputs(path, gives string, s *data.Schema, rows []data.Row) ([][]float32, error) {
-	m, err := readMatrix(path)
+	m, err := matrixfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
-	if len(m.rows) == len(rows)+1 {
-		m.takeHeader(s.LabelColumn().Categories)
+	if len(m.Rows) == len(rows)+1 {
+		m.TakeHeader(s.LabelColumn().Categories)
 	}
-	if len(m.rows) != len(rows) {
+	if len(m.Rows) != len(rows) {
 		return nil, cli.WithHint(
-			fmt.Errorf("%s has outputs for %d rows, want %d", path, len(m.rows), len(rows)),
+			fmt.Errorf("%s has outputs for %d rows, want %d", path, len(m.Rows), len(rows)),
 			"write one line for each public row, in the same order, and skip none")
 	}
-	outputs, err := m.outputs(gives, s)
+	outputs, err := matrix{m}.outputs(gives, s)
 	if err == nil {
 		err = checkAligned(s, rows, outputs)
 	}
@@ -35,36 +36,39 @@ func readOutputs(path, gives string, s *data.Schema, rows []data.Row) ([][]float
 	return outputs, err
 }
 
-func (m *matrix) outputs(gives string, s *data.Schema) ([][]float32, error) {
+// matrix has a teacher's outputs.
+type matrix struct{ *matrixfile.Matrix }
+
+func (m matrix) outputs(gives string, s *data.Schema) ([][]float32, error) {
 	if numeric(s) {
-		return m.rows, m.checkNumbers(gives, s.LabelColumn())
+		return m.Rows, m.checkNumbers(gives, s.LabelColumn())
 	}
 	classes := s.LabelColumn().Categories
 	if s.LabelColumn().Kind == data.Boolean {
 		classes = []string{"false", "true"}
 	}
-	if width := len(m.rows[0]); width != len(classes) && (width != 1 || len(classes) != 2) {
+	if width := len(m.Rows[0]); width != len(classes) && (width != 1 || len(classes) != 2) {
 		return nil, cli.WithHint(fmt.Errorf("%d outputs in a row, but label %s has %d classes", width,
 			s.Label, len(classes)), "write a column for each class, in the schema's order, and no "+
 			"other; if the teacher only names a class, write 1 for it and 0 for the others")
 	}
-	if err := m.order(classes); err != nil {
+	if err := m.Order(classes); err != nil {
 		return nil, err
 	}
 	probabilities, err := m.areProbabilities(gives)
 	if err != nil {
 		return nil, err
 	}
-	for i, row := range m.rows {
-		m.rows[i] = logits(row, probabilities, s.Classes())
+	for i, row := range m.Rows {
+		m.Rows[i] = logits(row, probabilities, s.Classes())
 	}
-	return m.rows, nil
+	return m.Rows, nil
 }
 
 // checkNumbers refuses what is not one number in the label's unit for each row.
-func (m *matrix) checkNumbers(gives string, label *data.Column) error {
+func (m matrix) checkNumbers(gives string, label *data.Column) error {
 	outside := 0
-	for _, row := range m.rows {
+	for _, row := range m.Rows {
 		if v := float64(row[0]); v < label.Min || v > label.Max {
 			outside++
 		}
@@ -72,44 +76,22 @@ func (m *matrix) checkNumbers(gives string, label *data.Column) error {
 	switch {
 	case gives != "":
 		return cli.Usage("--teacher-gives is for classes, and label "+label.Name+" is a number", "")
-	case len(m.rows[0]) != 1:
+	case len(m.Rows[0]) != 1:
 		return cli.WithHint(fmt.Errorf("%d outputs in a row, but label %s is one number",
-			len(m.rows[0]), label.Name), "write only the predicted number, without an index")
-	case outside > len(m.rows)/4:
+			len(m.Rows[0]), label.Name), "write only the predicted number, without an index")
+	case outside > len(m.Rows)/4:
 		return cli.WithHint(fmt.Errorf("%d of %d outputs are outside the range of label %s, %v to %v",
-			outside, len(m.rows), label.Name, label.Min, label.Max),
+			outside, len(m.Rows), label.Name, label.Min, label.Max),
 			"write them in the label's own unit, not scaled")
 	}
 	return nil
 }
 
-// order brings the columns into the order of the classes, if the header names them. Other headers,
-// such as p0,p1, say nothing.
-func (m *matrix) order(classes []string) error {
-	var from []int
-	for _, class := range classes {
-		if i := slices.Index(m.header, class); i >= 0 {
-			from = append(from, i)
-		}
-	}
-	switch {
-	case len(from) == 0 || len(m.header) == 1 && m.header[0] == classes[1]:
-		return nil
-	case len(from) < len(classes):
-		return cli.WithHint(fmt.Errorf("the header names %d of the %d classes", len(from),
-			len(classes)), "write a column for each class, and name it as the schema does")
-	}
-	for i, row := range m.rows {
-		m.rows[i] = pick(row, from)
-	}
-	return nil
-}
-
 // areProbabilities tells probabilities from logits, or checks what gives says.
-func (m *matrix) areProbabilities(gives string) (bool, error) {
-	outside := slices.IndexFunc(m.rows,
+func (m matrix) areProbabilities(gives string) (bool, error) {
+	outside := slices.IndexFunc(m.Rows,
 		func(row []float32) bool { return slices.Min(row) < 0 || slices.Max(row) > 1 })
-	uneven := slices.IndexFunc(m.rows, func(row []float32) bool {
+	uneven := slices.IndexFunc(m.Rows, func(row []float32) bool {
 		sum := float32(0)
 		for _, p := range row {
 			sum += p

@@ -80,16 +80,3 @@ func TestReadOutputs(t *testing.T) {
 		}
 	}
 }
-
-func FuzzParseMatrix(f *testing.F) {
-	f.Add([]byte("a,b\n1,2\n"))
-	f.Add([]byte(npy("'<i8', 'fortran_order': True, 'shape': (1, 2)", []int64{1, 2})))
-	f.Fuzz(func(t *testing.T, file []byte) {
-		m, err := parseMatrix(file)
-		for i := 0; err == nil && i < len(m.rows); i++ {
-			if len(m.rows[i]) == 0 || len(m.rows[i]) != len(m.rows[0]) {
-				t.Fatalf("rows %v", m.rows)
-			}
-		}
-	})
-}

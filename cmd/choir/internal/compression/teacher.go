@@ -58,6 +58,10 @@ func (f *StudentFlags) Distil(
 
 // fromOutputs prepares the students of a teacher of which only outputs are known.
 func (f *StudentFlags) fromOutputs(t *cli.Terminal, source modelfile.Source) (*work, error) {
+	if source.Answers != "" {
+		return nil, cli.Usage("--answers checks a model file, and --teacher-outputs replaces one",
+			"leave --answers out")
+	}
 	path := cmp.Or(f.Public, source.Validation)
 	if source.Schema == "" || path == "" {
 		return nil, cli.Usage("--teacher-outputs needs --schema and --public",

@@ -44,8 +44,8 @@ func warnOfChance(w io.Writer, m *model.Model, rows []data.Row) error {
 }
 
 // spread returns up to n rows at even distances.
-func spread(rows []data.Row, n int) []data.Row {
-	picked := make([]data.Row, min(n, len(rows)))
+func spread[Row any](rows []Row, n int) []Row {
+	picked := make([]Row, min(n, len(rows)))
 	for i := range picked {
 		picked[i] = rows[int64(i)*int64(len(rows))/int64(len(picked))]
 	}

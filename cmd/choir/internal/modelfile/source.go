@@ -21,90 +21,112 @@ func IsONNX(name string) bool { return strings.EqualFold(filepath.Ext(name), ".o
 type Source struct {
 	Schema     string // file of the schema, for an ONNX file that does not hold one
 	Validation string // file of public rows
+	AnswersFlag
 	rowsfile.Flags
 }
 
 // Load reads a model that has a schema from an ONNX or a safetensors file, and the validation rows
-// if there are any. It warns of a model that is no better than chance on them.
-func (s Source) Load(t *cli.Terminal, path string) (m *model.Model, rows []data.Row, err error) {
+// if there are any. It refuses a model that answers them otherwise than the original did, and warns
+// of one that is no better than chance.
+func (s Source) Load(t *cli.Terminal, path string) (m *model.Model, _ []data.Row, err error) {
+	if s.Answers != "" && s.Validation == "" {
+		return nil, nil, cli.Usage("--answers needs --validation", "name the rows that were answered")
+	}
+	var rows table
 	if s.Schema != "" {
 		m, rows, err = s.imported(t, path)
 	} else {
 		m, rows, err = s.complete(t, path)
 	}
+	if err == nil {
+		err = s.compare(t, m, rows)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
-	return m, rows, warnOfChance(t.Err, m, rows)
+	return m, rows.rows, warnOfChance(t.Err, m, rows.rows)
+}
+
+// table has the rows of a file.
+type table struct {
+	rows  []data.Row
+	lines []int // of each row
 }
 
 // imported reads a graph for the schema that the flags name.
-func (s Source) imported(t *cli.Terminal, path string) (*model.Model, []data.Row, error) {
+func (s Source) imported(t *cli.Terminal, path string) (*model.Model, table, error) {
 	switch {
 	case !IsONNX(path):
-		return nil, nil, cli.Usage("--schema is for a file whose name ends in .onnx", "")
+		return nil, table{}, cli.Usage("--schema is for a file whose name ends in .onnx", "")
 	case s.Validation == "":
-		return nil, nil, cli.Usage("--schema needs --validation",
+		return nil, table{}, cli.Usage("--schema needs --validation",
 			"name a file of public rows; they give the model's statistics, and measure its variants")
 	}
 	schema, err := rowsfile.ReadSchema(s.Schema)
 	if err != nil {
-		return nil, nil, err
+		return nil, table{}, err
 	}
-	rows, err := s.Rows(t, s.Validation, schema, false)
+	rows, err := s.validation(t, schema)
 	if err != nil {
-		return nil, nil, err
+		return nil, table{}, err
 	}
-	m, err := readONNX(path, model.ONNXSource{Schema: schema, Rows: rows, Positive: s.Positive})
+	m, err := readONNX(path, model.ONNXSource{Schema: schema, Rows: rows.rows, Positive: s.Positive})
 	return m, rows, err
 }
 
 // complete reads a file that holds its own schema.
-func (s Source) complete(t *cli.Terminal, path string) (*model.Model, []data.Row, error) {
+func (s Source) complete(t *cli.Terminal, path string) (*model.Model, table, error) {
 	m, err := Read(path)
 	if err == nil && m.Schema == nil {
 		err = fmt.Errorf("%s does not say which columns the model reads", path)
 	}
 	switch {
 	case err != nil && IsONNX(path) && !errors.Is(err, os.ErrNotExist):
-		return nil, nil, cli.WithHint(err,
+		return nil, table{}, cli.WithHint(err,
 			"a graph of another program needs --schema FILE and --validation FILE")
 	case err != nil || s.Validation == "":
-		return m, nil, err
+		return m, table{}, err
 	}
-	rows, err := s.Rows(t, s.Validation, m.Schema, false)
+	rows, err := s.validation(t, m.Schema)
 	return m, rows, err
 }
 
 // Rows reads a file of rows. If they may be unlabelled, a missing label is NaN.
 func (s Source) Rows(
 	t *cli.Terminal, path string, schema *data.Schema, unlabelled bool,
-) (rows []data.Row, err error) {
+) ([]data.Row, error) {
+	all, err := s.read(t, path, schema, unlabelled)
+	return all.rows, err
+}
+
+func (s Source) read(
+	t *cli.Terminal, path string, schema *data.Schema, unlabelled bool,
+) (all table, _ error) {
 	format, how, err := s.How("")
 	if err != nil {
-		return nil, err
+		return all, err
 	}
 	f, err := how.Open(path, schema)
 	if err != nil {
-		return nil, cli.FileError("data", err)
+		return all, cli.FileError("data", err)
 	}
 	defer f.Close()
 	how.Unlabelled = unlabelled
-	skipped, err := format.Read(f, path, schema, how, func(_ int, row data.Row) error {
-		rows = append(rows, row)
-		if len(rows)&(len(rows)-1) == 0 { // at each doubling: rows take twice what features do
-			return data.CheckMemory(schema, 2*len(rows))
+	skipped, err := format.Read(f, path, schema, how, func(line int, row data.Row) error {
+		all.rows, all.lines = append(all.rows, row), append(all.lines, line)
+		if n := len(all.rows); n&(n-1) == 0 { // at each doubling: rows take twice what features do
+			return data.CheckMemory(schema, 2*n)
 		}
 		return nil
 	})
 	if cure := rowsfile.Hint(err); cure != "" {
-		return nil, cli.WithHint(err, cure)
+		return all, cli.WithHint(err, cure)
 	}
-	if err == nil && len(rows) == 0 {
+	if err == nil && len(all.rows) == 0 {
 		err = fmt.Errorf("%s has no rows", path)
 	}
 	rowsfile.PrintSkipped(t, skipped)
-	return rows, err
+	return all, err
 }
 
 // readONNX imports a file. Its external data must lie in its folder.

@@ -28,6 +28,7 @@ type exportCommand struct {
 
 	Schema     string `help:"For an .onnx file: the schema of the rows that the graph reads. Needs --validation." placeholder:"FILE" type:"path"`
 	Validation string `help:"With --schema: public rows, which give the model's statistics." placeholder:"FILE" type:"path"`
+	modelfile.AnswersFlag
 	rowsfile.Flags
 }
 
@@ -42,7 +43,7 @@ inputs. It has an input for each column of the schema, of shape [rows, 1]: numbe
 (NaN is missing), categories strings ("" is missing), booleans bool, ids int64 (0 is missing).
 Sequences and texts, as the ids that they hash to, are int64 of shape [rows, length]. The outputs
 are "output" and, if the model learnt with a logistic loss, "probability". Unlike choir, the graph
-does not refuse what the schema does not allow: it uses a number out of range as it is, and takes
+does not refuse what the schema does not allow: it takes the nearest bound for a number, and
 an unknown category as missing. It has the same metadata as safetensors. Any other network reads
 "input" and gives "output", in the shapes that choir model describe shows, for any number of
 examples; ids are int64.
@@ -118,10 +119,12 @@ func (c *exportCommand) encode(m *model.Model) ([]byte, error) {
 
 // model reads the file or fetches the release. It returns the release's version.
 func (c *exportCommand) model(ctx context.Context, t *cli.Terminal) (*model.Model, uint64, error) {
-	if c.Schema == "" && c.Validation != "" {
+	switch release := !modelfile.IsFile(c.Name) && c.Schema == ""; {
+	case c.Schema == "" && c.Answers == "" && c.Validation != "":
 		return nil, 0, cli.Usage("--validation needs --schema", "")
-	}
-	if !modelfile.IsFile(c.Name) && c.Schema == "" {
+	case release && c.Answers != "":
+		return nil, 0, cli.Usage("--answers is for a file, not for a release", "")
+	case release:
 		return c.release(ctx, t)
 	}
 	if c.Version != 0 {
@@ -135,11 +138,11 @@ func (c *exportCommand) model(ctx context.Context, t *cli.Terminal) (*model.Mode
 }
 
 func (c *exportCommand) file(t *cli.Terminal) (*model.Model, error) {
-	if c.Schema == "" {
+	if c.Schema == "" && c.Answers == "" {
 		return modelfile.Read(c.Name)
 	}
-	m, _, err := modelfile.Source{Schema: c.Schema, Validation: c.Validation, Flags: c.Flags}.
-		Load(t, c.Name)
+	m, _, err := modelfile.Source{Schema: c.Schema, Validation: c.Validation,
+		AnswersFlag: c.AnswersFlag, Flags: c.Flags}.Load(t, c.Name)
 	return m, err
 }
 

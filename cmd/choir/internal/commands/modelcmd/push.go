@@ -34,6 +34,7 @@ type pushCommand struct {
 	Alert      *float64     `help:"Probability from which an answer is an alert; 0 for none. Default: that of the file, or of the served release." placeholder:"P"`
 	Unsure     *float64     `help:"Probability below which an answer names no class; 0 for none. Default: that of the file, or of the served release." placeholder:"P"`
 	Prune      *cli.Percent `help:"Also release pruned-int8, without this share of the weights; 0% for none. Default: as in the served release; 50% for a first .onnx file." placeholder:"SHARE"`
+	modelfile.AnswersFlag
 	compression.StudentFlags
 	rowsfile.Flags
 }
@@ -48,7 +49,7 @@ requires masks, nodes mask their measurements.
 
 An .onnx file is imported into choir's own layers or trees; see docs/how-to/import-models.md. The graph gets the
 schema's raw values, by name or in column order, and pixels from 0 to 255. Its outputs are logits
-unless it ends in a sigmoid or softmax.
+unless it ends in a sigmoid or softmax. --answers proves that it answers as it did at home.
 
 The student learns from --public rows; see choir model compress --help, which makes the same
 variants here, and from any number of rows. With --teacher-outputs, the student is made here and
@@ -58,7 +59,7 @@ PyTorch and others write their tensors with safetensors. Such a file needs --lik
 purchase@3 for a version. It has that model's tensors in float32, with their names or in shapes that
 tell them apart. The model must have learnt from features standardised like the release's.
 
-Example: choir model push shop.onnx --name purchase --schema shop.yaml --validation public.csv`
+Example: choir model push shop.onnx --name purchase --schema shop.yaml --validation public.csv --answers answers.npy`
 }
 
 // Run pushes the model and waits for its release.

@@ -1,4 +1,5 @@
-package compression
+// Package matrixfile reads what another program's model has answered, from a CSV or .npy file.
+package matrixfile
 
 import (
 	"bytes"
@@ -18,18 +19,18 @@ import (
 	"choir.example/model"
 )
 
-// matrix is a file of finite numbers, with the same number of them in each of one or more rows.
-type matrix struct {
-	header []string // nil if there is none
+// Matrix is a file of finite numbers, with the same number of them in each of one or more rows.
+type Matrix struct {
+	Header []string // nil if there is none
 	first  []string // the first line of a CSV file, which may be a header of numbers
-	rows   [][]float32
+	Rows   [][]float32
 }
 
 // mostBytes bounds a file of outputs.
 const mostBytes = 1 << 30
 
-// readMatrix reads a CSV or .npy file.
-func readMatrix(path string) (*matrix, error) {
+// Read reads a CSV or .npy file.
+func Read(path string) (*Matrix, error) {
 	f, size, err := rowsfile.Open(path)
 	if err != nil {
 		return nil, err
@@ -42,9 +43,9 @@ func readMatrix(path string) (*matrix, error) {
 	if size > mostBytes || len(file) > mostBytes {
 		err = errors.New("more than 1 GiB; answer fewer rows")
 	}
-	var m *matrix
+	var m *Matrix
 	if err == nil {
-		m, err = parseMatrix(file)
+		m, err = parse(file)
 	}
 	if err != nil {
 		return nil, cli.WithHint(fmt.Errorf("%s: %w", path, err), "write finite numbers with "+
@@ -53,7 +54,7 @@ func readMatrix(path string) (*matrix, error) {
 	return m, nil
 }
 
-func parseMatrix(file []byte) (m *matrix, err error) {
+func parse(file []byte) (m *Matrix, err error) {
 	if rest, ok := bytes.CutPrefix(file, []byte("\x93NUMPY")); ok {
 		m, err = parseNumPy(rest)
 	} else {
@@ -62,18 +63,18 @@ func parseMatrix(file []byte) (m *matrix, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(m.rows) == 0 {
+	if len(m.Rows) == 0 {
 		return nil, errors.New("no rows")
 	}
-	if i := slices.IndexFunc(m.rows, func(row []float32) bool { return !model.Finite(row) }); i >= 0 {
+	if i := slices.IndexFunc(m.Rows, func(row []float32) bool { return !model.Finite(row) }); i >= 0 {
 		return nil, fmt.Errorf("row %d has a value that is not finite", i+1)
 	}
 	return m, nil
 }
 
 // parseCSV reads numbers between commas. The first line is a header if it holds no number.
-func parseCSV(file []byte) (*matrix, error) {
-	m, r := &matrix{}, csv.NewReader(bytes.NewReader(file))
+func parseCSV(file []byte) (*Matrix, error) {
+	m, r := &Matrix{}, csv.NewReader(bytes.NewReader(file))
 	r.TrimLeadingSpace = true
 	for line := 1; ; line++ {
 		fields, err := r.Read()
@@ -88,26 +89,51 @@ func parseCSV(file []byte) (*matrix, error) {
 		row, bad := numbers(fields)
 		switch {
 		case line == 1 && len(bad) == len(fields):
-			m.header = fields
+			m.Header = fields
 		case len(bad) > 0:
 			return nil, fmt.Errorf("line %d: %.20q is not a number", line, bad[0])
 		default:
-			m.rows = append(m.rows, row)
+			m.Rows = append(m.Rows, row)
 		}
 	}
 }
 
-// takeHeader takes the first row for a header if it has the classes, in any order, or counts the
+// TakeHeader takes the first row for a header if it has the classes, in any order, or counts the
 // columns from 0, as pandas does.
-func (m *matrix) takeHeader(classes []string) {
+func (m *Matrix) TakeHeader(classes []string) {
 	counts := m.first != nil
 	for i, text := range m.first {
 		counts = counts && text == strconv.Itoa(i)
 	}
-	if m.header == nil && (counts || m.first != nil &&
+	if m.Header == nil && (counts || m.first != nil &&
 		slices.Equal(slices.Sorted(slices.Values(m.first)), slices.Sorted(slices.Values(classes)))) {
-		m.header, m.rows = m.first, m.rows[1:]
+		m.Header, m.Rows = m.first, m.Rows[1:]
 	}
+}
+
+// Order brings the columns into the order of the classes, if the header names them. Other headers,
+// such as p0,p1, say nothing.
+func (m *Matrix) Order(classes []string) error {
+	var from []int
+	for _, class := range classes {
+		if i := slices.Index(m.Header, class); i >= 0 {
+			from = append(from, i)
+		}
+	}
+	switch {
+	case len(from) == 0 || len(m.Header) == 1 && m.Header[0] == classes[1]:
+		return nil
+	case len(from) < len(classes):
+		return cli.WithHint(fmt.Errorf("the header names %d of the %d classes", len(from),
+			len(classes)), "write a column for each class, and name it as the schema does")
+	}
+	for i, row := range m.Rows {
+		m.Rows[i] = nil
+		for _, at := range from {
+			m.Rows[i] = append(m.Rows[i], row[at])
+		}
+	}
+	return nil
 }
 
 // numbers reads the fields, and returns those that are no numbers too.
@@ -136,7 +162,7 @@ var numPyTypes = map[string]func([]byte) float32{
 }
 
 // parseNumPy reads what follows the magic string of a .npy file.
-func parseNumPy(file []byte) (*matrix, error) {
+func parseNumPy(file []byte) (*Matrix, error) {
 	if len(file) < 6 {
 		return nil, io.ErrUnexpectedEOF
 	}
@@ -169,5 +195,5 @@ func parseNumPy(file []byte) (*matrix, error) {
 		}
 		all[i] = read(values[at*size:])
 	}
-	return &matrix{rows: slices.Collect(slices.Chunk(all, width))}, nil
+	return &Matrix{Rows: slices.Collect(slices.Chunk(all, width))}, nil
 }

@@ -1,0 +1,141 @@
+package modelfile
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/matrixfile"
+	"choir.example/cmd/choir/internal/original"
+	"choir.example/internal/format"
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+// AnswersFlag is the flag --answers.
+type AnswersFlag struct {
+	Answers string `help:"What the original model answered to the validation rows: a CSV or .npy file, or a column of theirs; for classes, columns with commas between them. Other answers are refused." placeholder:"FILE|COLUMN"`
+}
+
+// comparedFLOPs bounds the work of the comparison. Only large networks of images reach it.
+const comparedFLOPs = 10 * chanceFLOPs
+
+// compare holds a model to the original's answers. Without them it says what may be misread.
+func (s Source) compare(t *cli.Terminal, m *model.Model, rows table) error {
+	if s.Answers == "" && s.Schema == "" {
+		return nil // the file is choir's own
+	}
+	m, err := m.Native()
+	if err != nil {
+		return err
+	}
+	if s.Answers == "" {
+		fmt.Fprintln(t.Err, "note: nothing was compared with the original model; give its answers to "+
+			"the validation rows with --answers")
+		for _, doubt := range original.Doubts(m, rows.rows) {
+			fmt.Fprintln(t.Err, "warning:", doubt)
+		}
+		return nil
+	}
+	answers, err := s.answers(m.Schema, rows)
+	if err != nil {
+		return err
+	}
+	n := int(min(float64(len(answers)), max(20, comparedFLOPs/float64(m.Network.FLOPs()+1))))
+	err = original.Compare(m, original.Answered{File: s.Validation, Rows: spread(rows.rows, n),
+		Lines: spread(rows.lines, n), Answers: spread(answers, n)})
+	if err == nil {
+		fmt.Fprintf(t.Err, "the model answers as the original did, on %s\n",
+			format.Count(n, "validation row"))
+	}
+	return err
+}
+
+// answerColumns returns the columns that --answers names; none if it names a file.
+func (s Source) answerColumns() []string {
+	extension := strings.ToLower(filepath.Ext(s.Answers))
+	if s.Answers == "" || cli.Exists(s.Answers) || extension == ".csv" || extension == ".npy" {
+		return nil
+	}
+	return strings.Split(s.Answers, ",")
+}
+
+// validation reads the validation rows, without any columns of answers.
+func (s Source) validation(t *cli.Terminal, schema *data.Schema) (table, error) {
+	without := *schema
+	for _, name := range s.answerColumns() {
+		if slices.ContainsFunc(schema.Columns, func(c data.Column) bool { return c.Name == name }) {
+			return table{}, cli.Usage("--answers names column "+name+", which the schema has",
+				"if it has the original's answers, take it out of the schema")
+		}
+		if !slices.Contains(without.Ignore, name) {
+			without.Ignore = append(slices.Clip(without.Ignore), name)
+		}
+	}
+	return s.read(t, s.Validation, &without, false)
+}
+
+// answers returns the original's answers for each row, with classes in the schema's order.
+func (s Source) answers(schema *data.Schema, rows table) ([][]float32, error) {
+	if s.answerColumns() != nil {
+		return s.answersInColumns(schema, rows)
+	}
+	m, err := matrixfile.Read(s.Answers)
+	if err != nil {
+		return nil, err
+	}
+	classes := schema.LabelColumn().Categories
+	if schema.LabelColumn().Kind == data.Boolean {
+		classes = []string{"false", "true"}
+	}
+	if len(m.Rows) == len(rows.rows)+1 {
+		m.TakeHeader(classes)
+	}
+	if len(m.Rows) != len(rows.rows) {
+		return nil, cli.WithHint(fmt.Errorf("%s has %s, but %s were read from %s", s.Answers,
+			format.Count(len(m.Rows), "answer"), format.Count(len(rows.rows), "row"), s.Validation),
+			"write one line for each row, in the same order; if rows are left out, put the answers "+
+				"into a column, and name that")
+	}
+	if len(classes) > 1 {
+		err = m.Order(classes)
+	}
+	return m.Rows, err
+}
+
+// answersInColumns reads the validation file again, for its columns of answers.
+func (s Source) answersInColumns(schema *data.Schema, rows table) ([][]float32, error) {
+	only := &data.Schema{Name: schema.Name, Unit: schema.Unit, Label: schema.Label, Grow: true}
+	for _, name := range s.answerColumns() {
+		only.Columns = append(only.Columns, data.Column{Name: name, Kind: data.Numeric,
+			Min: -mostAnswer, Max: mostAnswer, Required: true})
+	}
+	only.Columns = append(only.Columns, *schema.LabelColumn())
+	s.AsIs = true // the first reading has judged the file
+	read, err := s.read(&cli.Terminal{Err: io.Discard}, s.Validation, only, true)
+	if err != nil {
+		return nil, cli.WithHint(fmt.Errorf("--answers: %v", err),
+			"name a file of answers, or a column that has a number in each row")
+	}
+	byLine := map[int][]float32{}
+	for i, row := range read.rows {
+		for _, x := range row[:len(only.Columns)-1] {
+			byLine[read.lines[i]] = append(byLine[read.lines[i]], float32(x))
+		}
+	}
+	var answers [][]float32
+	for _, line := range rows.lines {
+		if len(byLine[line]) != len(only.Columns)-1 {
+			return nil, fmt.Errorf("%s:%d has no answer in %s", s.Validation, line, s.Answers)
+		}
+		answers = append(answers, byLine[line])
+	}
+	return answers, nil
+}
+
+// mostAnswer bounds the numbers in a column of answers.
+const mostAnswer = math.MaxInt64

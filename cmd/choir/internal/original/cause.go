@@ -1,0 +1,161 @@
+package original
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"choir.example/model/data"
+)
+
+// cause guesses why some rows differ, and gives the cure. The surest guesses come first.
+func (c *comparison) cause(differing []int) string {
+	return cmp.Or(c.otherOutputs(), c.otherOrder(differing), c.oneColumn(differing), c.codes(),
+		"check that the answers are unrounded, and in the order of the rows and the schema's "+
+			"classes; that the graph has all of the model's preprocessing; and that the schema has its "+
+			"columns and categories in the model's order. If onnxruntime differs too, the converter "+
+			"is at fault")
+}
+
+// otherOutputs finds answers that are of another kind than the model's.
+func (c *comparison) otherOutputs() string {
+	if c.label.Kind == data.Numeric {
+		return ""
+	}
+	unsure := func(p float64) bool { return p > 0 && p < 1 }
+	if !slices.ContainsFunc(slices.Concat(c.want...), unsure) {
+		return "the answers are all 0 or 1; write the probabilities, as predict_proba gives them"
+	}
+	allBecome := func(change func(float64) float64) bool {
+		for i, want := range c.want {
+			if len(want) > 1 || !c.same(c.got[i], []float64{change(want[0])}) {
+				return false
+			}
+		}
+		return true
+	}
+	switch {
+	case allBecome(func(p float64) float64 { return 1 - p }):
+		return "the two classes are exchanged; write the answers for the second, or name the model's " +
+			"class for true with --positive"
+	case allBecome(func(p float64) float64 { return 1 / (1 + math.Exp(-p)) }):
+		return "choir takes the graph's output for a logit; if it is a probability, export the model " +
+			"so that it ends in its logit or in a sigmoid"
+	}
+	return ""
+}
+
+// input is a column that the model reads as one value.
+type input struct {
+	*data.Column
+	at int // its place in a row
+}
+
+func inputsOf(s *data.Schema) (all []input) {
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		from, to := s.Place(c.Name)
+		if s.Image == nil && c.Feature() && c.Name != s.Label && to == from+1 {
+			all = append(all, input{c, from})
+		}
+	}
+	return all
+}
+
+// otherOrder finds two columns of numbers whose exchange gives the original's answers.
+func (c *comparison) otherOrder(differing []int) string {
+	const triedRows, mostColumns = 8, 60
+	numbers := slices.DeleteFunc(inputsOf(c.scorer.Model.Schema),
+		func(in input) bool { return in.Kind != data.Numeric })
+	if len(differing) < triedRows || len(numbers) > mostColumns {
+		return ""
+	}
+	for i, a := range numbers {
+		for _, b := range numbers[:i] {
+			var rows []data.Row
+			for _, at := range differing[:triedRows] {
+				row := slices.Clone(c.Rows[at])
+				row[a.at], row[b.at] = row[b.at], row[a.at]
+				rows = append(rows, row)
+			}
+			got, _ := c.serve(rows) // an exchange that the model refuses is not the cure
+			cured := 0
+			for k := range got {
+				if c.same(got[k], c.want[differing[k]]) {
+					cured++
+				}
+			}
+			if 4*cured >= 3*triedRows {
+				return fmt.Sprintf("the model has the columns %s and %s in the other order; exchange "+
+					"them in the schema", b.Name, a.Name)
+			}
+		}
+	}
+	return ""
+}
+
+// tally counts rows, and those of them that differ.
+type tally struct{ rows, differing float64 }
+
+// unexplained is the squared error of predicting which rows differ by their share.
+func (t tally) unexplained() float64 { return t.differing * (1 - t.differing/t.rows) }
+
+// missing stands for NaN among the values of a column.
+const missing = -1
+
+// oneColumn finds the column whose values tell best which rows differ.
+func (c *comparison) oneColumn(differing []int) (cure string) {
+	// The share of the variance that a column must explain, beyond what as many groups do by chance.
+	best := .25
+	all := tally{float64(len(c.Rows)), float64(len(differing))}
+	for _, in := range inputsOf(c.scorer.Model.Schema) {
+		groups := map[float64]tally{}
+		for i, row := range c.Rows {
+			value := row[in.at]
+			switch {
+			case math.IsNaN(value):
+				value = missing
+			case in.Kind == data.Numeric:
+				value = 0
+			}
+			t := groups[value]
+			t.rows++
+			if _, differs := slices.BinarySearch(differing, i); differs {
+				t.differing++
+			}
+			groups[value] = t
+		}
+		left := 0.0
+		for _, t := range groups {
+			left += t.unexplained()
+		}
+		explained := 1 - left/(all.rows-float64(len(groups)))/(all.unexplained()/(all.rows-1))
+		if explained > best {
+			best, cure = explained, in.cure(groups[missing].differing >= .9*all.differing)
+		}
+	}
+	return cure
+}
+
+func (in input) cure(whereMissing bool) string {
+	text := "the likely cause is column " + in.Name + ": "
+	switch {
+	case whereMissing || in.Kind == data.Numeric:
+		return text + "the rows differ where it is missing. Fill it in before the model and in the " +
+			"rows, as a category of its own; or distil a student with --teacher-outputs"
+	case in.misread() != "":
+		return text + in.misread()
+	}
+	return text + "list its values in the model's order, and spell them as the model does"
+}
+
+// codes names a column that the graph may know by other numbers. It can make all rows differ.
+func (c *comparison) codes() string {
+	for _, in := range inputsOf(c.scorer.Model.Schema) {
+		if how := in.misread(); how != "" {
+			return "a likely cause is column " + in.Name + ": " + how
+		}
+	}
+	return ""
+}

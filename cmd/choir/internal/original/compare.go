@@ -1,0 +1,140 @@
+// Package original compares a model that choir has imported with what it answered at home. The
+// model answers raw rows with the code that a node serves with, so a difference shows any fault of
+// the schema, the converter or the import.
+package original
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/format"
+	"choir.example/internal/predictor"
+	"choir.example/internal/scoring"
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+// Answered has rows, and the original's answers to them.
+type Answered struct {
+	File  string
+	Rows  []data.Row
+	Lines []int
+	// for each row: a number, or the probabilities or logits of the classes in the schema's order.
+	// A single one is that of the second of two classes.
+	Answers [][]float32
+}
+
+// comparison holds both models' answers as numbers, or as probabilities. Of two classes it has the
+// second.
+type comparison struct {
+	Answered
+	scorer    scoring.Scorer
+	label     *data.Column
+	want, got [][]float64
+	slack     float64 // by which any answer may differ
+}
+
+// Compare returns an error if the model answers some row otherwise. The error names rows, and its
+// hint the likely cause. The model must be native, and there must be rows.
+func Compare(m *model.Model, a Answered) error {
+	c := &comparison{Answered: a, label: m.Schema.LabelColumn()}
+	if c.label.Kind == data.ID {
+		return cli.Usage("--answers cannot compare a recommender's items", "leave it out")
+	}
+	release, err := predictor.New(m)
+	if err != nil {
+		return err
+	}
+	c.scorer = scoring.Scorer{Model: m, Release: release}
+	if err := c.readWanted(); err != nil {
+		return err
+	}
+	if c.got, err = c.serve(a.Rows); err != nil {
+		return err
+	}
+	var differing []int
+	for i := range a.Rows {
+		if !c.same(c.got[i], c.want[i]) {
+			differing = append(differing, i)
+		}
+	}
+	if len(differing) == 0 {
+		return nil
+	}
+	return cli.WithHint(c.report(differing), c.cause(differing))
+}
+
+// serve returns the model's answers.
+func (c *comparison) serve(rows []data.Row) (all [][]float64, _ error) {
+	answers, err := c.scorer.Score(scoring.Question{Items: 1}, rows, nil)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range answers.Outputs {
+		if slices.Contains([]string{"value", "probability", "probabilities"}, t.Name) {
+			for row := range slices.Chunk(t.Numbers, max(t.Width, 1)) {
+				all = append(all, secondOfTwo(row))
+			}
+			return all, nil
+		}
+	}
+	return nil, errors.New("the model gives no numbers to compare")
+}
+
+func secondOfTwo(row []float64) []float64 {
+	if len(row) == 2 {
+		return row[1:]
+	}
+	return row
+}
+
+// Float32 sums in another order give such differences: absolute ones, and ones relative to a
+// probability, or to the spread of numbers.
+const noise, relativeNoise = 1e-5, 1e-3
+
+func (c *comparison) same(got, want []float64) bool {
+	for k, x := range want {
+		most := c.slack + noise*math.Abs(x)
+		if c.label.Kind != data.Numeric {
+			most = c.slack + noise + relativeNoise*min(x, 1-x)
+		}
+		if !(math.Abs(got[k]-x) <= most) {
+			return false
+		}
+	}
+	return true
+}
+
+// report names the rows that differ most.
+func (c *comparison) report(differing []int) error {
+	const named = 3
+	worst := func(row int) (class int, by float64) {
+		for k, x := range c.want[row] {
+			if d := math.Abs(c.got[row][k] - x); d > by {
+				class, by = k, d
+			}
+		}
+		return class, by
+	}
+	rows := slices.SortedStableFunc(slices.Values(differing), func(a, b int) int {
+		_, byA := worst(a)
+		_, byB := worst(b)
+		return cmp.Compare(byB, byA)
+	})
+	var lines []string
+	for _, row := range rows[:min(len(rows), named)] {
+		k, _ := worst(row)
+		text := fmt.Sprintf("line %d gets %.4g for %.4g", c.Lines[row], c.got[row][k], c.want[row][k])
+		if len(c.want[row]) > 1 {
+			text += fmt.Sprintf(" (class %.40q)", c.label.Categories[k])
+		}
+		lines = append(lines, text)
+	}
+	return fmt.Errorf("%s: the model answers %d of %s otherwise than the original: %s", c.File,
+		len(rows), format.Count(len(c.Rows), "row"), strings.Join(lines, "; "))
+}

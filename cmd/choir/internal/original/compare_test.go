@@ -1,0 +1,161 @@
+package original
+
+import (
+	"encoding/json"
+	"errors"
+	"math"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+// sample is a graph of another library, with rows and onnxruntime's answers for them.
+type sample struct {
+	Answered
+	graph  []byte
+	schema *data.Schema
+}
+
+func load(t *testing.T, name string, label data.Column) *sample {
+	t.Helper()
+	const dir = "../../../../model/internal/classic/testdata/"
+	graph, err := os.ReadFile(dir + name + ".onnx")
+	text, err2 := os.ReadFile(dir + name + ".json")
+	var file struct {
+		Rows    [][]*float64
+		Answers [][]float32
+	}
+	if err := errors.Join(err, err2, json.Unmarshal(text, &file)); err != nil {
+		t.Fatal(err)
+	}
+	label.Name = "y"
+	number := func(name string) data.Column {
+		return data.Column{Name: name, Kind: data.Numeric, Min: -1e6, Max: 1e6}
+	}
+	s := &sample{Answered{File: "rows.csv", Answers: file.Answers}, graph,
+		&data.Schema{Name: "m", Unit: "row", Label: "y", Columns: []data.Column{
+			number("x0"), number("x1"), number("x2"),
+			{Name: "x3", Kind: data.Category, Categories: []string{"101", "205", "310", "422"}}, label}}}
+	for i, values := range file.Rows {
+		row := data.Row{math.NaN(), math.NaN(), math.NaN(), math.NaN(), float64(i % 2)}
+		for k, v := range values {
+			if v != nil {
+				row[k] = *v
+			}
+		}
+		s.Rows, s.Lines = append(s.Rows, row), append(s.Lines, i+2)
+	}
+	return s
+}
+
+func (s *sample) model(t *testing.T) *model.Model {
+	t.Helper()
+	m, err := model.ImportONNX(s.graph, model.ONNXSource{Schema: s.schema, Rows: s.Rows})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+// change replaces each answer.
+func (s *sample) change(to func(row data.Row, answer []float32) []float32) {
+	for i, answer := range s.Answers {
+		s.Answers[i] = to(s.Rows[i], answer)
+	}
+}
+
+var (
+	boolean = data.Column{Kind: data.Boolean}
+	classes = data.Column{Kind: data.Category, Categories: []string{"0", "1", "2"}}
+)
+
+func TestTheOriginalsAnswersPass(t *testing.T) {
+	same := func(_ data.Row, p []float32) []float32 { return p }
+	for name, c := range map[string]struct {
+		graph  string
+		label  data.Column
+		change func(data.Row, []float32) []float32
+	}{
+		"two classes":   {"xgboost-two", boolean, same},
+		"three classes": {"lightgbm-three", classes, same},
+		"numbers":       {"lightgbm-number", data.Column{Kind: data.Numeric, Min: -99, Max: 99}, same},
+		"out of range":  {"lightgbm-number", data.Column{Kind: data.Numeric, Max: 1}, same},
+		"a rounded probability": {"xgboost-two", boolean, func(_ data.Row, p []float32) []float32 {
+			return []float32{float32(math.Round(1e3*float64(p[1])) / 1e3)}
+		}},
+		"a logit": {"xgboost-two", boolean, func(_ data.Row, p []float32) []float32 {
+			return []float32{float32(math.Log(float64(p[1] / p[0])))}
+		}},
+	} {
+		s := load(t, c.graph, c.label)
+		s.change(c.change)
+		if err := Compare(s.model(t), s.Answered); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestADifferenceNamesRowsAndItsCause(t *testing.T) {
+	where := func(differs func(data.Row) bool) func(*sample) {
+		return func(s *sample) {
+			s.change(func(row data.Row, p []float32) []float32 {
+				if differs(row) {
+					return []float32{.98 * p[1]}
+				}
+				return p[1:]
+			})
+		}
+	}
+	each := func(to func(p float64) float64) func(*sample) {
+		return func(s *sample) {
+			s.change(func(_ data.Row, p []float32) []float32 {
+				return []float32{float32(to(float64(p[1])))}
+			})
+		}
+	}
+	for want, spoil := range map[string]func(*sample){
+		"column x1: the rows differ where it is missing": where(
+			func(row data.Row) bool { return math.IsNaN(row[1]) }),
+		"the likely cause is column x3: unless": where(func(row data.Row) bool { return row[3] > 0 }),
+		"the two classes are exchanged":         each(func(p float64) float64 { return 1 - p }),
+		"as predict_proba gives them":           each(math.Round),
+		"1 of 1 row otherwise than the original: line 2 gets": func(s *sample) {
+			s.Rows, s.Answers = s.Rows[:1], [][]float32{{s.Answers[0][1] + .002}}
+		},
+		"the columns x0 and x2 in the other order": func(s *sample) {
+			for _, row := range s.Rows {
+				row[0], row[2] = row[2], row[0]
+			}
+		},
+		"3 answers for a row, but label y has 2 classes": func(s *sample) {
+			s.change(func(_ data.Row, p []float32) []float32 { return append(p, 0) })
+		},
+	} {
+		s := load(t, "xgboost-two", boolean)
+		m := s.model(t)
+		spoil(s)
+		hinted, ok := errors.AsType[*cli.Hinted](Compare(m, s.Answered))
+		if !ok || !strings.Contains(hinted.Error()+hinted.Hint, want) {
+			t.Errorf("%+v, want %q", hinted, want)
+		}
+	}
+}
+
+func TestCodesThatAreNoPlacesAreDoubted(t *testing.T) {
+	for names, doubted := range map[string]bool{
+		"101 205 310 422": true, "1 0 2 3": true, "0 1 2 3": false, "1 2 3 many": false,
+	} {
+		s := load(t, "xgboost-two", boolean)
+		s.schema.Columns[3].Categories = strings.Fields(names)
+		all := Doubts(s.model(t), s.Rows)
+		isOfCodes := func(text string) bool { return strings.HasPrefix(text, "column x3: unless") }
+		if slices.ContainsFunc(all, isOfCodes) != doubted || len(all) > 1 {
+			t.Errorf("%s: %q", names, all)
+		}
+	}
+}

@@ -1,0 +1,84 @@
+package original
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/model/data"
+)
+
+// readWanted converts the original's answers, and finds how exact they are.
+func (c *comparison) readWanted() error {
+	width, classes := len(c.Answers[0]), max(len(c.label.Categories), 2)
+	switch {
+	case c.label.Kind == data.Numeric && width != 1:
+		return cli.WithHint(fmt.Errorf("%d answers for a row, but label %s is one number", width,
+			c.label.Name), "write only the predicted number, without an index")
+	case c.label.Kind != data.Numeric && width != classes && (width != 1 || classes != 2):
+		return cli.WithHint(fmt.Errorf("%d answers for a row, but label %s has %d classes", width,
+			c.label.Name, classes), "write the probability of each class, in the schema's order")
+	}
+	var all []float64
+	for _, x := range slices.Concat(c.Answers...) {
+		all = append(all, float64(x))
+	}
+	c.slack = rounding(all)
+	switch {
+	case c.label.Kind == data.Numeric:
+		for i, x := range all { // no answer leaves the label's range
+			all[i] = min(max(x, c.label.Min), c.label.Max)
+		}
+		c.slack += relativeNoise * deviation(all)
+	case slices.Min(all) < 0 || slices.Max(all) > 1:
+		for row := range slices.Chunk(all, width) {
+			toProbabilities(row)
+		}
+	}
+	for row := range slices.Chunk(all, width) {
+		c.want = append(c.want, secondOfTwo(row))
+	}
+	return nil
+}
+
+func deviation(all []float64) float64 {
+	var mean, variance float64
+	for _, x := range all {
+		mean += x / float64(len(all))
+	}
+	for _, x := range all {
+		variance += (x - mean) * (x - mean) / float64(len(all))
+	}
+	return math.Sqrt(variance)
+}
+
+// rounding returns the error of numbers that were written with few decimals. With fewer than three
+// they may well be exact, as the shares of a forest's votes are.
+func rounding(all []float64) float64 {
+	for step := 1e-3; step > noise/2; step /= 10 {
+		between := func(x float64) bool {
+			return math.Abs(x-step*math.Round(x/step)) > 1e-7*math.Abs(x) // they are float32
+		}
+		if !slices.ContainsFunc(all, between) {
+			return step / 2
+		}
+	}
+	return 0
+}
+
+// toProbabilities replaces logits.
+func toProbabilities(row []float64) {
+	if len(row) == 1 {
+		row[0] = 1 / (1 + math.Exp(-row[0]))
+		return
+	}
+	top, sum := slices.Max(row), 0.0
+	for k, z := range row {
+		row[k] = math.Exp(z - top)
+		sum += row[k]
+	}
+	for k := range row {
+		row[k] /= sum
+	}
+}
