@@ -19,7 +19,8 @@ const module = "choir.example/"
 // reach them, and they reach only each other.
 var base = []string{"internal/canon", "internal/capability", "internal/errkind", "internal/family",
 	"internal/doubt", "internal/placeholder",
-	"internal/format", "internal/imagefile", "internal/intcodec", "internal/mechanism",
+	"internal/format", "internal/imagefile", "internal/boosterfile", "internal/intcodec",
+	"internal/mechanism",
 	"internal/metrics", "internal/pause", "internal/platform", "internal/plot", "internal/protocol",
 	"internal/raw", "internal/setting", "internal/timezone"}
 

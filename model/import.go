@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"choir.example/internal/boosterfile"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/importer"
 	"choir.example/model/internal/onnx"
@@ -26,6 +27,9 @@ type ONNXSource struct {
 	// Positive is the graph's class that means true for a boolean label. Default: a word such as yes
 	// or 1, or else the second class.
 	Positive string
+	// Codes names the columns of categories that the model knows by their numbers, such as store 205,
+	// and not by their places in the schema's list. It is for trees and linear models.
+	Codes []string
 	// Dir is the file's folder, for external data; nil forbids them. Use the FS of an os.Root, so
 	// that links cannot lead out of the folder.
 	Dir fs.FS
@@ -39,7 +43,16 @@ type ONNXSource struct {
 //
 // A file of Model.ONNX holds its schema and statistics, and comes back with the same answers. Its
 // int8 weights become float32.
+//
+// The file may also be XGBoost's own JSON, or LightGBM's own text.
 func ImportONNX(file []byte, from ONNXSource) (*Model, error) {
+	if boosterfile.KindOf(file) != boosterfile.Other {
+		g, err := importer.ReadBooster(file, from.Schema)
+		if err != nil {
+			return nil, err
+		}
+		return from.model(g)
+	}
 	g, err := onnxfile.Read(file, from.Dir)
 	if err != nil {
 		return nil, err
@@ -52,17 +65,19 @@ func ImportONNX(file []byte, from ONNXSource) (*Model, error) {
 }
 
 func (from ONNXSource) model(g *onnxfile.Graph) (*Model, error) {
-	if g.Metadata[onnx.Description] != "" {
+	switch own := g.Metadata[onnx.Description] != ""; {
+	case len(from.Codes) > 0 && (own || from.Schema == nil):
+		return nil, errors.New("codes are for another program's model, with a schema")
+	case own:
 		return from.exported(g)
-	}
-	if from.Schema == nil {
+	case from.Schema == nil:
 		return imported(importer.Alone(g))
 	}
 	t, err := from.statistics(g)
 	if err != nil {
 		return nil, err
 	}
-	m, err := imported(importer.ForSchema(g, t, from.Positive))
+	m, err := imported(importer.ForSchema(g, t, from.Positive, from.Codes...))
 	if err != nil {
 		return nil, err
 	}

@@ -31,6 +31,8 @@ const (
 type Column struct {
 	Name       string
 	Categories []string // if the value is an index among them
+	// for each category, the number that the graph gets; nil if it gets the index
+	Numbers []float32
 }
 
 // Model is an imported graph. It gives logits or numbers. With two classes and one output, that is
@@ -79,7 +81,7 @@ var operators = map[string]operator{
 	"Concat": (*reader).concat, "Gather": (*reader).gather, "ArrayFeatureExtractor": (*reader).gather,
 	"Add": (*reader).arithmetic, "Sub": (*reader).arithmetic, "Mul": (*reader).arithmetic,
 	"Div": (*reader).arithmetic, "Scaler": (*reader).scaler, "Imputer": (*reader).imputer,
-	"OneHotEncoder": (*reader).oneHot,
+	"OneHotEncoder": (*reader).oneHot, "LabelEncoder": (*reader).labelEncoder,
 
 	"MatMul": (*reader).matMul, "LinearClassifier": (*reader).linearClassifier,
 	"LinearRegressor": (*reader).linearRegressor, "TreeEnsemble": (*reader).treeEnsemble,

@@ -8,10 +8,14 @@ import (
 	"choir.example/model/internal/forest"
 )
 
-// feature is a function of one column. It is monotonic, up to a step of one-hot encoding.
+// feature is a function of one column. Without a table it is monotonic, up to a step of one-hot
+// encoding.
 type feature struct {
-	at    int  // of the column
-	text  bool // whether it is still the string of a category
+	at   int  // of the column
+	text bool // whether it is still the string of a category
+	// for each category, the number that takes its place before the steps; and that of a missing one
+	table []float32
+	gap   float32
 	steps []step
 }
 
@@ -32,6 +36,13 @@ var missing = float32(math.NaN())
 
 // of computes the feature from the column's value, rounded as the graph rounds it.
 func (f feature) of(x float32) float32 {
+	switch {
+	case f.table == nil:
+	case x != x:
+		x = f.gap
+	default:
+		x = f.table[int(min(x, float32(len(f.table)-1)))]
+	}
 	for _, s := range f.steps {
 		switch s.op {
 		case "Add":
@@ -97,6 +108,9 @@ func last(holds func(float32) bool) float32 {
 
 // affine returns the feature as gain·x + shift, if it has that form.
 func (f feature) affine() (gain, shift float64, ok bool) {
+	if f.table != nil {
+		return 0, 0, false
+	}
 	gain = 1
 	for _, s := range f.steps {
 		switch by := float64(s.by); s.op {

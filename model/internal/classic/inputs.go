@@ -68,7 +68,11 @@ func (r *reader) input(in onnxfile.Value, at int, byName bool) (value, error) {
 		if c := r.columns[at]; in.Type == onnxfile.String && c.Categories == nil {
 			return v, fmt.Errorf("it holds strings; make column %s a category", c.Name)
 		}
-		v.features = append(v.features, feature{at: at, text: in.Type == onnxfile.String})
+		f := feature{at: at, text: in.Type == onnxfile.String}
+		if !f.text {
+			f.table, f.gap = r.columns[at].Numbers, missing
+		}
+		v.features = append(v.features, f)
 	}
 	if r.features += len(v.features); r.features > maxFeatures {
 		return v, errTooWide

@@ -157,10 +157,40 @@ func (r *reader) oneHot(n *onnxfile.Node, x value) (_ value, err error) {
 		return x, errors.Join(err, fmt.Errorf("it has %d categories of its input's type", len(codes)))
 	}
 	for _, code := range codes {
-		hot.features = append(hot.features,
-			feature{at: f.at, steps: append(slices.Clip(x.features[0].steps), step{equals, code})})
+		hot.features = append(hot.features, feature{at: f.at, table: f.table, gap: f.gap,
+			steps: append(slices.Clip(x.features[0].steps), step{equals, code})})
 	}
 	return hot, err
+}
+
+// labelEncoder gives each category a number, as an OrdinalEncoder does.
+func (r *reader) labelEncoder(n *onnxfile.Node, x value) (value, error) {
+	keys, numbers := n.Strings("keys_strings"), n.Floats("values_floats")
+	other := n.Float("default_float", 0)
+	if numbers == nil {
+		other = float32(n.Int("default_int64", -1))
+		for _, v := range n.Ints("values_int64s") {
+			numbers = append(numbers, float32(v))
+		}
+	}
+	if len(x.features) != 1 || !x.features[0].text || len(keys) == 0 || len(numbers) != len(keys) {
+		return x, errors.New("only one column of strings can be encoded, and only as numbers; " + cure)
+	}
+	at := x.features[0].at
+	column := r.columns[at]
+	if r.features += len(column.Categories); r.features > maxFeatures {
+		return x, errTooWide
+	}
+	f := feature{at: at, table: slices.Repeat([]float32{other}, len(column.Categories)), gap: other}
+	places, err := codesOf(keys, column)
+	for i, place := range places {
+		if place != place {
+			f.gap = numbers[i]
+		} else if place >= 0 {
+			f.table[int(place)] = numbers[i]
+		}
+	}
+	return value{features: []feature{f}, rank: x.rank}, err
 }
 
 // codesOf returns the raw value of each text: its index among the column's categories, missing for
@@ -196,7 +226,8 @@ func codesOfNumbers(numbers []int64, f feature, c Column) []float32 {
 		noPlace := n < 0 || n >= int64(len(c.Categories))
 		certain = certain || noPlace && slices.Contains(c.Categories, text)
 	}
-	if !certain || slices.ContainsFunc(f.steps, func(s step) bool { return s.op != truncate }) {
+	changes := func(s step) bool { return s.op != truncate }
+	if !certain || f.table != nil || slices.ContainsFunc(f.steps, changes) {
 		return nil
 	}
 	codes, _ := codesOf(texts, c) // one of them is a category

@@ -171,6 +171,12 @@ func (p *planter) branch(n *treeNode, depth int) (slot, error) {
 
 // cutsOf returns the values of a column after which a test may change its answer, in order.
 func cutsOf(n *treeNode, f feature) (cuts []float32) {
+	if f.table != nil {
+		for place := range f.table {
+			cuts = append(cuts, float32(place))
+		}
+		return cuts
+	}
 	for _, v := range n.values {
 		below, upTo := f.cuts(v)
 		cuts = append(cuts, below, upTo)

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 
+	"choir.example/model/internal/boosters"
 	"choir.example/model/internal/classic"
+	"choir.example/model/internal/data"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/forest"
 	"choir.example/model/internal/onnxfile"
@@ -15,14 +17,34 @@ func importClassic(g *onnxfile.Graph, in Input) (Result, error) {
 	if len(in.Shape) != 1 {
 		return Result{}, errors.New("trees and linear models read columns; take image out of the schema")
 	}
+	m, err := classic.Import(g, in.values(), in.Numbers)
+	return Result{Spec: m.Spec, Params: m.Params, Classes: m.Classes}, err
+}
+
+// values returns a column for each value of a row.
+func (in Input) values() []classic.Column {
 	columns := make([]classic.Column, in.Shape[0])
 	for _, c := range in.Columns {
 		for i := range c.Width {
-			columns[c.At+i] = classic.Column{Name: c.Name, Categories: c.Categories}
+			columns[c.At+i] = classic.Column{Name: c.Name, Categories: c.Categories, Numbers: c.Numbers}
 		}
 	}
-	m, err := classic.Import(g, columns, in.Numbers)
-	return Result{Spec: m.Spec, Params: m.Params, Classes: m.Classes}, err
+	return columns
+}
+
+// ReadBooster returns the graph of a file of XGBoost or LightGBM. The schema may be nil.
+func ReadBooster(file []byte, s *data.Schema) (*onnxfile.Graph, error) {
+	if s == nil {
+		return boosters.Read(file, nil)
+	}
+	if err := s.Validate(); err != nil {
+		return nil, err
+	}
+	view, err := viewForTrees(s)
+	if err != nil {
+		return nil, err
+	}
+	return boosters.Read(file, InputOf(view).values())
 }
 
 // mapForest gives a forest other outputs in place of its n.

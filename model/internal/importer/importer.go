@@ -23,8 +23,9 @@ type Input struct {
 type Column struct {
 	Name       string
 	At, Width  int
-	IDs        bool     // whether it holds ids
-	Categories []string // of a category, whose feature is its index here
+	IDs        bool      // whether it holds ids
+	Categories []string  // of a category, whose feature is its index here
+	Numbers    []float32 // that the graph knows the categories by; nil if by their indices
 }
 
 // Result is an imported model. Its outputs have one axis, and are logits or numbers.
@@ -60,6 +61,12 @@ const (
 func Import(g *onnxfile.Graph, in Input) (Result, error) {
 	if classic.Reads(g) {
 		return importClassic(g, in)
+	}
+	for _, c := range in.Columns {
+		if c.Numbers != nil {
+			return Result{}, fmt.Errorf("a network cannot take the codes of column %s as a category; "+
+				"give it kind numeric, or kind id for an embedding", c.Name)
+		}
 	}
 	output, err := chooseOutput(g)
 	if err != nil {

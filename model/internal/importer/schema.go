@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"choir.example/model/internal/data"
@@ -17,21 +19,34 @@ func View(g *onnxfile.Graph, s *data.Schema) (*data.Schema, error) {
 	trees := slices.ContainsFunc(g.Nodes,
 		func(n onnxfile.Node) bool { return strings.HasPrefix(n.Op, "TreeEnsemble") })
 	switch {
-	case trees && s.Image != nil:
-		return nil, errors.New("trees read columns, not images; take image out of the schema")
 	case trees:
-		return s.WithInputs(data.InputsRawNaN)
+		return viewForTrees(s)
 	case s.Image != nil:
 		return s.WithInputs(data.InputsStandard)
 	}
 	return s.WithInputs(data.InputsRaw)
 }
 
+func viewForTrees(s *data.Schema) (*data.Schema, error) {
+	if s.Image != nil {
+		return nil, errors.New("trees read columns, not images; take image out of the schema")
+	}
+	return s.WithInputs(data.InputsRawNaN)
+}
+
 // ForSchema imports a graph that reads a schema's raw values and predicts its label. The statistics
-// are those of View. positive names the graph's class that means true, and may be empty.
-func ForSchema(g *onnxfile.Graph, t *data.Statistics, positive string) (Result, error) {
+// are those of View. positive names the graph's class that means true, and may be empty. codes
+// name the columns whose categories reach the graph as the numbers that they spell.
+func ForSchema(
+	g *onnxfile.Graph, t *data.Statistics, positive string, codes ...string,
+) (Result, error) {
 	s := t.Schema()
 	in := InputOf(s)
+	for _, name := range codes {
+		if err := in.readAsCodes(name); err != nil {
+			return Result{}, err
+		}
+	}
 	in.Numbers = s.LabelColumn().Kind == data.Numeric
 	own := g.Producer == "choir" // its graphs of images read shares, as choir does
 	if own && s.Image != nil {
@@ -69,6 +84,23 @@ func InputOf(s *data.Schema) Input {
 		in.Columns, at = append(in.Columns, column), at+column.Width
 	}
 	return in
+}
+
+func (in Input) readAsCodes(column string) error {
+	at := slices.IndexFunc(in.Columns, func(c Column) bool { return c.Name == column })
+	if at < 0 || in.Columns[at].Categories == nil {
+		return fmt.Errorf("codes: the model reads no category %.80q", column)
+	}
+	var numbers []float32
+	for _, name := range in.Columns[at].Categories {
+		x, err := strconv.ParseFloat(name, 32)
+		if err != nil || math.IsInf(x, 0) || math.IsNaN(x) {
+			return fmt.Errorf("codes: %.80q of column %s is no number", name, column)
+		}
+		numbers = append(numbers, float32(x))
+	}
+	in.Columns[at].Numbers = numbers
+	return nil
 }
 
 // withPixels makes a network that reads pixels in their own range read them as shares of it.
@@ -145,6 +177,7 @@ func Alone(g *onnxfile.Graph) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	in.Numbers = len(g.Nodes) > 0 && g.Nodes[len(g.Nodes)-1].Op == "Exp" // as in Poisson regression
 	r, err := Import(g, in)
 	if err != nil {
 		return r, err

@@ -18,13 +18,13 @@ import (
 // Command is `choir model compress`.
 type Command struct {
 	cli.OutputFlag
-	File       string      `arg:"" optional:"" help:"A float32 model: an .onnx file, or a .safetensors file of choir. None with --teacher-outputs." type:"path"`
+	File       string      `arg:"" optional:"" help:"A float32 model: an .onnx file, one of XGBoost or LightGBM, or a .safetensors file of choir. None with --teacher-outputs." type:"path"`
 	Schema     string      `help:"The schema of the rows, for an .onnx file of another program and for --teacher-outputs." placeholder:"FILE" type:"path"`
 	Validation string      `help:"Labelled rows to measure the variants on." placeholder:"FILE" type:"path"`
 	Prune      cli.Percent `help:"Share of the weights that pruned-int8 lacks; 0% for no such variant." default:"50%"`
 	Out        string      `help:"Write each variant to DIR/VARIANT.safetensors, whether or not it passes its gate." placeholder:"DIR" type:"path"`
 	Force      bool        `help:"Overwrite existing files."`
-	modelfile.AnswersFlag
+	modelfile.OriginalFlags
 	StudentFlags
 	rowsfile.Flags
 }
@@ -85,7 +85,7 @@ func (c *Command) check() error {
 
 func (c *Command) plan(t *cli.Terminal) (*work, error) {
 	source := modelfile.Source{Schema: c.Schema, Validation: c.Validation,
-		AnswersFlag: c.AnswersFlag, Flags: c.Flags}
+		OriginalFlags: c.OriginalFlags, Flags: c.Flags}
 	if c.TeacherOutputs != "" {
 		return c.fromOutputs(t, source)
 	}

@@ -58,9 +58,9 @@ func (f *StudentFlags) Distil(
 
 // fromOutputs prepares the students of a teacher of which only outputs are known.
 func (f *StudentFlags) fromOutputs(t *cli.Terminal, source modelfile.Source) (*work, error) {
-	if source.Answers != "" {
-		return nil, cli.Usage("--answers checks a model file, and --teacher-outputs replaces one",
-			"leave --answers out")
+	if source.Given() {
+		return nil, cli.Usage("--teacher-outputs replaces the model file",
+			"leave --answers and --codes out")
 	}
 	path := cmp.Or(f.Public, source.Validation)
 	if source.Schema == "" || path == "" {

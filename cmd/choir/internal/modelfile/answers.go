@@ -16,10 +16,14 @@ import (
 	"choir.example/model/data"
 )
 
-// AnswersFlag is the flag --answers.
-type AnswersFlag struct {
-	Answers string `help:"What the original model answered to the validation rows: a CSV or .npy file, or a column of theirs; for classes, columns with commas between them. Other answers are refused." placeholder:"FILE|COLUMN"`
+// OriginalFlags say how an imported model answered at home, and what it read.
+type OriginalFlags struct {
+	Answers string   `help:"What the original model answered to the validation rows: a CSV or .npy file, or a column of theirs; for classes, columns with commas between them. Other answers are refused." placeholder:"FILE|COLUMN"`
+	Codes   []string `help:"Categories that trees or a linear model know by their numbers, such as store 205, and not by their places in the schema. Default: as --answers show, else none." placeholder:"COLUMN"`
 }
+
+// Given reports whether any of the flags is.
+func (f OriginalFlags) Given() bool { return f.Answers != "" || f.Codes != nil }
 
 // comparedFLOPs bounds the work of the comparison. Only large networks of images reach it.
 const comparedFLOPs = 10 * chanceFLOPs
@@ -36,23 +40,62 @@ func (s Source) compare(t *cli.Terminal, m *model.Model, rows table) error {
 	if s.Answers == "" {
 		fmt.Fprintln(t.Err, "note: nothing was compared with the original model; give its answers to "+
 			"the validation rows with --answers")
-		for _, doubt := range original.Doubts(m, rows.rows) {
+		for _, doubt := range original.Doubts(m, rows.rows, s.Codes) {
 			fmt.Fprintln(t.Err, "warning:", doubt)
 		}
 		return nil
 	}
-	answers, err := s.answers(m.Schema, rows)
-	if err != nil {
-		return err
+	answered, err := s.answered(m, rows)
+	if err == nil {
+		err = original.Compare(m, answered)
 	}
-	n := int(min(float64(len(answers)), max(20, comparedFLOPs/float64(m.Network.FLOPs()+1))))
-	err = original.Compare(m, original.Answered{File: s.Validation, Rows: spread(rows.rows, n),
-		Lines: spread(rows.lines, n), Answers: spread(answers, n)})
 	if err == nil {
 		fmt.Fprintf(t.Err, "the model answers as the original did, on %s\n",
-			format.Count(n, "validation row"))
+			format.Count(len(answered.Rows), "validation row"))
 	}
 	return err
+}
+
+// answered returns the rows to compare on, with the original's answers.
+func (s Source) answered(m *model.Model, rows table) (original.Answered, error) {
+	answers, err := s.answers(m.Schema, rows)
+	n := int(min(float64(len(answers)), max(20, comparedFLOPs/float64(m.Network.FLOPs()+1))))
+	return original.Answered{File: s.Validation, Codes: s.Codes, Rows: spread(rows.rows, n),
+		Lines: spread(rows.lines, n), Answers: spread(answers, n)}, err
+}
+
+// withCodes returns the model with that reading of its codes which gives the original's answers. If
+// none does, it returns m, whose comparison then names the error.
+func (s Source) withCodes(
+	t *cli.Terminal, path string, from model.ONNXSource, m *model.Model, rows table,
+) *model.Model {
+	const mostMixed = 4 // further columns are always tried as codes
+	columns := original.Codes(m.Schema)
+	if len(columns) == 0 {
+		return m
+	}
+	answered, err := s.answered(m, rows)
+	if err != nil || original.Compare(m, answered) == nil {
+		return m
+	}
+	for places := range 1<<min(len(columns), mostMixed) - 1 { // a bit for each that is read as before
+		from.Codes = nil
+		for i, name := range columns {
+			if places>>i&1 == 0 {
+				from.Codes = append(from.Codes, name)
+			}
+		}
+		other, err := readONNX(path, from)
+		if err != nil {
+			return m
+		}
+		if original.Compare(other, answered) == nil {
+			fmt.Fprintf(t.Err, "note: the answers show that the model knows %s by the numbers, as with "+
+				"--codes\n", strings.Join(from.Codes, " and "))
+			return other
+		}
+	}
+	return m
 }
 
 // answerColumns returns the columns that --answers names; none if it names a file.

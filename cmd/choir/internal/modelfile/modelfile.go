@@ -16,12 +16,12 @@ import (
 const Suffix = ".safetensors"
 
 // IsFile reports whether an argument names a model file, and no release or architecture.
-func IsFile(name string) bool { return strings.HasSuffix(name, Suffix) || IsONNX(name) }
+func IsFile(name string) bool { return strings.HasSuffix(name, Suffix) || IsImported(name) }
 
 // Read reads what choir train, choir model pull or choir model export wrote, or another program's
 // ONNX graph. A network without a schema has a variant, too.
 func Read(path string) (*model.Model, error) {
-	if IsONNX(path) {
+	if IsImported(path) {
 		return readONNX(path, model.ONNXSource{})
 	}
 	body, err := os.ReadFile(path)

@@ -10,6 +10,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/boosterfile"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -17,11 +18,26 @@ import (
 // IsONNX reports whether an argument names an ONNX file.
 func IsONNX(name string) bool { return strings.EqualFold(filepath.Ext(name), ".onnx") }
 
+// IsImported reports whether an argument names an ONNX file, or one of XGBoost or LightGBM.
+func IsImported(name string) bool {
+	info, err := os.Stat(name)
+	if IsONNX(name) || err != nil || !info.Mode().IsRegular() { // a look would use up a pipe
+		return IsONNX(name)
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	head, _ := io.ReadAll(io.LimitReader(f, boosterfile.HeadBytes)) // an error recurs later
+	return boosterfile.KindOf(head) != boosterfile.Other
+}
+
 // Source holds the flags that say which rows a model file is for. Each may be empty.
 type Source struct {
 	Schema     string // file of the schema, for an ONNX file that does not hold one
 	Validation string // file of public rows
-	AnswersFlag
+	OriginalFlags
 	rowsfile.Flags
 }
 
@@ -31,6 +47,9 @@ type Source struct {
 func (s Source) Load(t *cli.Terminal, path string) (m *model.Model, _ []data.Row, err error) {
 	if s.Answers != "" && s.Validation == "" {
 		return nil, nil, cli.Usage("--answers needs --validation", "name the rows that were answered")
+	}
+	if s.Codes != nil && s.Schema == "" {
+		return nil, nil, cli.Usage("--codes needs --schema", "")
 	}
 	var rows table
 	if s.Schema != "" {
@@ -56,8 +75,9 @@ type table struct {
 // imported reads a graph for the schema that the flags name.
 func (s Source) imported(t *cli.Terminal, path string) (*model.Model, table, error) {
 	switch {
-	case !IsONNX(path):
-		return nil, table{}, cli.Usage("--schema is for a file whose name ends in .onnx", "")
+	case !IsImported(path) && cli.Exists(path):
+		return nil, table{}, cli.Usage("--schema is for a file whose name ends in .onnx",
+			"or give what save_model of XGBoost (.json) or LightGBM has written")
 	case s.Validation == "":
 		return nil, table{}, cli.Usage("--schema needs --validation",
 			"name a file of public rows; they give the model's statistics, and measure its variants")
@@ -70,7 +90,11 @@ func (s Source) imported(t *cli.Terminal, path string) (*model.Model, table, err
 	if err != nil {
 		return nil, table{}, err
 	}
-	m, err := readONNX(path, model.ONNXSource{Schema: schema, Rows: rows.rows, Positive: s.Positive})
+	from := model.ONNXSource{Schema: schema, Rows: rows.rows, Positive: s.Positive, Codes: s.Codes}
+	m, err := readONNX(path, from)
+	if err == nil && s.Answers != "" && s.Codes == nil {
+		m = s.withCodes(t, path, from, m, rows)
+	}
 	return m, rows, err
 }
 
@@ -81,7 +105,7 @@ func (s Source) complete(t *cli.Terminal, path string) (*model.Model, table, err
 		err = fmt.Errorf("%s does not say which columns the model reads", path)
 	}
 	switch {
-	case err != nil && IsONNX(path) && !errors.Is(err, os.ErrNotExist):
+	case err != nil && IsImported(path) && !errors.Is(err, os.ErrNotExist):
 		return nil, table{}, cli.WithHint(err,
 			"a graph of another program needs --schema FILE and --validation FILE")
 	case err != nil || s.Validation == "":

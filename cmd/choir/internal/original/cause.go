@@ -49,15 +49,16 @@ func (c *comparison) otherOutputs() string {
 // input is a column that the model reads as one value.
 type input struct {
 	*data.Column
-	at int // its place in a row
+	at    int  // its place in a row
+	coded bool // whether the graph gets the numbers that its categories spell
 }
 
-func inputsOf(s *data.Schema) (all []input) {
+func inputsOf(s *data.Schema, codes []string) (all []input) {
 	for i := range s.Columns {
 		c := &s.Columns[i]
 		from, to := s.Place(c.Name)
 		if s.Image == nil && c.Feature() && c.Name != s.Label && to == from+1 {
-			all = append(all, input{c, from})
+			all = append(all, input{c, from, slices.Contains(codes, c.Name)})
 		}
 	}
 	return all
@@ -66,7 +67,7 @@ func inputsOf(s *data.Schema) (all []input) {
 // otherOrder finds two columns of numbers whose exchange gives the original's answers.
 func (c *comparison) otherOrder(differing []int) string {
 	const triedRows, mostColumns = 8, 60
-	numbers := slices.DeleteFunc(inputsOf(c.scorer.Model.Schema),
+	numbers := slices.DeleteFunc(inputsOf(c.scorer.Model.Schema, c.Codes),
 		func(in input) bool { return in.Kind != data.Numeric })
 	if len(differing) < triedRows || len(numbers) > mostColumns {
 		return ""
@@ -109,7 +110,7 @@ func (c *comparison) oneColumn(differing []int) (cure string) {
 	// The share of the variance that a column must explain, beyond what as many groups do by chance.
 	best := .25
 	all := tally{float64(len(c.Rows)), float64(len(differing))}
-	for _, in := range inputsOf(c.scorer.Model.Schema) {
+	for _, in := range inputsOf(c.scorer.Model.Schema, c.Codes) {
 		groups := map[float64]tally{}
 		for i, row := range c.Rows {
 			value := row[in.at]
@@ -152,7 +153,7 @@ func (in input) cure(whereMissing bool) string {
 
 // codes names a column that the graph may know by other numbers. It can make all rows differ.
 func (c *comparison) codes() string {
-	for _, in := range inputsOf(c.scorer.Model.Schema) {
+	for _, in := range inputsOf(c.scorer.Model.Schema, c.Codes) {
 		if how := in.misread(); how != "" {
 			return "a likely cause is column " + in.Name + ": " + how
 		}

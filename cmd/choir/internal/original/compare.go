@@ -22,6 +22,7 @@ import (
 // Answered has rows, and the original's answers to them.
 type Answered struct {
 	File  string
+	Codes []string // the columns that the model already reads as their numbers
 	Rows  []data.Row
 	Lines []int
 	// for each row: a number, or the probabilities or logits of the classes in the schema's order.

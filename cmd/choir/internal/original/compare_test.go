@@ -152,7 +152,7 @@ func TestCodesThatAreNoPlacesAreDoubted(t *testing.T) {
 	} {
 		s := load(t, "xgboost-two", boolean)
 		s.schema.Columns[3].Categories = strings.Fields(names)
-		all := Doubts(s.model(t), s.Rows)
+		all := Doubts(s.model(t), s.Rows, nil)
 		isOfCodes := func(text string) bool { return strings.HasPrefix(text, "column x3: unless") }
 		if slices.ContainsFunc(all, isOfCodes) != doubted || len(all) > 1 {
 			t.Errorf("%s: %q", names, all)

@@ -12,8 +12,8 @@ import (
 
 // Doubts names the columns that a foreign model may have known by other numbers than it gets. Only
 // the original's answers can tell.
-func Doubts(m *model.Model, rows []data.Row) (all []string) {
-	for _, in := range inputsOf(m.Schema) {
+func Doubts(m *model.Model, rows []data.Row, codes []string) (all []string) {
+	for _, in := range inputsOf(m.Schema, codes) {
 		lacks := func(row data.Row) bool { return math.IsNaN(row[in.at]) }
 		switch how := in.misread(); {
 		case how != "":
@@ -25,6 +25,16 @@ func Doubts(m *model.Model, rows []data.Row) (all []string) {
 		}
 	}
 	return all
+}
+
+// Codes names the columns whose categories are numbers other than their places.
+func Codes(s *data.Schema) (columns []string) {
+	for _, in := range inputsOf(s, nil) {
+		if in.Kind == data.Category && in.misread() != "" {
+			columns = append(columns, in.Name)
+		}
+	}
+	return columns
 }
 
 // misread says how a column's numbers become other ones, with the cure; empty if they do not.
@@ -43,10 +53,10 @@ func (in input) misread() string {
 			moved = place
 		}
 	}
-	if moved < 0 {
+	if moved < 0 || in.coded {
 		return ""
 	}
-	return fmt.Sprintf("unless its OneHotEncoder lists these numbers, the graph gets the place of "+
-		"each category, such as %d for %.40s; if the model has learnt from the numbers, give the "+
-		"column kind numeric, or kind id for an embedding", moved, in.Categories[moved])
+	return fmt.Sprintf("unless the file lists these numbers, the model gets the place of each "+
+		"category, such as %d for %.40s; if it has learnt from the numbers, name the column in "+
+		"--codes, or for a network give it kind numeric or id", moved, in.Categories[moved])
 }

@@ -17,7 +17,7 @@ import (
 type exportCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	Name    string      `arg:"" help:"The name of a released model, a .safetensors file of choir train or choir model pull, or an .onnx file." placeholder:"NAME|FILE"`
+	Name    string      `arg:"" help:"The name of a released model, a .safetensors file of choir train or choir model pull, an .onnx file, or one of XGBoost or LightGBM." placeholder:"NAME|FILE"`
 	Version uint64      `help:"The release's version; 0 is the newest." default:"0"`
 	Variant string      `help:"The variant: float32, int8, pruned-int8, student or student-int8. Default: float32 for a release, and the file's own for a file. int8 rounds a file's float32 weights, and pruned-int8 drops some of them, too." enum:"float32,int8,pruned-int8,student,student-int8," default:""`
 	Prune   cli.Percent `help:"Share of a file's weights that pruned-int8 drops." default:"50%"`
@@ -26,9 +26,9 @@ type exportCommand struct {
 	To      string      `help:"File to write." placeholder:"FILE" type:"path" required:""`
 	Force   bool        `help:"Overwrite an existing file."`
 
-	Schema     string `help:"For an .onnx file: the schema of the rows that the graph reads. Needs --validation." placeholder:"FILE" type:"path"`
+	Schema     string `help:"For an imported model: the schema of the rows that it reads. Needs --validation." placeholder:"FILE" type:"path"`
 	Validation string `help:"With --schema: public rows, which give the model's statistics." placeholder:"FILE" type:"path"`
-	modelfile.AnswersFlag
+	modelfile.OriginalFlags
 	rowsfile.Flags
 }
 
@@ -122,8 +122,8 @@ func (c *exportCommand) model(ctx context.Context, t *cli.Terminal) (*model.Mode
 	switch release := !modelfile.IsFile(c.Name) && c.Schema == ""; {
 	case c.Schema == "" && c.Answers == "" && c.Validation != "":
 		return nil, 0, cli.Usage("--validation needs --schema", "")
-	case release && c.Answers != "":
-		return nil, 0, cli.Usage("--answers is for a file, not for a release", "")
+	case release && c.Given():
+		return nil, 0, cli.Usage("--answers and --codes are for a file, not for a release", "")
 	case release:
 		return c.release(ctx, t)
 	}
@@ -138,11 +138,11 @@ func (c *exportCommand) model(ctx context.Context, t *cli.Terminal) (*model.Mode
 }
 
 func (c *exportCommand) file(t *cli.Terminal) (*model.Model, error) {
-	if c.Schema == "" && c.Answers == "" {
+	if c.Schema == "" && !c.Given() {
 		return modelfile.Read(c.Name)
 	}
 	m, _, err := modelfile.Source{Schema: c.Schema, Validation: c.Validation,
-		AnswersFlag: c.AnswersFlag, Flags: c.Flags}.Load(t, c.Name)
+		OriginalFlags: c.OriginalFlags, Flags: c.Flags}.Load(t, c.Name)
 	return m, err
 }
 

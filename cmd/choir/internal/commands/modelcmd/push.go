@@ -25,16 +25,16 @@ import (
 type pushCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
-	File       string       `arg:"" optional:"" help:"A float32 model: an .onnx file with --schema, or a .safetensors file of choir train --out, or of another program with --like. None with --teacher-outputs." type:"path"`
+	File       string       `arg:"" optional:"" help:"A float32 model: an .onnx file or one of XGBoost or LightGBM, with --schema; or a .safetensors file of choir train --out, or of another program with --like. None with --teacher-outputs." type:"path"`
 	Name       string       `help:"Name to release it under. Default: that of --like, or of the file's schema." placeholder:"MODEL"`
 	Like       string       `help:"The release that says what the file's tensors are: its architecture, schema and statistics." placeholder:"RELEASE"`
-	Schema     string       `help:"For an .onnx file or --teacher-outputs: the schema of the rows that the model reads. A graph needs --validation." placeholder:"FILE" type:"path"`
+	Schema     string       `help:"For an imported model or --teacher-outputs: the schema of the rows that the model reads. A graph needs --validation." placeholder:"FILE" type:"path"`
 	Validation string       `help:"Public rows to measure the variants on. Default: nodes measure them on their own rows." placeholder:"FILE" type:"path"`
 	Canary     cli.Percent  `help:"Give it to this share of the nodes first, such as 10%. Default: all nodes." placeholder:"SHARE"`
 	Alert      *float64     `help:"Probability from which an answer is an alert; 0 for none. Default: that of the file, or of the served release." placeholder:"P"`
 	Unsure     *float64     `help:"Probability below which an answer names no class; 0 for none. Default: that of the file, or of the served release." placeholder:"P"`
 	Prune      *cli.Percent `help:"Also release pruned-int8, without this share of the weights; 0% for none. Default: as in the served release; 50% for a first .onnx file." placeholder:"SHARE"`
-	modelfile.AnswersFlag
+	modelfile.OriginalFlags
 	compression.StudentFlags
 	rowsfile.Flags
 }
@@ -47,7 +47,8 @@ A model that measures worse than the served release is published too, with a war
 If the policy asks for an approval, the job waits for an officer's choir job approve. If it
 requires masks, nodes mask their measurements.
 
-An .onnx file is imported into choir's own layers or trees; see docs/how-to/import-models.md. The graph gets the
+An .onnx file, or the model file of XGBoost or LightGBM, is imported into choir's own layers or
+trees; see docs/how-to/import-models.md. The graph gets the
 schema's raw values, by name or in column order, and pixels from 0 to 255. Its outputs are logits
 unless it ends in a sigmoid or softmax. --answers proves that it answers as it did at home.
 
@@ -78,7 +79,7 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if p.Model, err = c.model(ctx, t); err != nil {
 		return err
 	}
-	if err := c.ForPush(&p, modelfile.IsONNX(c.File)); err != nil {
+	if err := c.ForPush(&p, modelfile.IsImported(c.File)); err != nil {
 		return err
 	}
 	p.Name = cmp.Or(c.Name, p.Model.Name)
@@ -198,7 +199,7 @@ func (c *pushCommand) settings(
 		m.Unseen = cmp.Or(m.Unseen, old.Unseen)
 	}
 	prune := cli.Percent(served.GetPrunePercent())
-	if served == nil && modelfile.IsONNX(c.File) {
+	if served == nil && modelfile.IsImported(c.File) {
 		prune = compression.DefaultPrune
 	}
 	if !jobfile.HasWeights(m) {

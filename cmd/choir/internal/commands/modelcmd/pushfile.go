@@ -13,14 +13,14 @@ import (
 
 func (c *pushCommand) source() modelfile.Source {
 	return modelfile.Source{Schema: c.Schema, Validation: c.Validation,
-		AnswersFlag: c.AnswersFlag, Flags: c.Flags}
+		OriginalFlags: c.OriginalFlags, Flags: c.Flags}
 }
 
 // imported reads an ONNX file, or any file that is to be compared with its original.
 func (c *pushCommand) imported(t *cli.Terminal) (*model.Model, error) {
 	if c.Like != "" {
 		return nil, cli.Usage("--like is for a .safetensors file, and --schema for an .onnx file",
-			"--answers cannot be used with --like, either")
+			"--answers and --codes cannot be used with --like, either")
 	}
 	m, _, err := c.source().Load(t, c.File)
 	if err == nil && m.Quantised != nil {
@@ -41,7 +41,7 @@ func (c *pushCommand) model(ctx context.Context, t *cli.Terminal) (*model.Model,
 	} else if c.TeacherOutputs != "" {
 		return c.Distil(ctx, t, c.source())
 	}
-	if modelfile.IsONNX(c.File) || c.Schema != "" || c.Answers != "" {
+	if modelfile.IsImported(c.File) || c.Schema != "" || c.Given() {
 		return c.imported(t)
 	}
 	body, err := os.ReadFile(c.File)

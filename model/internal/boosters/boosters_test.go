@@ -1,0 +1,149 @@
+package boosters_test
+
+import (
+	"compress/gzip"
+	"encoding/json"
+	"flag"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/model/predict"
+)
+
+var dir = flag.String("dir", "testdata", "folder that testdata/make.py has written")
+
+// sample is a library's own file, with rows and the library's answers for them.
+type sample struct {
+	File    string
+	Schema  *data.Schema
+	Codes   []string
+	Rows    []map[string]any
+	Answers [][]float64
+}
+
+func samples(t testing.TB) (all []sample) {
+	t.Helper()
+	file, err := os.Open(filepath.Join(*dir, "samples.json.gz"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	text, err := gzip.NewReader(file)
+	if err == nil {
+		err = json.NewDecoder(text).Decode(&all)
+	}
+	if err != nil || len(all) < 24 {
+		t.Fatalf("%d samples: %v", len(all), err)
+	}
+	return all
+}
+
+func (s sample) imported() (*model.Model, error) {
+	first, second := make(data.Row, s.Schema.Values()), make(data.Row, s.Schema.Values())
+	second[s.Schema.LabelPlace()] = 1
+	return model.ImportONNX([]byte(s.File),
+		model.ONNXSource{Schema: s.Schema, Rows: []data.Row{first, second}, Codes: s.Codes})
+}
+
+func (s sample) release() (*predict.Release, error) {
+	m, err := s.imported()
+	if err != nil {
+		return nil, err
+	}
+	file, err := m.Export()
+	if err != nil {
+		return nil, err
+	}
+	return predict.Load(file)
+}
+
+// numbers returns the value or the probabilities of an answer, as the libraries give them.
+func numbers(a predict.Answer) []float64 {
+	for _, out := range a.Outputs {
+		switch out.Name {
+		case "probability":
+			return []float64{1 - out.Numbers[0], out.Numbers[0]}
+		case "probabilities", "value":
+			return out.Numbers
+		}
+	}
+	return nil
+}
+
+func TestRawValuesGetTheLibrariesAnswers(t *testing.T) {
+	for i, s := range samples(t) {
+		release, err := s.release()
+		if err != nil {
+			t.Errorf("sample %d: %v", i, err)
+			continue
+		}
+	rows:
+		for k, row := range s.Rows {
+			answer, err := release.Predict(row, predict.Options{})
+			got := numbers(answer)
+			for class, want := range s.Answers[k] {
+				if err != nil || !(math.Abs(got[class]-want) <= 1e-5*max(1, math.Abs(want))) {
+					t.Errorf("sample %d: %v gets %v, want %v: %v", i, row, got, s.Answers[k], err)
+					break rows
+				}
+			}
+		}
+		if _, err := model.ImportONNX([]byte(s.File), model.ONNXSource{}); err != nil {
+			t.Errorf("sample %d, without a schema: %v", i, err)
+		}
+	}
+}
+
+func TestWhatCannotBeReadIsNamed(t *testing.T) {
+	all := samples(t)
+	for _, c := range []struct{ old, new, want string }{
+		{`"name":"binary:logistic"`, `"name":"rank:ndcg"`, "the objective rank:ndcg is not supported"},
+		{`"name":"gbtree"},"learner_m`, `"name":"gblinear"},"learner_m`, "the booster gblinear"},
+		{`"num_target":"1"`, `"num_target":"2"`, "several targets"},
+		{`"size_leaf_vector":"1"`, `"size_leaf_vector":"3"`, "multi_output_tree"},
+		{`"left_children":\[1,`, `"left_children":[0,`, "make no tree"},
+		{`"unit price"`, `"cost"`, `lacks the model's inputs ["cost"]`},
+		{`\[98,111,110,`, `[-61,-87,110,`, "letters outside ASCII"},
+		{`^{"learner"`, "{L\x00\x00\x00\x00\x00\x00\x00\x07learner", "ends in .json"},
+		{`objective=regression\n`, "objective=regression sqrt\n", "regression sqrt is not supported"},
+		{`objective=multiclass `, "objective=multiclassova ", "multiclassova"},
+		{`is_linear=0`, "is_linear=1", "linear_tree"},
+		{`end of trees`, "", "cut off"},
+		{`left_child=1 `, "left_child=0 ", "make no tree"},
+		{`pandas_categorical:\[\[`, `pandas_categorical:[["red"], [`, `knows the categories ["red"]`},
+	} {
+		old, tried := regexp.MustCompile(c.old), false
+		for _, s := range all {
+			if tried || !old.MatchString(s.File) {
+				continue
+			}
+			s.File, tried = old.ReplaceAllLiteralString(s.File, c.new), true
+			if _, err := s.imported(); err == nil || !strings.Contains(err.Error(), c.want) {
+				t.Errorf("%s: error %v, want %q", c.new, err, c.want)
+			}
+		}
+		if !tried {
+			t.Errorf("no sample has %s", c.old)
+		}
+	}
+}
+
+func FuzzRead(f *testing.F) {
+	all := samples(f)
+	for i, s := range all[:6] {
+		f.Add(s.File, i)
+	}
+	f.Fuzz(func(t *testing.T, file string, i int) {
+		s := all[uint(i)%uint(len(all))]
+		s.File = file
+		if release, err := s.release(); err == nil {
+			_, _ = release.Predict(s.Rows[0], predict.Options{}) // it must only not panic
+		}
+	})
+}

@@ -1,0 +1,242 @@
+package boosters
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"math"
+	"math/bits"
+	"slices"
+	"strconv"
+	"strings"
+
+	"choir.example/model/internal/classic"
+	"choir.example/model/internal/forest"
+)
+
+const lightGBM = "LightGBM"
+
+// section has the lines KEY=VALUE of a file's head or of one tree.
+type section map[string]string
+
+// numbers returns a list, which has NaN for a word that is no number.
+func (s section) numbers(key string) (list []float64) {
+	for word := range strings.FieldsSeq(s[key]) {
+		x, err := strconv.ParseFloat(word, 64)
+		if err != nil {
+			x = math.NaN()
+		}
+		list = append(list, x)
+	}
+	return list
+}
+
+// readLightGBM reads what GBDT::SaveModelToString writes.
+func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
+	text, rest, whole := strings.Cut(string(file), "\nend of trees")
+	sections := []section{{}}
+	for line := range strings.Lines(text) {
+		key, value, _ := strings.Cut(strings.TrimRight(line, "\r\n"), "=")
+		if key == "Tree" {
+			sections = append(sections, section{})
+		}
+		sections[len(sections)-1][key] = value
+	}
+	head, trees := sections[0], sections[1:]
+	scores, err := strconv.Atoi(head["num_tree_per_iteration"])
+	if !whole || err != nil || scores < 1 || len(trees) == 0 || len(trees)%scores != 0 {
+		return nil, damaged(lightGBM, "it is cut off, or has no trees")
+	}
+	b := &booster{base: make([]float32, scores)}
+	factor, err := b.readObjective(strings.Fields(head["objective"]))
+	if err := cmp.Or(err, b.readFeatures(head, rest, columns)); err != nil {
+		return nil, err
+	}
+	if _, averages := head["average_output"]; averages {
+		factor /= float64(len(trees) / scores)
+	}
+	for i, tree := range trees {
+		if err := tree.addTo(&b.trees, i%scores, factor); err != nil {
+			return nil, err
+		}
+	}
+	return b, nil
+}
+
+// readObjective sets the ending, and returns the factor of the scores.
+func (b *booster) readObjective(words []string) (factor float64, err error) {
+	switch objective := strings.Join(words, " "); {
+	case slices.Contains([]string{"regression", "regression_l1", "huber", "fair", "quantile", "mape"},
+		objective):
+	case slices.Contains([]string{"poisson", "gamma", "tweedie"}, objective):
+		b.ending = "Exp"
+	case objective == "cross_entropy":
+		b.ending = "Sigmoid"
+	case strings.HasPrefix(objective, "binary sigmoid:"):
+		b.ending = "Sigmoid"
+		if factor, err = strconv.ParseFloat(strings.TrimPrefix(words[1], "sigmoid:"), 64); err != nil {
+			return 0, damaged(lightGBM, "its objective")
+		}
+		return factor, nil
+	case strings.HasPrefix(objective, "multiclass "):
+		b.ending = "Softmax"
+	default:
+		return 0, unsupported(lightGBM, "the objective "+cmp.Or(objective, "custom"))
+	}
+	return 1, nil
+}
+
+// readFeatures reads their names, and the categories of pandas from the file's last line.
+func (b *booster) readFeatures(head section, rest string, columns []classic.Column) error {
+	names, ranges := strings.Split(head["feature_names"], " "), strings.Fields(head["feature_infos"])
+	if len(names) != len(ranges) || len(names) > mostFeatures {
+		return damaged(lightGBM, "it does not describe its features")
+	}
+	for i, name := range names {
+		if name == fmt.Sprint("Column_", i) {
+			name = ""
+		}
+		b.features = append(b.features, feature{name: name})
+	}
+	_, listed, found := strings.Cut(rest, "\npandas_categorical:")
+	if !found || columns == nil {
+		return nil
+	}
+	var lists [][]any
+	decoder := json.NewDecoder(strings.NewReader(listed))
+	decoder.UseNumber()
+	if err := decoder.Decode(&lists); err != nil {
+		return damaged(lightGBM, "its pandas_categorical")
+	}
+	bound, err := bind(b.features, columns)
+	if err != nil {
+		return err
+	}
+	// The file does not say whose the lists are, but they are in the order of the features.
+	at := 0
+	for _, list := range lists {
+		var categories []string
+		for _, v := range list {
+			categories = append(categories, fmt.Sprint(v))
+		}
+		for at < len(bound) && !slices.ContainsFunc(bound[at].Categories,
+			func(name string) bool { return slices.Contains(categories, name) }) {
+			at++
+		}
+		if at == len(bound) {
+			return fmt.Errorf("the model knows the categories %.40q; make their column a category, and "+
+				"spell them so", categories[:min(len(categories), 5)])
+		}
+		b.features[at].categories, at = categories, at+1
+	}
+	return nil
+}
+
+// The bits of a split's decision_type.
+const (
+	onCategories = 1
+	defaultLeft  = 2
+	zeroMissing  = 4 // 0 and NaN go the default way
+	nanMissing   = 8 // NaN does; with neither bit, NaN counts as 0
+)
+
+// lgbTree has a value for each split, or for each leaf. A child below 0 is the leaf ^child.
+type lgbTree struct {
+	features, thresholds, kinds, left, right, leaves []float64
+	setEnds, setBits                                 []float64
+}
+
+func (s section) addTo(e *ensemble, score int, factor float64) error {
+	if s["is_linear"] == "1" {
+		return unsupported(lightGBM, "linear_tree")
+	}
+	t := lgbTree{s.numbers("split_feature"), s.numbers("threshold"), s.numbers("decision_type"),
+		s.numbers("left_child"), s.numbers("right_child"), s.numbers("leaf_value"),
+		s.numbers("cat_boundaries"), s.numbers("cat_threshold")}
+	n := len(t.features)
+	all := slices.Concat(t.features, t.thresholds, t.kinds, t.left, t.right, t.setEnds, t.setBits)
+	if len(t.thresholds) != n || len(t.kinds) != n || len(t.left) != n || len(t.right) != n ||
+		len(t.leaves) != n+1 || slices.ContainsFunc(all, math.IsNaN) || !slices.IsSorted(t.setEnds) {
+		return damaged(lightGBM, "a tree's lists do not fit each other")
+	}
+	seen, usedSets, whole := make([]bool, n), map[float64]bool{}, true
+	var add func(node, depth int) branch
+	add = func(node, depth int) branch {
+		switch {
+		case node < 0 && ^node <= n:
+			return e.addLeaf(score, factor*t.leaves[^node])
+		case node < 0 || node >= n || seen[node] || depth > forest.MaxDepth:
+			whole = false
+			return branch{}
+		}
+		seen[node] = true
+		s := split{feature: int64(t.features[node]), yes: add(int(t.left[node]), depth+1),
+			no: add(int(t.right[node]), depth+1)}
+		kind, threshold := int(t.kinds[node]), t.thresholds[node]
+		if kind&onCategories == 0 {
+			return e.addComparison(s, kind, threshold)
+		}
+		whole = whole && !usedSets[threshold] && t.hasSet(threshold)
+		if whole {
+			s.test, s.members, usedSets[threshold] = member, t.set(int(threshold)), true
+		}
+		return e.addSplit(s)
+	}
+	root := 0
+	if n == 0 {
+		root = ^0
+	}
+	e.addTree(add(root, 0))
+	if !whole {
+		return damaged(lightGBM, "its nodes make no tree, or a very deep one")
+	}
+	return nil
+}
+
+// addComparison completes a split on a number.
+func (e *ensemble) addComparison(s split, kind int, threshold float64) branch {
+	s.test, s.value, s.missing = atMost, narrowed(threshold), threshold >= 0
+	if kind&(zeroMissing|nanMissing) != 0 {
+		s.missing = kind&defaultLeft != 0
+	}
+	if kind&zeroMissing == 0 {
+		return e.addSplit(s)
+	}
+	zero := split{feature: s.feature, test: equal, missing: true, yes: s.no, no: e.addSplit(s)}
+	if s.missing {
+		zero.yes = s.yes
+	}
+	return e.addSplit(zero)
+}
+
+// narrowed returns the float32 threshold that divides values as a float64 one does. Only the
+// nearest float32 is in doubt. It stands for itself if the model has learnt from float32, whose
+// thresholds lie just above the middle of two such values, and else for its shortest decimal.
+func narrowed(threshold float64) float32 {
+	const spareBits = 22 // of a float64, beyond those of most sums of two float32
+	threshold = min(max(threshold, -math.MaxFloat32), math.MaxFloat32)
+	near := float32(threshold)
+	stands, middle := float64(near), math.Nextafter(threshold, math.Inf(-1))
+	if bits.TrailingZeros64(math.Float64bits(middle)) < spareBits {
+		stands, _ = strconv.ParseFloat(strconv.FormatFloat(stands, 'g', -1, 32), 64)
+	}
+	if stands > threshold {
+		return math.Nextafter32(near, -math.MaxFloat32)
+	}
+	return near
+}
+
+func (t *lgbTree) hasSet(i float64) bool {
+	return i == math.Trunc(i) && i >= 0 && i+1 < float64(len(t.setEnds)) && t.setEnds[int(i)] >= 0 &&
+		t.setEnds[int(i)+1] <= float64(len(t.setBits))
+}
+
+// set returns the categories that go left. The file has them as the bits of 32-bit words.
+func (t *lgbTree) set(i int) (members []float32) {
+	for at, word := range t.setBits[int(t.setEnds[i]):int(t.setEnds[i+1])] {
+		for left := uint32(int64(word)); left != 0; left &= left - 1 {
+			members = append(members, float32(32*at+bits.TrailingZeros32(left)))
+		}
+	}
+	return members
+}
