@@ -113,14 +113,29 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 		return err
 	}
 	// The file does not say whose the lists are, but they are in the order of the features.
+	var unordered []int // the features that have a list of codes, and no [range]
+	for at, text := range ranges {
+		if text != "none" && text[0] != '[' {
+			unordered = append(unordered, at)
+		}
+	}
 	at := 0
-	for _, list := range lists {
+	for i, list := range lists {
 		var categories []string
 		for _, v := range list {
 			categories = append(categories, fmt.Sprint(v))
 		}
-		for at < len(bound) && !slices.ContainsFunc(bound[at].Categories,
-			func(name string) bool { return slices.Contains(categories, name) }) {
+		fits := func(feature int) bool {
+			return slices.ContainsFunc(bound[feature].Categories,
+				func(name string) bool { return slices.Contains(categories, name) })
+		}
+		// A column of numbers may have the same values. It looks like one of ordered categories, so
+		// it gets a list only if the others are too few, or do not fit.
+		next, _ := slices.BinarySearch(unordered, at)
+		if len(unordered)-next >= len(lists)-i && fits(unordered[next]) {
+			at = unordered[next]
+		}
+		for at < len(bound) && !fits(at) {
 			at++
 		}
 		if at == len(bound) {

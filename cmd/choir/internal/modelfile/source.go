@@ -1,11 +1,13 @@
 package modelfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -95,7 +97,27 @@ func (s Source) imported(t *cli.Terminal, path string) (*model.Model, table, err
 	if err == nil && s.Answers != "" && s.Codes == nil {
 		m = s.withCodes(t, path, from, m, rows)
 	}
+	if err == nil && !IsONNX(path) {
+		s.warnOfClasses(t.Err, schema.LabelColumn())
+	}
 	return m, rows, err
+}
+
+// warnOfClasses warns if the schema may have the classes in another order than a file of XGBoost or
+// LightGBM, which does not name them. Answers without names have the same order, and cannot tell.
+func (s Source) warnOfClasses(w io.Writer, label *data.Column) {
+	const unnamed = "warning: the file does not name its classes, and scikit-learn sorts them; "
+	byNumber := func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) }
+	digits := strings.Trim(strings.Join(label.Categories, ""), "0123456789") == ""
+	switch {
+	case label.Kind == data.Boolean && s.Positive != "":
+		fmt.Fprintf(w, unnamed+"the second counts as true, whatever --positive says. If %.40q is the "+
+			"first, make label %s a category\n", s.Positive, label.Name)
+	case digits && slices.IsSortedFunc(label.Categories, byNumber):
+	case !slices.IsSorted(label.Categories):
+		fmt.Fprintf(w, unnamed+"those of label %s are not sorted. List them in the order of the "+
+			"model's classes_, or of its label encoder's\n", label.Name)
+	}
 }
 
 // complete reads a file that holds its own schema.
