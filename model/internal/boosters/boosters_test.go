@@ -114,6 +114,8 @@ func TestWhatCannotBeReadIsNamed(t *testing.T) {
 		{`objective=regression\n`, "objective=regression sqrt\n", "regression sqrt is not supported"},
 		{`objective=multiclass `, "objective=multiclassova ", "multiclassova"},
 		{`is_linear=0`, "is_linear=1", "linear_tree"},
+		{`"trees":\[`, `"trees":[` + strings.Repeat("{},", 1e5), "empty parts"},
+		{`cat_threshold=`, "cat_threshold=" + strings.Repeat("-1 ", 1<<17+1), "so many categories"},
 		{`end of trees`, "", "cut off"},
 		{`left_child=1 `, "left_child=0 ", "make no tree"},
 		{`pandas_categorical:\[\[`, `pandas_categorical:[["red"], [`, `knows the categories ["red"]`},
@@ -125,7 +127,7 @@ func TestWhatCannotBeReadIsNamed(t *testing.T) {
 			}
 			s.File, tried = old.ReplaceAllLiteralString(s.File, c.new), true
 			if _, err := s.imported(); err == nil || !strings.Contains(err.Error(), c.want) {
-				t.Errorf("%s: error %v, want %q", c.new, err, c.want)
+				t.Errorf("%.80s: error %v, want %q", c.new, err, c.want)
 			}
 		}
 		if !tried {

@@ -55,12 +55,28 @@ func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 	if _, averages := head["average_output"]; averages {
 		factor /= float64(len(trees) / scores)
 	}
+	if members(trees) > mostMembers {
+		return nil, unsupported(lightGBM, "so many categories in its splits")
+	}
 	for i, tree := range trees {
 		if err := tree.addTo(&b.trees, i%scores, factor); err != nil {
 			return nil, err
 		}
 	}
 	return b, nil
+}
+
+// mostMembers bounds the categories of all splits. Each can become four of a forest's 2^24 nodes,
+// and takes only a bit of the file.
+const mostMembers = 1 << 22
+
+func members(trees []section) (n int64) {
+	for _, tree := range trees {
+		for _, word := range tree.numbers("cat_threshold") {
+			n += int64(bits.OnesCount32(uint32(int64(word))))
+		}
+	}
+	return n
 }
 
 // readObjective sets the ending, and returns the factor of the scores.

@@ -76,6 +76,10 @@ type xgbCategories struct {
 }
 
 func readXGBoost(file []byte, columns []classic.Column) (*booster, error) {
+	const leastBytes = 16 // for each object of a real file; an empty tree takes far more in memory
+	if bytes.Count(file, []byte("{")) > len(file)/leastBytes {
+		return nil, damaged(xgboost, "it has empty parts")
+	}
 	var whole struct{ Learner xgbLearner }
 	if err := json.Unmarshal(strictJSON(file), &whole); err != nil {
 		return nil, damaged(xgboost, err.Error())
