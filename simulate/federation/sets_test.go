@@ -76,10 +76,11 @@ func TestGuardAJobNeverRegroupsItself(t *testing.T) {
 }
 
 // Sampled cohorts are made of whole sets, so every round has figures, and all nodes get their turn.
+// A node misses a round with a chance of .57, so one of 15 misses all in one run of five million.
 func TestSampledCohortsEvaluate(t *testing.T) {
 	slow.Proof(t)
 	withShops(t, 1, 1, 15, func(s *shops) {
-		s.submitMasked("job", 12, func(_ *fedavg.Settings, spec *choirv1.JobSpec) {
+		s.submitMasked("job", 30, func(_ *fedavg.Settings, spec *choirv1.JobSpec) {
 			spec.Publish, spec.Goal, spec.OverSelectionPercent = "", 6, 30
 		})
 		s.ended("job", "finished")
