@@ -190,7 +190,7 @@ func (m trainerFormat) fromLayers() (*Network, []float32, error) {
 }
 
 // onnx returns the trainer's graph with the model's tensors, or else choir's own graph.
-func (m trainerFormat) onnx() ([]byte, error) {
+func (m trainerFormat) onnx(o ONNXOptions) ([]byte, error) {
 	if m.External.Graph != nil {
 		file := onnx.Fill(m.External.Graph, external.InOwnTypes(m.External, m.Params))
 		if m.Schema == nil || m.Statistics == nil {
@@ -203,5 +203,5 @@ func (m trainerFormat) onnx() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("export to ONNX: the trainer saved no graph, and %w", err)
 	}
-	return native.ONNX()
+	return native.ONNXWith(o)
 }

@@ -20,7 +20,7 @@ type format interface {
 	encode() ([]byte, error)
 	externalFile() ([][]byte, error)
 	export() ([]byte, error)
-	onnx() ([]byte, error)
+	onnx(ONNXOptions) ([]byte, error)
 }
 
 // What each format needs of a model's family.

@@ -19,7 +19,17 @@ import (
 //
 // The graph of a model of images, or without a schema, is that of its Network with that property.
 // Pixels are shares of their range.
-func (m *Model) ONNX() ([]byte, error) { return m.format().onnx() }
+func (m *Model) ONNX() ([]byte, error) { return m.ONNXWith(ONNXOptions{}) }
+
+// ONNXOptions change the inputs of an exported graph.
+type ONNXOptions struct {
+	// MissingBooleans makes each boolean column that is not required a float32: 1, 0, or NaN if it
+	// is missing.
+	MissingBooleans bool
+}
+
+// ONNXWith is ONNX with options.
+func (m *Model) ONNXWith(o ONNXOptions) ([]byte, error) { return m.format().onnx(o) }
 
 // ONNX returns the network with these parameters as an ONNX file.
 func (n *Network) ONNX(params []float32) ([]byte, error) { return n.onnx(params, nil) }
@@ -40,7 +50,7 @@ func (n *Network) onnx(params []float32, tensors []Int8Tensor) (file []byte, err
 	return file, nil
 }
 
-func (m ownFormat) onnx() ([]byte, error) {
+func (m ownFormat) onnx(o ONNXOptions) ([]byte, error) {
 	check := m.check
 	if m.Schema == nil {
 		check = m.checkParameters
@@ -56,5 +66,6 @@ func (m ownFormat) onnx() ([]byte, error) {
 	if m.Schema == nil || m.Schema.Image != nil {
 		return e.Network(description)
 	}
+	e.MissingBooleans = o.MissingBooleans
 	return e.Columns(m.Schema, m.Statistics, description)
 }

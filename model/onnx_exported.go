@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/model/internal/data"
 	"choir.example/model/internal/onnx"
 	"choir.example/model/internal/onnxfile"
 )
@@ -54,7 +55,7 @@ func (m Model) checkExport(g *onnxfile.Graph) (err error) {
 		}
 		m.Params, m.Variant = nil, VariantInt8
 	}
-	file, err := m.ONNX()
+	file, err := m.ONNXWith(m.optionsOf(g))
 	if err != nil {
 		return err
 	}
@@ -71,6 +72,17 @@ func (m Model) checkExport(g *onnxfile.Graph) (err error) {
 		}
 	}
 	return sameOperators(g, want)
+}
+
+// optionsOf returns the options with which the model was exported as g.
+func (m Model) optionsOf(g *onnxfile.Graph) ONNXOptions {
+	floatForBoolean := func(c data.Column) bool {
+		return c.Kind == data.Boolean && slices.ContainsFunc(g.Inputs, func(in onnxfile.Value) bool {
+			return in.Name == c.Name && in.Type.IsFloat()
+		})
+	}
+	return ONNXOptions{
+		MissingBooleans: m.Schema != nil && slices.ContainsFunc(m.Schema.Columns, floatForBoolean)}
 }
 
 // near allows for the last bits, in which constants that follow from statistics may differ between

@@ -13,6 +13,8 @@ type Export struct {
 	IDs       bool   // whether all of it are ids
 	Loss      string // says what the outputs mean
 	Quantised bool
+	// MissingBooleans makes each boolean that is not required a float, with NaN for a missing value.
+	MissingBooleans bool
 	// Layers adds the model's operators to a graph, and returns the outputs.
 	Layers func(g *Graph, input Value) Value
 }
@@ -34,7 +36,7 @@ func (e Export) Network(description string) ([]byte, error) {
 // terms. description becomes the metadata property "choir".
 func (e Export) Columns(s *data.Schema, t *data.Statistics, description string) ([]byte, error) {
 	g := &Graph{names: map[string]bool{}, Quantised: e.Quantised, Layer: "features"}
-	input := Value{Name: g.features(s, t), Shape: e.Input}
+	input := Value{Name: g.features(s, t, e.MissingBooleans), Shape: e.Input}
 	output, probability := g.unique("output"), g.unique("probability")
 	shape := e.add(g, input, output)
 	switch g.Layer = probability; {

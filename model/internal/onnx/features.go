@@ -23,7 +23,7 @@ func (g *Graph) value(s *data.Schema, t *data.Statistics, loss, output string) {
 }
 
 // features adds inputs for the columns, and operators that turn them into a row of features.
-func (g *Graph) features(s *data.Schema, t *data.Statistics) string {
+func (g *Graph) features(s *data.Schema, t *data.Statistics, missingBooleans bool) string {
 	for i := range s.Columns {
 		g.names[s.Columns[i].Name] = true
 	}
@@ -46,7 +46,11 @@ func (g *Graph) features(s *data.Schema, t *data.Statistics) string {
 				part = g.index(part, len(c.Categories), data.MissingOf(t, i))
 			}
 		case data.Boolean:
-			kind, part = Bool, g.boolean(c, data.WidthOf(s, c), binned)
+			if missingBooleans && !c.Required {
+				part = g.optionalBoolean(s, t, i)
+			} else {
+				kind, part = Bool, g.boolean(g.Float(c.Name), data.WidthOf(s, c), binned)
+			}
 		default: // ids
 			kind, width, part = Int64, max(c.Length, 1), g.Float(g.known(c))
 		}

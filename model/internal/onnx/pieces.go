@@ -54,9 +54,20 @@ func (g *Graph) index(hot string, n int, missing float32) string {
 	return g.Op("Where", []string{g.Binary("Less", at, g.Scalar(0)), g.Scalar(missing), at})
 }
 
-// boolean returns the features of a boolean: 0 or 1, one-hot, or its bin.
-func (g *Graph) boolean(c *data.Column, width int, binned bool) string {
-	x := g.Float(c.Name)
+// optionalBoolean returns the features of boolean column i, whose input is a float: 0 for false,
+// NaN for a missing value, and otherwise true.
+func (g *Graph) optionalBoolean(s *data.Schema, t *data.Statistics, i int) string {
+	c, instead := &s.Columns[i], float32(0)
+	if data.IsRaw(s) {
+		instead = data.MissingOf(t, i)
+	}
+	x := g.Float(g.Binary("Greater", g.Unary("Abs", c.Name), g.Scalar(0)))
+	x = g.boolean(x, data.WidthOf(s, c), s.Bins() != nil)
+	return g.Op("Where", []string{g.Unary("IsNaN", c.Name), g.Scalar(instead), x})
+}
+
+// boolean returns the features of x, which is 0 or 1: itself, one-hot, or its bin.
+func (g *Graph) boolean(x string, width int, binned bool) string {
 	switch {
 	case binned:
 		return g.Binary("Add", x, g.Scalar(1))

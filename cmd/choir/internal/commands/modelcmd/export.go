@@ -26,6 +26,8 @@ type exportCommand struct {
 	To      string      `help:"File to write." placeholder:"FILE" type:"path" required:""`
 	Force   bool        `help:"Overwrite an existing file."`
 
+	MissingBooleans bool `help:"For onnx: take booleans that may be missing as float32, with NaN for a missing value."`
+
 	Schema     string `help:"For an imported model: the schema of the rows that it reads. Needs --validation." placeholder:"FILE" type:"path"`
 	Validation string `help:"With --schema: public rows, which give the model's statistics." placeholder:"FILE" type:"path"`
 	modelfile.OriginalFlags
@@ -41,12 +43,12 @@ model of rows it also holds the schema and the statistics that standardise featu
 onnx: a graph for onnxruntime and others, opset 13. The graph of a model of rows standardises its
 inputs. It has an input for each column of the schema, of shape [rows, 1]: numbers are float32
 (NaN is missing), categories strings ("" is missing), booleans bool, ids int64 (0 is missing).
-Sequences and texts, as the ids that they hash to, are int64 of shape [rows, length]. The outputs
-are "output" and, if the model learnt with a logistic loss, "probability". Unlike choir, the graph
-does not refuse what the schema does not allow: it takes the nearest bound for a number, and
-an unknown category as missing. It has the same metadata as safetensors. Any other network reads
-"input" and gives "output", in the shapes that choir model describe shows, for any number of
-examples; ids are int64.
+Sequences and texts, as the ids that they hash to, are int64 of shape [rows, length]. In Python,
+choir.exports.feed makes all inputs from raw values. The outputs are "output" and "probability" or
+"value". The graph never refuses a value: it takes the nearest bound for a number, and an unknown
+category as missing. It has the same metadata as safetensors. Any other network reads "input" and
+gives "output", in the shapes that choir model describe shows, for any number of examples; ids are
+int64.
 
 c: one C99 file for a microcontroller, from raw values to the answer, without a heap or a C
 library. It is for networks and trees that read numbers, booleans, categories and ids. h has only
@@ -75,6 +77,10 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Prefix != "" && c.Format != "c" && c.Format != "h" {
 		return cli.Usage("--prefix is for the formats c and h", "")
 	}
+	if c.MissingBooleans && c.Format != "onnx" {
+		return cli.Usage("--missing-booleans is for the format onnx",
+			"leave it out: the other formats always take missing booleans")
+	}
 	m, version, err := c.model(ctx, t)
 	if err != nil {
 		return err
@@ -86,8 +92,13 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := cli.WriteNew(c.To, out, c.Force); err != nil {
 		return err
 	}
-	if c.Format == "safetensors" {
+	switch c.Format {
+	case "safetensors":
 		modelfile.WarnNotONNX(t, c.To)
+	case "onnx":
+		for _, line := range feedingAdvice(m, c.MissingBooleans) {
+			fmt.Fprintln(t.Err, line)
+		}
 	}
 	done := exported{c.To, c.Name, version, m.Variant, len(out), c.Format}
 	if c.JSON() {
@@ -108,7 +119,7 @@ func (c *exportCommand) encode(m *model.Model) ([]byte, error) {
 	case "safetensors":
 		return m.Export()
 	case "onnx":
-		return m.ONNX()
+		return m.ONNXWith(model.ONNXOptions{MissingBooleans: c.MissingBooleans})
 	}
 	files, err := csource.Generate(m, c.Prefix)
 	if c.Format == "h" {
