@@ -12,7 +12,7 @@
 `python3 train.py --save start.safetensors` writes the file that a job starts from. A node starts
 the script by itself, or connects to `python3 train.py --socket PATH`. docs/how-to/trainer.md has the rest.
 This file needs only the standard library. It uses numpy and torch if the script has imported them.
-The wheel has it as choir/__init__.py, and adds Flower's apps and scikit-learn's estimators.
+Its source is python/choir/__init__.py. The package adds Flower's apps and scikit-learn's estimators.
 """
 
 import argparse

@@ -1,1 +1,895 @@
-../../examples/trainer/choir.py
+"""Lets a choir node train your model. Install choir's wheel, or copy this file beside your script.
+
+    import choir
+
+    @choir.trainer
+    def train(model, rows, task):
+        for epoch in range(task.epochs):
+            for x, y in rows: ...
+
+    choir.serve(net)    # a PyTorch module, a Keras model, a Flower client, or tensors by name
+
+`python3 train.py --save start.safetensors` writes the file that a job starts from. A node starts
+the script by itself, or connects to `python3 train.py --socket PATH`. docs/how-to/trainer.md has the rest.
+This file needs only the standard library. It uses numpy and torch if the script has imported them.
+Its source is python/choir/__init__.py. The package adds Flower's apps and scikit-learn's estimators.
+"""
+
+import argparse
+import array
+import base64
+import hashlib
+import inspect
+import io
+import json
+import math
+import mmap
+import os
+import random
+import select
+import signal
+import socket
+import stat
+import struct
+import sys
+import threading
+import traceback
+import warnings
+
+PROTOCOL = 1
+_METRICS = 32  # most metrics of a reply
+_given = {}  # the script's functions, by what they do
+
+
+def trainer(function):
+    """Marks function(model, rows, task), which trains in place.
+
+    With data of its own it gets None for rows, and returns the number of its examples.
+    """
+    _given["train"] = function
+    return function
+
+
+def predictor(function):
+    """Marks function(model, x), which returns a batch's outputs. The default is model(x)."""
+    _given["predict"] = function
+    return function
+
+
+def evaluator(function):
+    """Marks function(model, task), which measures on data of the script's own.
+
+    It returns the number of examples, how many were correct or None, and their mean loss.
+    """
+    _given["evaluate"] = function
+    return function
+
+
+def serve(model=None, example=None, *, start=None, freeze=True):
+    """Answers a node until it hangs up, or does what the command line says.
+
+    Without a model it takes the script's only PyTorch module, or else the tensors of the job's file.
+    A function in place of a Flower client is called with a node's name, and returns its client;
+    Flower's client_fn(context) gets a context. start has the first arrays of Flower's apps and clients.
+    With an example of a module's input, --save adds an ONNX graph, which releases then have.
+    Parameters that require no gradient are frozen, unless freeze is False.
+    """
+    flags = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+    flags.add_argument("--save")
+    flags.add_argument("--socket")
+    said = flags.parse_known_args()[0]
+    adapter = _adapter(model, start, freeze)
+    if start is not None and not isinstance(adapter, _Flower):
+        sys.exit("start is for Flower's apps and clients; other models start from their own tensors")
+    if said.save:
+        adapter.save(said.save, example)
+    elif said.socket:
+        _listen(said.socket, adapter)
+    elif "CHOIR_FD" in os.environ:
+        _answer(socket.socket(fileno=int(os.environ["CHOIR_FD"])), adapter)
+    else:
+        sys.exit("a choir node starts this trainer; by hand it takes --save FILE or --socket PATH")
+
+
+class Task:
+    """What a node asks for: node, job, round, seed, epochs, batch, learning_rate, mu, deadline.
+
+    settings are the job's own, and node_settings the node's. Numbers in metrics go back.
+    """
+
+    node = job = loss = ""
+    round = seed = epochs = batch = rows = outputs = 0
+    learning_rate = mu = 0.0
+    deadline = math.inf  # seconds since 1970
+    shift = None
+    steps = 0  # set it if the loop does not take one step for each batch of each epoch
+    corrected = False  # set it if the loop adds FedProx's term by itself
+
+    def __init__(self, request):
+        self.settings, self.node_settings, self.metrics = {}, {}, {}
+        self.__dict__.update(request)
+        self._start = {}
+        self._shift = _File.open(self.shift) if self.shift else None
+
+    def correction(self, name, values):
+        """Returns what the strategy adds to the gradient of a tensor that has these values now.
+
+        Call it in each step, from the first one on. PyTorch modules get it by themselves.
+        """
+        self.corrected = True
+        if not hasattr(values, "dtype"):
+            start = self._start.setdefault(name, list(values))
+            shift = self._shift.flat(name) if self._shift else [0] * len(start)
+            return [self.mu * (v - s) + c for v, s, c in zip(values, start, shift)]
+        if name not in self._start:
+            shift = 0
+            if self._shift and hasattr(values, "device") and hasattr(values, "to"):
+                shift = self._shift.torch(name).to(values)
+            elif self._shift:
+                shift = self._shift.numpy(name)
+            self._start[name] = values + 0, shift
+        start, shift = self._start[name]
+        return self.mu * (values - start) + shift
+
+
+class Rows:
+    """A node's rows. Each loop over them gives batches (x, y) in a new order, as a DataLoader does."""
+
+    drop_last = False  # set it to leave out a short last batch, unless that is the only one
+
+    def __init__(self, wire, task, adapter):
+        self._wire, self._task, self._adapter, self._epoch = wire, task, adapter, 0
+        self.dataset = range(task.rows)  # for len(rows.dataset)
+
+    def __len__(self):
+        whole, rest = divmod(self._task.rows, self._task.batch)
+        return whole if self.drop_last and whole else whole + (rest > 0)
+
+    def __iter__(self):
+        self._epoch += 1
+        return self._batches(self._epoch, self._task.batch, len(self))
+
+    def _batches(self, epoch, size, most=None):
+        for at in range(0, self._task.rows, size)[:most]:
+            count = min(size, self._task.rows - at)
+            self._wire.send({"read": {"epoch": epoch, "from": at, "count": count}})
+            values = memoryview(self._wire.receive()[1]).cast("f")
+            yield self._adapter.batch(values, count, self._task)
+
+
+# Files
+
+# For each type of safetensors: its name in numpy and torch, and its letter in memoryview.
+_TYPES = {
+    "F64": ("float64", "d"), "F32": ("float32", "f"), "F16": ("float16", "H"),
+    "BF16": ("bfloat16", "H"), "I64": ("int64", "q"), "I32": ("int32", "i"), "I16": ("int16", "h"),
+    "I8": ("int8", "b"), "U8": ("uint8", "B"), "BOOL": ("bool", "?"),
+}
+
+
+class _File:
+    """The tensors of a safetensors file, as views of its memory."""
+
+    def __init__(self, memory):
+        size = struct.unpack_from("<Q", memory)[0]
+        self.heads = json.loads(bytes(memory[8:8 + size]))
+        about = json.loads(self.heads.pop("__metadata__", {}).get("choir.external", "{}"))
+        self.personal, self.frozen = about.get("personal", []), about.get("frozen", {})
+        self.types = about.get("types", {})  # of tensors that were not float32 at first
+        self.trained = [name for name, head in self.heads.items()
+                        if head["dtype"] == "F32" and name not in self.personal]
+        self._body = memoryview(memory)[8 + size:]
+
+    @staticmethod
+    def open(path):
+        with open(path, "r+b") as file:
+            return _File(mmap.mmap(file.fileno(), 0))
+
+    def bytes(self, name):
+        return self._body[slice(*self.heads[name]["data_offsets"])]
+
+    def flat(self, name):
+        return self.bytes(name).cast(_TYPES[self.heads[name]["dtype"]][1])
+
+    def numpy(self, name):
+        import numpy
+        head = self.heads[name]
+        return numpy.frombuffer(self.bytes(name), _TYPES[head["dtype"]][0]).reshape(head["shape"])
+
+    def torch(self, name):
+        import torch
+        shape, kind = self.heads[name]["shape"], getattr(torch, _TYPES[self.heads[name]["dtype"]][0])
+        if 0 in shape:
+            return torch.empty(shape, dtype=kind)
+        return torch.frombuffer(self.bytes(name), dtype=kind).reshape(shape)
+
+    def check(self, tensors):
+        """Raises unless the trainer has the model's tensors in the model's shapes."""
+        known = {*self.heads, *self.frozen}
+        loaded = {_span(tensors[name]) for name in known if name in tensors}
+        for name in sorted(set(tensors) ^ known):
+            if name not in tensors:
+                raise ValueError(f"only the job has tensor {name}")
+            if _span(tensors[name]) not in loaded:  # a file may have a tied tensor once
+                raise ValueError(f"only the trainer has tensor {name}")
+        for name, head in self.heads.items():
+            if hasattr(tensors[name], "dtype"):
+                shape, want = list(tensors[name].shape), head["shape"]
+            else:
+                shape, want = [len(tensors[name])], [math.prod(head["shape"])]
+            if shape != want:
+                raise ValueError(f"tensor {name} has shape {shape}, and the job's has {want}")
+        ties = _ties(tensors)
+        own = {ties.get(name, name): name for name in self.personal}
+        for name in self.trained:
+            if ties.get(name, name) in own:
+                raise ValueError(f"tensor {name} is tied to the personal tensor "
+                                 f"{own[ties.get(name, name)]}; name both in architecture.personal")
+
+
+def _span(tensor):
+    """Returns a tensor's device, and the addresses at which its memory begins and ends."""
+    if hasattr(tensor, "data_ptr") and tensor.numel():
+        last = sum((n - 1) * step for n, step in zip(tensor.shape, tensor.stride()))
+        begin = tensor.data_ptr()
+        return str(tensor.device), begin, begin + (last + 1) * tensor.element_size()
+    if hasattr(tensor, "ctypes") and tensor.size and tensor.flags.forc:
+        return "cpu", tensor.ctypes.data, tensor.ctypes.data + tensor.nbytes
+    return "", id(tensor), id(tensor) + 1
+
+
+def _ties(tensors):
+    """Maps the names of tensors that share memory to the first name among them."""
+    ties, first, reach = {}, None, ("", 0)
+    for (device, begin, end), name in sorted((_span(t), name) for name, t in tensors.items()):
+        if (device, begin) < reach:
+            ties[name] = first
+        else:
+            first = name
+        reach = max(reach, (device, end))
+    return ties
+
+
+def _stored(tensor):
+    """Returns the type, shape and bytes of a tensor of torch or numpy, or of a list of numbers."""
+    if not hasattr(tensor, "dtype"):
+        return "F32", [len(tensor)], array.array("f", tensor).tobytes()
+    kind = {name: kind for kind, (name, _) in _TYPES.items()}[str(tensor.dtype).split(".")[-1]]
+    shape = list(tensor.shape)
+    if hasattr(tensor, "detach"):
+        tensor = tensor.detach().cpu().reshape(-1).contiguous().view(sys.modules["torch"].uint8).numpy()
+    return kind, shape, tensor.tobytes()
+
+
+def _encode(tensors, about=None, ties=(), frozen=()):
+    heads, bodies, at = {"__metadata__": dict(ties)}, [], 0  # as safetensors' save_model notes ties
+    if frozen:
+        heads["__metadata__"]["choir.frozen"] = json.dumps(frozen)
+    if about:
+        heads["__metadata__"]["choir.external"] = json.dumps(about)
+    for name, tensor in tensors.items():
+        kind, shape, body = _stored(tensor)
+        heads[name] = {"dtype": kind, "shape": shape, "data_offsets": [at, at + len(body)]}
+        bodies.append(body)
+        at += len(body)
+    header = json.dumps(heads).encode()
+    header += b" " * (-len(header) % 8)
+    return b"".join([struct.pack("<Q", len(header)), header, *bodies])
+
+
+# Kinds of models
+
+
+def _adapter(model, start=None, freeze=True):
+    module = sys.modules["torch"].nn.Module if "torch" in sys.modules else ()
+    if model is None:
+        found = {m for m in vars(sys.modules["__main__"]).values()
+                 if isinstance(m, module) and m.state_dict()}
+        if len(found) > 1:
+            sys.exit("the script has several modules; name the model: choir.serve(net)")
+        model = found.pop() if found else {}
+    if isinstance(model, dict):
+        return _Tensors(model)
+    if hasattr(model, "get_weights") and hasattr(model, "compile"):
+        return _Keras(model)
+    if freeze and "peft" in sys.modules and isinstance(model, sys.modules["peft"].PeftModel):
+        return _Peft(model)
+    if isinstance(model, module):
+        return _Torch(model, freeze)
+    if hasattr(model, "get_params") and not hasattr(model, "evaluate"):
+        _need_wheel("an estimator of scikit-learn")
+        from ._sklearn import Estimator
+        return Estimator(model)
+    if _needs_flower(model):
+        _need_wheel("a ClientApp, client_fn or Client of Flower")
+        from ._flower import adapter
+        return adapter(model, start)
+    if not callable(model) and not hasattr(model, "fit"):
+        sys.exit(f"choir.serve does not know a {type(model).__name__}; give it a dict of its tensors")
+    return _Flower(model, start)
+
+
+def _need_wheel(what):
+    if not __package__:
+        sys.exit(f"{what} needs choir's wheel: pip install it, and remove {__file__}")
+
+
+def _needs_flower(model):
+    """Reports whether only Flower's own classes can talk to a model."""
+    client = sys.modules.get("flwr.client")
+    if client is None or hasattr(model, "numpy_client"):
+        return False
+    if isinstance(model, client.Client) or hasattr(model, "train") and hasattr(model, "query"):
+        return True
+    if hasattr(model, "fit") or not callable(model):
+        return False
+    return any(p.name in ("context", "ctx") or "Context" in str(p.annotation)
+               for p in list(inspect.signature(model).parameters.values())[:1])
+
+
+class _Tensors:
+    """A model that is a dict: of numpy arrays, or without numpy of flat views of numbers."""
+
+    state = b""  # what the node keeps for the job beside personal tensors
+
+    def __init__(self, model):
+        self.model = model
+        self._verified = None
+        self._declared = dict(model) if isinstance(model, dict) else {}
+        self._loaded = set()
+
+    def tensors(self):
+        return self.model
+
+    def describe(self, example):
+        return None
+
+    def untrained(self):
+        """Returns the names of the tensors that are frozen without a pattern in the job."""
+        return []
+
+    def save(self, path, example):
+        tensors = self.tensors()
+        body = _encode(tensors, self.describe(example), _ties(tensors), self.untrained())
+        with open(path, "wb") as file:
+            file.write(body)
+
+    def load(self, file, task):
+        view = file.numpy if "numpy" in sys.modules else file.flat
+        tensors = {name: view(name) for name in file.heads}
+        if self._declared.keys() - file.frozen.keys():
+            file.check(self._declared)
+        for name in self._loaded - self._declared.keys():  # of an earlier model
+            self.model.pop(name, None)
+        self._loaded = set(tensors)
+        self.model.update(tensors)
+
+    def store(self, file):
+        """Writes the trained model into its file."""
+        tensors = self.tensors()
+        if "numpy" in sys.modules:
+            tensors = {name: sys.modules["numpy"].asarray(t) for name, t in tensors.items()}
+            file.check(tensors)
+            for name in file.heads:
+                view = file.numpy(name)
+                if view.dtype == tensors[name].dtype:
+                    view[...] = tensors[name]
+                else:  # rounding to the model's type is not a change
+                    view[...] = view + (tensors[name] - view.astype(tensors[name].dtype))
+            return
+        for name in file.heads:
+            view = file.flat(name)
+            if len(tensors[name]) != len(view):
+                raise ValueError(f"tensor {name} has {len(tensors[name])} values, want {len(view)}")
+            if not isinstance(tensors[name], memoryview):
+                view[:] = array.array(view.format, tensors[name])
+
+    def verify_frozen(self, file):
+        """Raises if a tensor that is never sent differs from that of the job's first file."""
+        if file.frozen and file.frozen != self._verified:
+            tensors = self.tensors()
+            for name, digest in file.frozen.items():
+                if name not in tensors or hashlib.sha256(_stored(tensors[name])[2]).hexdigest() != digest:
+                    raise ValueError(f"frozen tensor {name} is not that of the job's file; "
+                                     "load it from there, and do not train it. If only requires_grad "
+                                     "froze it, choir.serve(net, freeze=False) lets it travel")
+            self._verified = file.frozen
+
+    def batch(self, values, count, task):
+        """Returns the features and labels of some rows."""
+        width = math.prod(task.input)
+        x, y = values[:count * width], values[count * width:]
+        if "numpy" not in sys.modules:
+            return [x[at:at + width].tolist() for at in range(0, len(x), width)], y.tolist()
+        asarray = sys.modules["numpy"].asarray
+        return (asarray(x).reshape(count, *task.input),
+                asarray(y).astype("int64" if task.loss == "softmax" else "float32"))
+
+    def train(self, file, rows, task):
+        if "train" not in _given:
+            raise ValueError("no function is marked with @choir.trainer")
+        self._verified = None  # the loop may change frozen tensors by mistake
+        return _given["train"](self.model, rows, task)
+
+    def evaluate(self, task):
+        return _given["evaluate"](self.model, task) if "evaluate" in _given else (0, 0, 0)
+
+    def predict(self, x):
+        """Returns the outputs of a batch as bytes."""
+        if "predict" not in _given and not callable(self.model):
+            raise ValueError("a job with a schema needs a function marked with @choir.predictor")
+        out = _given["predict"](self.model, x) if "predict" in _given else self.model(x)
+        if hasattr(out, "detach"):
+            return _stored(out.float())[2]
+        if "numpy" in sys.modules:
+            return sys.modules["numpy"].asarray(out, "float32").tobytes()
+        return _stored([v for row in out for v in (row if isinstance(row, list) else [row])])[2]
+
+
+class _Torch(_Tensors):
+    """A PyTorch module, on any device and in any type."""
+
+    def __init__(self, model, freeze=True):
+        super().__init__(model)
+        self._freeze = freeze
+
+    def tensors(self):
+        return self.model.state_dict()
+
+    def _parameters(self):
+        """Returns the parameters by their names in the job's file."""
+        return self.model.named_parameters()
+
+    def _frozen(self, name, file):
+        return name in file.frozen
+
+    def untrained(self):
+        if not self._freeze or not any(p.requires_grad for p in self.model.parameters()):
+            return []  # a loop without gradients changes parameters by itself
+        return [name for name, t in self.model.state_dict(keep_vars=True).items()
+                if isinstance(t, sys.modules["torch"].nn.Parameter) and not t.requires_grad]
+
+    def load(self, file, task):
+        tensors = self.tensors()
+        file.check(tensors)
+        for name in file.heads:
+            tensors[name].copy_(file.torch(name))
+        for name, parameter in self._parameters():
+            if name in file.frozen:
+                parameter.requires_grad_(False)
+
+    def store(self, file):
+        tensors = self.tensors()
+        file.check(tensors)
+        for name in file.heads:
+            view, now = file.torch(name), tensors[name].cpu()
+            if now.dtype == view.dtype:
+                view.copy_(now)
+            else:  # rounding to the module's type is not a change
+                view += now.to(view.dtype) - view.to(now.dtype).to(view.dtype)
+
+    def batch(self, values, count, task):
+        import torch
+        like, values = next(self.model.parameters()), torch.frombuffer(values, dtype=torch.float32)
+        split = count * math.prod(task.input)
+        x, y = values[:split].reshape(count, *task.input), values[split:]
+        if x.dim() == 4:
+            x = x.permute(0, 3, 1, 2).contiguous()
+        return x.to(like.device), (y.long() if task.loss == "softmax" else y).to(like.device)
+
+    def train(self, file, rows, task):
+        def correct(name, parameter):
+            return parameter.register_hook(lambda g: g + task.correction(name, parameter.detach()))
+
+        hooks = [correct(name, p) for name, p in self._parameters()
+                 if (task.mu or task.shift) and p.requires_grad and name in file.trained]
+        hooks += [m.register_forward_pre_hook(_keep_statistics)
+                  for name, m in self.model.named_modules()
+                  if hasattr(m, "running_var") and self._frozen(f"{name}.running_var", file)]
+        self.model.train()
+        self.model.zero_grad(set_to_none=True)
+        examples = super().train(file, rows, task)
+        for hook in hooks:
+            hook.remove()
+        return examples
+
+    def evaluate(self, task):
+        self.model.eval()
+        return super().evaluate(task)
+
+    def predict(self, x):
+        self.model.eval()
+        with sys.modules["torch"].no_grad():
+            return super().predict(x)
+
+    def describe(self, example):
+        import torch
+        about = {}
+        plain = "predict" not in _given and not any(map(_altered, self.model.modules()))
+        if type(self.model) is torch.nn.Sequential and plain:
+            layers = [_layer(name, m) for name, m in self.model._modules.items()]
+            if None not in layers:
+                about["layers"] = [layer for layer in layers if layer]
+        graph = None
+        if example is not None:
+            graph = self._graph_of_example(example, plain)
+        elif plain and not about and not self.untrained():
+            graph = self._guessed_graph()
+        if graph:
+            about["onnx"] = base64.b64encode(graph).decode()
+        return about
+
+    def _graph_of_example(self, example, plain):
+        try:
+            graph, doubts = _trace(self.model, example)
+        except Exception as error:
+            if not any(isinstance(e, ImportError) for e in (error, error.__context__)):
+                raise
+            _warn(f"saved without an ONNX graph ({error}); pip install onnx")
+            return None
+        if plain and not doubts:
+            return graph + _ANSWERS
+        why = doubts[0] if doubts else "a @choir.predictor or a hook may change the answers"
+        _warn(f"nodes will ask the trainer for predictions, not its graph: {why}")
+        return graph
+
+    def _guessed_graph(self):
+        """Returns the graph of a module whose first layer tells the width of a row, or None."""
+        import torch
+        first = next((m for m in self.model.modules() if list(m.parameters(recurse=False))), None)
+        width = getattr(first, "in_features", None) or getattr(first, "num_features", None)
+        try:
+            graph, doubts = _trace(self.model, torch.zeros(2, width).to(first.weight.device))
+        except Exception:  # its input is something else, or the package onnx is missing
+            return None
+        return None if doubts else graph + _ANSWERS
+
+
+# ONNX's metadata_props {"choir.answers": "true"}: the graph answers as the trainer does.
+_ANSWERS = b"\x72\x15\x0a\x0dchoir.answers\x12\x04true"
+
+
+def _trace(model, example):
+    """Returns a module's ONNX graph, and the reasons why it may hold only for the example."""
+    import torch
+    inputs = example if isinstance(example, tuple) else [example]
+    names = ["input"] + [f"input{i + 1}" for i in range(1, sum(map(torch.is_tensor, inputs)))]
+    graph = io.BytesIO()
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always", torch.jit.TracerWarning)
+        torch.jit.TracerWarning.ignore_lib_warnings()  # torch's own checks of shapes
+        torch.onnx.export(
+            model, example, graph, export_params=False, keep_initializers_as_inputs=True,
+            do_constant_folding=False, input_names=names, output_names=["output"],
+            dynamic_axes={name: {0: "rows"} for name in [*names, "output"]},
+            **({"dynamo": False} if torch.__version__ >= "2.5" else {}))
+    return graph.getvalue(), [f"{w.filename}:{w.lineno}: {w.message}" for w in caught
+                              if issubclass(w.category, torch.jit.TracerWarning)]
+
+
+def _warn(text):
+    print(f"choir: warning: {text}", file=sys.stderr)
+
+
+class _Peft(_Torch):
+    """A model of peft. Its adapter's tensors have the names that they have in peft's own files."""
+
+    def __init__(self, model):
+        super().__init__(model)
+        state = model.state_dict()
+        adapter = sys.modules["peft"].get_peft_model_state_dict(
+            model, dict(state), model.active_adapter, save_embedding_layers=False)
+        saved_as = {id(t): name for name, t in adapter.items()}
+        self._adapter = {name: saved_as[id(t)] for name, t in state.items() if id(t) in saved_as}
+        self._whole = len(self._adapter) == len(adapter)  # peft computes some of what it saves
+        self._names = {name: self._adapter.get(name, name) for name in state}
+
+    def tensors(self):
+        return {self._names[name]: t for name, t in super().tensors().items() if name in self._names}
+
+    def _parameters(self):
+        return [(self._names[name], p) for name, p in super()._parameters() if name in self._names]
+
+    def _frozen(self, name, file):
+        return name not in self._names or self._names[name] in file.frozen
+
+    def untrained(self):
+        # the base's buffers are frozen, too: an adapter's file has no place for them
+        return [self._names[name] for name, t in self.model.state_dict(keep_vars=True).items()
+                if not t.requires_grad and name not in self._adapter]
+
+    def describe(self, example):
+        if example is not None:
+            _warn("an adapter is saved without an ONNX graph; choir.serve(net, x, freeze=False) has one")
+
+    def save(self, path, example):
+        super().save(path, example)
+        if not self._whole:
+            _warn("peft cannot load this kind of adapter from choir's export")
+        self.model.peft_config[self.model.active_adapter].save_pretrained(os.path.dirname(path) or ".")
+
+    def load(self, file, task):
+        known = {*file.heads, *file.frozen}
+        if known == set(self._adapter.values()):  # peft's own file, which lacks the base
+            self._names = self._adapter
+        else:  # a file that was saved with freeze=False has the module's names
+            self._names = {name: name if name in known else self._adapter.get(name, name)
+                           for name in self.model.state_dict()}
+        super().load(file, task)
+
+
+def _keep_statistics(module, inputs):
+    """Lets a frozen normalisation use its statistics, even if the loop calls model.train()."""
+    module.training = False
+
+
+def _altered(m):
+    """Reports whether hooks or a replaced method may change what a module's type computes."""
+    everywhere = sys.modules["torch"].nn.modules.module
+    return bool(m._forward_hooks or m._forward_pre_hooks or "forward" in vars(m)
+                or everywhere._global_forward_hooks or everywhere._global_forward_pre_hooks)
+
+
+def _layer(name, m):
+    """Returns a module as a layer of choir; {} if predictions skip it, None if choir has none."""
+    def side(value):
+        sides = set(value) if isinstance(value, tuple) else {value}
+        return sides.pop() if len(sides) == 1 and not isinstance(value, str) else None
+
+    kind = type(m).__name__ if type(m).__module__.startswith("torch.nn.modules") else ""
+    if kind in ("Dropout", "Dropout2d", "Identity"):
+        return {}
+    if kind in ("ReLU", "Sigmoid", "Tanh"):
+        layer = {"kind": "activation", "activation": kind.lower()}
+    elif kind == "Flatten" and (m.start_dim, m.end_dim) == (1, -1):
+        layer = {"kind": "flatten"}
+    elif kind == "Linear":
+        layer = {"kind": "dense", "units": m.out_features}
+    elif kind == "Conv2d" and (m.groups, side(m.dilation), m.padding_mode) == (1, 1, "zeros"):
+        layer = {"kind": "conv", "filters": m.out_channels, "kernel": side(m.kernel_size),
+                 "stride": side(m.stride), "padding": side(m.padding)}
+    elif kind == "MaxPool2d" and (side(m.padding), side(m.dilation), m.ceil_mode) == (0, 1, False):
+        layer = {"kind": "maxpool", "kernel": side(m.kernel_size), "stride": side(m.stride)}
+    else:
+        return None
+    return None if None in layer.values() else {"name": name, **layer}
+
+
+def _numbered(arrays):
+    return {str(i): a for i, a in enumerate(arrays)}
+
+
+def _listed(file, tensors):
+    """Returns the arrays of a numbered model with the file's values."""
+    file.check(tensors)
+    return [file.numpy(name).astype(a.dtype) if name in file.heads else a for name, a in tensors.items()]
+
+
+class _Keras(_Tensors):
+    """A model of Keras or TensorFlow. Its tensors are named 0, 1, … as get_weights lists them."""
+
+    def tensors(self):
+        return _numbered(self.model.get_weights())
+
+    def load(self, file, task):
+        self.model.set_weights(_listed(file, self.tensors()))
+
+
+def _arrays(start):
+    """Returns numpy arrays by name: of a function, a module, a dict, an ArrayRecord or a list."""
+    if inspect.isroutine(start):
+        start = start()
+    if hasattr(start, "state_dict"):
+        start = start.state_dict()
+    elif hasattr(start, "get_weights"):
+        start = start.get_weights()
+    named = start if hasattr(start, "items") else _numbered(start)
+    named = {name: t.detach().cpu() if hasattr(t, "detach") else t for name, t in named.items()}
+    import numpy
+    return {name: numpy.array(t.numpy() if hasattr(t, "numpy") else t) for name, t in named.items()}
+
+
+def _arrays_in(file):
+    """Returns a file's arrays, numbered ones in the order of their numbers."""
+    names = sorted(file.heads, key=int if all(map(str.isdecimal, file.heads)) else str)
+    return {name: file.numpy(name).astype(_TYPES[file.types.get(name, file.heads[name]["dtype"])][0])
+            for name in names}
+
+
+_NO_START = ("nothing says what the first model is; give its arrays, as in "
+             "choir.serve(app, start=net) or start=[weights, bias]")
+
+
+class _Flower(_Tensors):
+    """An object with Flower's fit and evaluate. Its tensors are named 0, 1, …."""
+
+    def __init__(self, client, start=None):
+        super().__init__(None)  # the model is the list of arrays
+        self._make = (lambda node: client) if hasattr(client, "fit") else client
+        self._clients, self._start, self._first = {}, start, None
+
+    def _client(self, task):
+        node = task.node or "node-01"
+        if node not in self._clients:
+            self._clients[node] = self._make(node)
+        return getattr(self._clients[node], "numpy_client", self._clients[node])  # of to_client()
+
+    def _declare(self, task):
+        """Returns the script's own first arrays. Without any, the job's file says what they are."""
+        if self._first is None and self._start is not None:
+            self._first = _numbered(_arrays(self._start).values())
+        elif self._first is None:
+            client = self._client(task)
+            self._first = _numbered(client.get_parameters({}) if hasattr(client, "get_parameters") else [])
+        return self._first
+
+    def tensors(self):
+        return _numbered(self.model)
+
+    def save(self, path, example):
+        self.model = list(self._declare(Task({})).values())
+        if not self.model:
+            sys.exit(_NO_START)
+        super().save(path, example)
+
+    def load(self, file, task):
+        self.model = _listed(file, self._declare(task) or _numbered(_arrays_in(file).values()))
+
+    def train(self, file, rows, task):
+        config = _Config(server_round=task.round, local_epochs=task.epochs, batch_size=task.batch,
+                         lr=task.learning_rate, proximal_mu=task.mu, seed=task.seed)
+        config.update(task.settings)
+        self.model, examples, task.metrics = self._client(task).fit(self.model, config)
+        task.corrected = config.mu_read and not task.shift
+        return examples
+
+    def evaluate(self, task):
+        loss, examples, task.metrics = self._client(task).evaluate(
+            self.model, {"server_round": task.round, **task.settings})
+        accuracy = task.metrics.get("accuracy")
+        return examples, None if accuracy is None else round(float(accuracy) * examples), loss
+
+
+class _Config(dict):
+    """A Flower client's configuration, which notices whether the client reads FedProx's μ."""
+
+    mu_read = False
+
+    def __getitem__(self, key):
+        self.mu_read |= key == "proximal_mu"
+        return super().__getitem__(key)
+
+    def get(self, key, default=None):
+        return self[key] if key in self else default
+
+
+# The protocol
+
+
+class _Wire:
+    """Messages: a line of JSON, and as many bytes as its key "bytes" says."""
+
+    def __init__(self, connection):
+        self._connection, self._file = connection, connection.makefile("rb")
+
+    def send(self, head, body=b""):
+        line = json.dumps({**head, "bytes": len(body)}, allow_nan=False)
+        self._connection.sendall(line.encode() + b"\n" + body)
+
+    def receive(self):
+        line = self._file.readline()
+        if not line:
+            sys.exit()
+        head = json.loads(line)
+        return head, bytearray(self._file.read(head["bytes"]))
+
+
+def _listen(path, adapter):
+    """Answers each connection in a process of its own."""
+    if os.path.exists(path) and stat.S_ISSOCK(os.stat(path).st_mode):
+        os.remove(path)
+    listener = socket.socket(socket.AF_UNIX)
+    listener.bind(path)
+    os.chmod(path, 0o660)
+    listener.listen()
+    signal.signal(signal.SIGCHLD, signal.SIG_IGN)
+    while True:
+        with listener.accept()[0] as connection:
+            if os.fork() == 0:
+                listener.close()
+                signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+                _answer(connection, adapter)
+
+
+def _end_with(connection):
+    """Ends the process when the node hangs up, also in the middle of a loop."""
+    poll = select.poll()
+    poll.register(connection, select.POLLHUP)
+    poll.poll()
+    os._exit(0)
+
+
+def _answer(connection, adapter):
+    connection.setblocking(True)
+    threading.Thread(target=_end_with, args=[connection], daemon=True).start()
+    wire, loaded = _Wire(connection), None
+    while True:
+        request, personal = wire.receive()
+        try:
+            task = Task(request)
+            if task.do == "hello":
+                wire.send(_hello(request))
+                continue
+            if task.model != loaded:  # a name is never used for another model
+                file, loaded = _load(adapter, task, personal), task.model
+            rows = Rows(wire, task, adapter) if task.rows else None
+            wire.send(*_REQUESTS[task.do](adapter, file, rows, task))
+        except Exception as error:
+            traceback.print_exc()
+            wire.send({"error": f"{type(error).__name__}: {error}"[:500]})
+
+
+def _hello(request):
+    if "log" in request:
+        log = os.open(request["log"], os.O_WRONLY)
+        os.dup2(log, 1)
+        os.dup2(log, 2)
+        sys.stdout = sys.stderr = open(log, "w", buffering=1, errors="replace")
+    return {"protocol": PROTOCOL, "user": os.getuid()}
+
+
+def _load(adapter, task, personal):
+    file, at = _File.open(task.model), 0
+    for name in file.personal if personal else []:
+        view = file.bytes(name)
+        view[:], at = personal[at:at + len(view)], at + len(view)
+    adapter.state = bytes(personal[at:])
+    adapter.load(file, task)
+    adapter.verify_frozen(file)
+    return file
+
+
+def _train(adapter, file, rows, task):
+    random.seed(task.seed)
+    if "numpy" in sys.modules:
+        sys.modules["numpy"].random.seed(task.seed)
+    if "torch" in sys.modules:
+        sys.modules["torch"].manual_seed(task.seed)
+    examples = adapter.train(file, rows, task)
+    adapter.store(file)
+    own = rows is None or isinstance(adapter, _Flower)
+    steps = task.steps or (task.epochs * len(rows) if not own and rows.drop_last else 0)
+    reply = {"examples": int(examples or 0) if own else task.rows, "steps": steps,
+             "corrected": task.corrected, "metrics": _numbers(task.metrics)}
+    return reply, b"".join([*map(file.bytes, file.personal), adapter.state])
+
+
+def _evaluate(adapter, file, rows, task):
+    examples, correct, loss = adapter.evaluate(task)
+    if not math.isfinite(loss):
+        raise ValueError(f"the loss is {loss}")
+    return {"examples": int(examples), "correct": int(correct or 0), "loss": float(loss),
+            "metrics": _numbers(task.metrics)}, b""
+
+
+def _numbers(metrics):
+    """Returns the metrics that are finite numbers. A list's are named NAME.0, NAME.1, …."""
+    numbers = {}
+    for name, value in (metrics or {}).items():
+        value = value.tolist() if hasattr(value, "tolist") else value
+        if isinstance(value, (list, tuple)):
+            numbers.update(_numbers({f"{name}.{i}": v for i, v in enumerate(value[:_METRICS])}))
+        elif isinstance(value, (int, float)) and math.isfinite(value):
+            numbers[str(name)[:200]] = float(value)
+        else:
+            _warn(f"metric {name} is left out: {value!r:.40} is not a finite number")
+    if len(numbers) > _METRICS:
+        _warn(f"only the first {_METRICS} metrics are sent")
+    return dict(list(numbers.items())[:_METRICS])
+
+
+def _predict(adapter, file, rows, task):
+    return {}, b"".join(adapter.predict(x) for x, _ in rows._batches(0, 256))
+
+
+_REQUESTS = {"train": _train, "evaluate": _evaluate, "predict": _predict}

@@ -1,4 +1,4 @@
-"""The types of __init__.py, which is the single file examples/trainer/choir.py."""
+"""The types of __init__.py, which is also the single file examples/trainer/choir.py."""
 
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, TypeVar

@@ -2,10 +2,12 @@ package main
 
 import (
 	"archive/zip"
+	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -14,42 +16,34 @@ import (
 	"golang.org/x/mod/semver"
 )
 
-// wheelMetadata requires no other package: choir uses those that a script has imported.
-const wheelMetadata = `Metadata-Version: 2.4
-Name: choir
-Version: %s
-Summary: Lets a node of choir, a federated learning system, train your model
-License-Expression: Apache-2.0
-License-File: LICENSE
-Classifier: Typing :: Typed
-Requires-Python: >=3.9
-`
+// pythonEpoch makes each version newer than all of PyPI's "choir", which is another project. So pip
+// never takes that one for an upgrade, and no version that a requirements file pins is found there.
+const pythonEpoch = "1!"
 
-const wheelFormat = `Wheel-Version: 1.0
-Generator: choir-release
-Root-Is-Purelib: true
-Tag: py3-none-any
-`
-
-// writeWheel writes python/choir as choir-VERSION-py3-none-any.whl. Its __init__.py is a link to
-// examples/trainer/choir.py, and becomes a file.
+// writeWheel writes python/choir as choir-VERSION-py3-none-any.whl. python/backend.py makes the
+// same files for pip. The wheel requires no other: choir uses what a script has imported.
 func writeWheel(root, out string, id identity) error {
-	files, err := checkedIn(root, "python/choir", "LICENSE")
+	files, err := checkedIn(root, "python/choir")
 	if err != nil {
 		return err
 	}
-	version := pythonVersion(id)
-	info := "choir-" + version + ".dist-info/"
-	var modules, about []file
-	for _, f := range files {
-		if path, ok := strings.CutPrefix(f.path, "python/"); ok {
-			modules = append(modules, file{path, f.body})
-		} else {
-			about = append(about, file{info + "licenses/" + f.path, f.body})
-		}
+	for i := range files {
+		files[i].path = strings.TrimPrefix(files[i].path, "python/")
 	}
-	files = append(append(modules, about...), file{info + "WHEEL", []byte(wheelFormat)},
-		file{info + "METADATA", fmt.Appendf(nil, wheelMetadata, version)})
+	version := pythonEpoch + pythonVersion(id)
+	info := "choir-" + version + ".dist-info/"
+	for _, about := range []struct{ source, name string }{
+		{"LICENSE", "licenses/LICENSE"}, {"python/WHEEL", "WHEEL"}, {"python/METADATA", "METADATA"},
+	} {
+		body, err := os.ReadFile(filepath.Join(root, about.source))
+		if err != nil {
+			return err
+		}
+		if about.name == "METADATA" {
+			body = bytes.ReplaceAll(body, []byte("VERSION"), []byte(version))
+		}
+		files = append(files, file{info + about.name, body})
+	}
 	files = append(files, record(info+"RECORD", files))
 	return create(filepath.Join(out, "choir-"+version+"-py3-none-any.whl"),
 		func(w io.Writer) error { return writeZip(w, files, id.time) })

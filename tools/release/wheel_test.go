@@ -25,7 +25,7 @@ func TestPythonVersion(t *testing.T) {
 // The wheel is the same twice and has a checksum. pip installs it without a registry, with the
 // single file as its core, and a script of protocol 2 saves its model with it.
 func TestWheel(t *testing.T) {
-	const name = "choir-1.2.3rc1-py3-none-any.whl"
+	const name = "choir-1!1.2.3rc1-py3-none-any.whl"
 	read := func(path ...string) []byte {
 		body, err := os.ReadFile(filepath.Join(path...))
 		if err != nil {
@@ -45,9 +45,7 @@ func TestWheel(t *testing.T) {
 	if err := writeSums(dirs[0]); err != nil || !bytes.Contains(read(dirs[0], "SHA256SUMS"), []byte(name)) {
 		t.Errorf("it has no checksum: %v", err)
 	}
-	if exec.Command("python3", "-m", "pip", "--version").Run() != nil {
-		t.Skip("there is no python3 with pip here")
-	}
+	needPip(t)
 	site := t.TempDir()
 	script, err := git("../..", "show", "eccf927:examples/trainer/plain.py")
 	if err != nil {
