@@ -43,6 +43,10 @@ func classicCases() []classicCase {
 		{"columns-logistic", category("a", "b", "c"), []int{0, 1, 2}},
 		{"sgd-three", category("a", "b", "c"), []int{0, 1, 2}},
 		{"ridge-number", number, []int{0}},
+		{"counts-number", number, []int{0}},
+		{"gaps-perceptron-two", data.Column{Kind: data.Boolean}, []int{1}},
+		{"calibrated-forest-two", category("no", "yes"), []int{0, 1}},
+		{"calibrated-linear-two", data.Column{Kind: data.Boolean}, []int{1}},
 	}
 }
 

@@ -21,8 +21,8 @@ const MaxONNX = onnxfile.MaxBytes
 type ONNXSource struct {
 	// Schema describes the rows that the graph reads. Without it the model is a network alone.
 	Schema *data.Schema
-	// Rows of the schema give the model's statistics: the stand-ins for missing values, and the
-	// synthetic rows of self-tests and students. They change no other answer.
+	// Rows of the schema give the model's statistics: the stand-ins for missing values that the
+	// model has no answer to, and the synthetic rows of self-tests and students.
 	Rows []data.Row
 	// Positive is the graph's class that means true for a boolean label. Default: a word such as yes
 	// or 1, or else the second class.
@@ -77,11 +77,12 @@ func (from ONNXSource) model(g *onnxfile.Graph) (*Model, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := imported(importer.ForSchema(g, t, from.Positive, from.Codes...))
+	r, err := importer.ForSchema(g, t, from.Positive, from.Codes...)
+	m, err := imported(r, err)
 	if err != nil {
 		return nil, err
 	}
-	m.Name, m.Schema, m.Statistics = t.Schema().Name, t.Schema(), t
+	m.Name, m.Schema, m.Statistics = t.Schema().Name, t.Schema(), data.WithGaps(t, r.Gaps)
 	return m, m.check()
 }
 

@@ -195,7 +195,8 @@ func models(t *testing.T) map[string]*model.Model {
 	all["standard"].Alert, all["piecewise"].Unsure = .5, .42
 	all["refusing"].Unseen = model.UnseenRefuse
 	for _, name := range strings.Fields("forest-two forest-three xgboost-three lightgbm-two " +
-		"poisson-number rate-number hist-number scaled-two sgd-three ridge-number") {
+		"poisson-number rate-number hist-number scaled-two sgd-three ridge-number counts-number " +
+		"gaps-perceptron-two calibrated-forest-two calibrated-linear-two") {
 		all[strings.ReplaceAll(name, "-", "_")] = imported(t, name)
 	}
 	// Not layers: behind tanh, a last bit that differs between processors may round the other way.

@@ -5,6 +5,7 @@ import (
 
 	"choir.example/model"
 	"choir.example/model/internal/families"
+	"choir.example/model/internal/forest"
 	"choir.example/model/internal/nn"
 	"choir.example/model/internal/trees"
 )
@@ -104,7 +105,11 @@ func (p *program) forest(m *model.Model, x vector) (vector, error) {
 	p.do("for (long i = 0; i < %d; i++) sums[i] = %s[i];", f.Sums, p.floats(f.Base))
 	p.do(walkForest, f.Trees, indices(p, f.Roots), indices(p, f.Children), x.name, indices(p, f.Reads),
 		p.floats(f.Thresholds), f.Width, indices(p, f.Targets), p.floats(f.Values))
-	if f.Link != "" {
+	if f.Link == forest.MeanLogit {
+		p.do("double mean = 0;")
+		p.do("for (long i = 0; i < %[1]d; i++) mean += $sigmoid(sums[i]) / %[1]d;", f.Sums)
+		p.do("for (long i = 0; i < %d; i++) sums[i] = $link_logit(mean);", f.Sums)
+	} else if f.Link != "" {
 		p.do("for (long i = 0; i < %d; i++) sums[i] = $link_%s(sums[i]);", f.Sums,
 			strings.ReplaceAll(f.Link, "-", "_"))
 	}

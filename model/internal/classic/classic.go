@@ -1,5 +1,6 @@
 // Package classic imports the graphs that scikit-learn, XGBoost and LightGBM are converted to. They
-// use the domain ai.onnx.ml. Tree ensembles become a forest, and linear models become layers.
+// use the domain ai.onnx.ml. Tree ensembles become a forest; linear models and perceptrons become
+// layers.
 //
 // Such a graph has three parts. The first makes features, each of one column. The second is one
 // model. The third turns its scores into probabilities, and is recognised as a whole.
@@ -10,10 +11,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 
+	"choir.example/model/internal/forest"
 	"choir.example/model/internal/nn"
 	"choir.example/model/internal/onnxfile"
 )
@@ -41,6 +44,8 @@ type Model struct {
 	Spec    nn.Spec // without a loss
 	Params  []float32
 	Classes []string // the graph's own labels, if it has any
+	// by column: the input that layers take for a missing value, if the graph says what one means
+	Gaps map[string]float32
 }
 
 // Reads reports whether a graph is for this package.
@@ -62,6 +67,11 @@ type value struct {
 type scorer interface {
 	// build returns the model, whose scores get a bias and then go through a link of package forest.
 	build(bias []float32, link string) (Model, error)
+	// scaled returns the model with a factor for each score, and how many numbers it has copied.
+	scaled(by []float32) (scorer, int)
+	// beside returns a model that has the single score of another behind its own scores; nil if
+	// they are of different kinds.
+	beside(other scorer, scores int) (scorer, int)
 }
 
 // reader follows a graph from its inputs to its answer.
@@ -69,7 +79,8 @@ type reader struct {
 	graph    *onnxfile.Graph
 	columns  []Column
 	values   map[string]value
-	features int // made so far
+	folded   map[string]*onnxfile.Tensor // constants that nodes have computed
+	features int                         // made so far
 }
 
 // operator computes a node's value from that of its first input that is no constant.
@@ -82,6 +93,7 @@ var operators = map[string]operator{
 	"Add": (*reader).arithmetic, "Sub": (*reader).arithmetic, "Mul": (*reader).arithmetic,
 	"Div": (*reader).arithmetic, "Scaler": (*reader).scaler, "Imputer": (*reader).imputer,
 	"OneHotEncoder": (*reader).oneHot, "LabelEncoder": (*reader).labelEncoder,
+	"Where": (*reader).where,
 
 	"MatMul": (*reader).matMul, "LinearClassifier": (*reader).linearClassifier,
 	"LinearRegressor": (*reader).linearRegressor, "TreeEnsemble": (*reader).treeEnsemble,
@@ -96,8 +108,10 @@ func Import(g *onnxfile.Graph, columns []Column, numbers bool) (Model, error) {
 	if err != nil {
 		return Model{}, err
 	}
-	r, nodes := &reader{graph: g, columns: columns, values: map[string]value{}}, needed(g, answer)
-	if err := cmp.Or(checkOperators(nodes), r.bind()); err != nil {
+	r := &reader{graph: g, columns: columns, values: map[string]value{},
+		folded: map[string]*onnxfile.Tensor{}}
+	nodes := needed(g, answer)
+	if err := errors.Join(checkOperators(nodes), r.bind()); err != nil {
 		return Model{}, err
 	}
 	for _, n := range nodes {
@@ -111,7 +125,11 @@ func Import(g *onnxfile.Graph, columns []Column, numbers bool) (Model, error) {
 		return Model{}, err
 	}
 	m, err := v.scorer.build(v.bias, link)
-	if m.Classes = classesOf(g); m.Classes != nil && len(m.Classes) != max(len(v.bias), 2) {
+	if link == forest.MeanLogit {
+		v.bias = v.bias[:1]
+	}
+	m.Classes = classesOf(g)
+	if m.Classes != nil && len(m.Classes) != max(len(v.bias), 2) {
 		err = cmp.Or(err, fmt.Errorf("%d scores for %d classes", len(v.bias), len(m.Classes)))
 	}
 	return m, err
@@ -159,8 +177,13 @@ func checkOperators(nodes []*onnxfile.Node) error {
 	if names == nil {
 		return nil
 	}
+	way := cure
+	if counts["TfIdfVectorizer"] > 0 {
+		way = "choir hashes words and keeps no vocabulary, so give the column kind text, and distil a " +
+			"student from the model's answers with --teacher-outputs"
+	}
 	return fmt.Errorf("unsupported operators: %s; %s", strings.Join(names[:min(len(names), 60)], ", "),
-		cure)
+		way)
 }
 
 const cure = "leave them out of the pipeline, or distil a student from the model's answers with " +
@@ -168,9 +191,9 @@ const cure = "leave them out of the pipeline, or distil a student from the model
 
 // follow computes a node's value. A classifier's scores are its last output.
 func (r *reader) follow(n *onnxfile.Node) (err error) {
-	i := slices.IndexFunc(n.Inputs, func(name string) bool { return r.graph.Constants[name] == nil })
+	i := slices.IndexFunc(n.Inputs, func(name string) bool { return r.tensor(name) == nil })
 	if i < 0 {
-		return errors.New("it reads no input; fold the graph's constants")
+		return r.fold(n)
 	}
 	x, ok := r.values[n.Inputs[i]]
 	switch {
@@ -194,10 +217,37 @@ var errTooWide = errors.New("the graph has too many features; convert a smaller 
 
 // constant returns the node's input i if it is a constant, and otherwise an empty tensor.
 func (r *reader) constant(n *onnxfile.Node, i int) *onnxfile.Tensor {
-	if i < len(n.Inputs) && r.graph.Constants[n.Inputs[i]] != nil {
-		return r.graph.Constants[n.Inputs[i]]
+	if i < len(n.Inputs) && r.tensor(n.Inputs[i]) != nil {
+		return r.tensor(n.Inputs[i])
 	}
 	return &onnxfile.Tensor{}
+}
+
+func (r *reader) tensor(name string) *onnxfile.Tensor {
+	return cmp.Or(r.graph.Constants[name], r.folded[name])
+}
+
+// fold computes the constants that skl2onnx leaves to the runtime: the deviations of a PCA, and the
+// word that an imputer fills in.
+func (r *reader) fold(n *onnxfile.Node) error {
+	t, words := *r.constant(n, 0), n.Strings("values_strings")
+	if r.features += len(t.Floats); r.features > maxFeatures {
+		return errTooWide
+	}
+	switch {
+	case n.Op == "Sqrt":
+		t.Floats = slices.Clone(t.Floats)
+		for i, v := range t.Floats {
+			t.Floats[i] = float32(math.Sqrt(float64(v)))
+		}
+	case n.Op == "LabelEncoder" && len(words) == 1 && len(t.Ints) == 1 &&
+		slices.Equal(t.Ints, n.Ints("keys_int64s")):
+		t = onnxfile.Tensor{Type: onnxfile.String, Shape: t.Shape, Strings: words}
+	default:
+		return errors.New("it reads no input; fold the graph's constants")
+	}
+	r.folded[n.Outputs[0]] = &t
+	return nil
 }
 
 // classesOf returns a classifier's labels: an attribute, or the constant that a label comes from.

@@ -160,7 +160,14 @@ func agree(t *testing.T, dir string) {
 				t.Fatal(err)
 			}
 			out := make([]float32, len(s.Rows)*outputs)
-			p.Predict(s.inputs(), out)
+			x := s.inputs()
+			for i, v := range x {
+				gap, ok := m.Gaps[fmt.Sprint("x", i%len(s.Rows[0]))]
+				if ok && v != v {
+					x[i] = gap
+				}
+			}
+			p.Predict(x, out)
 			var worst, size float64
 			for i, want := range s.Answers {
 				for k, got := range s.like(out[i*outputs:][:outputs]) {
@@ -190,7 +197,8 @@ func TestRefusals(t *testing.T) {
 		edit       func(*onnxfile.Graph, []Column)
 	}{
 		{"refused-bagged", "no logits or probabilities", nil},
-		{"refused-imputer", "an Imputer before a linear model", nil},
+		{"refused-rotated", "trees read single columns", nil},
+		{"refused-isotonic", "unsupported operators: ", nil},
 		{"refused-steps", "Pow (", nil},
 		{"refused-steps", "Less (", nil},
 		{"xgboost-number", "post_transform PROBIT", set("post_transform", text("PROBIT"))},
@@ -202,7 +210,8 @@ func TestRefusals(t *testing.T) {
 		{"xgboost-two", "runtimes disagree", first("class_ids", 1)},
 		{"xgboost-two", "reads 5 values, and the schema has 4",
 			func(g *onnxfile.Graph, _ []Column) { g.Inputs[0].Shape[1]++ }},
-		{"columns-forest", `"x1" is no column`, func(_ *onnxfile.Graph, c []Column) { c[1].Name = "y" }},
+		{"columns-forest", `lacks the model's inputs ["x1" "x2"]`,
+			func(_ *onnxfile.Graph, c []Column) { c[1].Name, c[2].Name = "y", "z" }},
 		{"columns-forest", "make column x3 a category",
 			func(_ *onnxfile.Graph, c []Column) { c[3].Categories = nil }},
 		{"columns-forest", "knows no category of column x3",
@@ -215,6 +224,17 @@ func TestRefusals(t *testing.T) {
 		}
 		if _, err := Import(g, columns, s.numbers()); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
+		}
+	}
+}
+
+func TestInputsHaveTheNamesThatSkl2onnxGivesToColumns(t *testing.T) {
+	r := reader{columns: []Column{{Name: "Unit Price"}, {Name: "1st größe (€)"}, {Name: "a b"},
+		{Name: "a-b"}, {Name: "c d"}, {Name: "c_d"}}}
+	places := r.placesByName()
+	for name, want := range map[string]int{"Unit_Price": 0, "_1st_größe____": 1, "a_b": -1, "c_d": 5} {
+		if at, ok := places[name]; ok != (want >= 0) || ok && at != want {
+			t.Errorf("%s is column %d (%v), want %d", name, at, ok, want)
 		}
 	}
 }

@@ -19,6 +19,13 @@ const (
 	pairScores  = "Concat(Mul(z,-1),z)"
 	pairShares  = "Concat(Sub(1,z),z)"
 	pairSigmoid = "Concat(Sub(1,Sigmoid(z)),Sigmoid(z))"
+	secondScore = "ArrayFeatureExtractor(" + pairScores + ",1)"
+	secondShare = "ArrayFeatureExtractor(" + pairShares + ",1)"
+	// CalibratedClassifierCV's sigmoid of -z, and the mean of the sigmoids of several z
+	ofNegative     = "Div(1,Add(1,Exp(z)))"
+	calibrated     = "Concat(Sub(1," + ofNegative + ")," + ofNegative + ")"
+	sumCalibrated  = "Sum(Sigmoid(z))"
+	meanCalibrated = "Div(" + sumCalibrated + ",%d)"
 	// SGDClassifier's sigmoid, which is then divided by its sum unless that is 0
 	spelledOut = "Reciprocal(Add(Exp(Mul(z,-1)),1))"
 	sumIsZero  = "Not(Cast(ReduceSum(" + spelledOut + ")))"
@@ -26,9 +33,9 @@ const (
 		"),Mul(" + sumIsZero + ",%d)))"
 )
 
-// endingOperators occur only behind a model.
+// endingOperators occur only behind a model or a layer, or on constants.
 var endingOperators = []string{"ZipMap", "Normalizer", "Sigmoid", "Softmax", "Exp", "Reciprocal",
-	"ReduceSum", "Not"}
+	"ReduceSum", "Not", "Relu", "Tanh", "Sqrt", "Sum"}
 
 // transformed returns a model's scores behind its attribute post_transform.
 func transformed(s scorer, bias []float32, transform string) (value, error) {
@@ -41,28 +48,30 @@ func transformed(s scorer, bias []float32, transform string) (value, error) {
 
 // ending adds a node behind the model to the form of x.
 func (r *reader) ending(n *onnxfile.Node, x value) (value, error) {
-	by := r.constant(n, 1)
+	if y, ok := r.rescaled(n, x); ok {
+		return y, nil
+	}
 	switch {
 	case r.changesNothing(n, x):
 		return x, nil
-	case n.Op == "Add" && x.form == scores && len(by.Floats) == len(x.bias):
-		x.bias = slices.Clone(x.bias)
-		for i, b := range by.Floats {
-			x.bias[i] += b
-		}
-		return x, nil
+	case n.Op == "MatMul" || n.Op == "LinearClassifier" || n.Op == "LinearRegressor":
+		return operators[n.Op](r, n, x)
+	case strings.HasPrefix(n.Op, "TreeEnsemble"):
+		return x, errors.New("trees read single columns, and not sums such as a PCA gives; " + cure)
+	case n.Op == "Sum" && x.form == calibrated:
+		return r.sumOfCalibrated(n)
 	case !r.withinRows(n):
 		return x, errAxis
 	}
 	var forms []string
 	for _, name := range n.Inputs {
-		v, t := r.values[name], r.graph.Constants[name]
+		v, t := r.values[name], r.tensor(name)
 		switch {
 		case t != nil && n.Op == "ReduceSum": // its axis
 		case t != nil && t.Len() == 1:
 			forms = append(forms, strings.Trim(fmt.Sprint(t.Floats, t.Ints), "[ ]"))
 		case v.scorer != x.scorer || !slices.Equal(v.bias, x.bias) || len(forms) > 2:
-			return x, errors.New("the graph has more than one model or layer; " + cure)
+			return x, errors.New("it joins a model, or a PCA, with other values; " + cure)
 		default:
 			forms = append(forms, v.form)
 		}
@@ -116,12 +125,18 @@ func (x value) link(numbers bool) (string, error) {
 	switch {
 	case numbers:
 		links = map[string]string{scores: "", sigmoid: forest.Sigmoid, "Exp(z)": forest.Exp}
+	case x.form == fmt.Sprintf(meanCalibrated, len(x.bias)) && len(x.bias) > 1:
+		return forest.MeanLogit, nil
 	case len(x.bias) == 1:
 		links = map[string]string{scores: "", sigmoid: "", pairScores: "", pairSigmoid: "",
-			pairShares: forest.Logit, "ArrayFeatureExtractor(" + pairScores + ",1)": ""}
+			pairShares: forest.Logit, secondScore: "", fmt.Sprintf(meanCalibrated, 1): ""}
 	}
 	link, ok := links[x.form]
 	switch {
+	case !ok && numbers && !strings.Contains(x.form, "Concat") && x.form != softmax && x.form != shares:
+		return "", fmt.Errorf("the graph answers %.200s for its scores z, and only z, its exponential "+
+			"and its sigmoid are supported; distil a student from its answers with --teacher-outputs",
+			x.form)
 	case !ok && numbers:
 		return "", fmt.Errorf("the label is a number, and the graph answers %.200s for its scores z; "+
 			"push a regressor, or make the label a category", x.form)

@@ -17,6 +17,9 @@ type feature struct {
 	table []float32
 	gap   float32
 	steps []step
+	// of a text behind an imputer: the category that is replaced, if any, and the word for it and gaps
+	replaced, fill string
+	strict         bool // whether the graph has no answer of its own for a missing category
 }
 
 // step is an operation with a constant.
@@ -106,7 +109,7 @@ func last(holds func(float32) bool) float32 {
 	return forest.Number(from + int32(n))
 }
 
-// affine returns the feature as gain·x + shift, if it has that form.
+// affine returns the feature as gain·x + shift, if it has that form for values that are present.
 func (f feature) affine() (gain, shift float64, ok bool) {
 	if f.table != nil {
 		return 0, 0, false
@@ -122,9 +125,23 @@ func (f feature) affine() (gain, shift float64, ok bool) {
 			gain, shift = gain*by, shift*by
 		case "Div":
 			gain, shift = gain/by, shift/by
+		case impute:
 		default:
 			return 0, 0, false
 		}
 	}
 	return gain, shift, true
+}
+
+// imputed returns the value of the column that gives the same feature as a missing one, or NaN.
+func (f feature) imputed() float32 {
+	i := f.find(impute)
+	if i < 0 {
+		return missing
+	}
+	gain, shift, ok := feature{table: f.table, steps: f.steps[:i]}.affine()
+	if !ok || gain == 0 {
+		return missing
+	}
+	return float32((float64(f.steps[i].by) - shift) / gain)
 }

@@ -1,38 +1,75 @@
 package classic
 
 import (
+	"errors"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 
 	"choir.example/model/internal/onnxfile"
 )
 
-// bind gives the graph's inputs their columns: by name if all have that of a column, else in order.
-func (r *reader) bind() error {
-	first, inputs := map[string]int{}, r.graph.Inputs
+// notInName is what skl2onnx replaces by an underscore in the name of an input.
+var notInName = regexp.MustCompile(`[^\pL\pN_+]`)
+
+// placesByName returns the first place of each column, also under the name that skl2onnx gives it
+// if no other column has that.
+func (r *reader) placesByName() map[string]int {
+	first, converted := map[string]int{}, map[string][]int{}
 	for at, c := range slices.Backward(r.columns) {
 		first[c.Name] = at
 	}
-	known := func(in onnxfile.Value) bool { _, ok := first[in.Name]; return ok }
-	stranger := slices.IndexFunc(inputs, func(in onnxfile.Value) bool { return !known(in) })
-	if stranger >= 0 && len(inputs) > 1 && slices.ContainsFunc(inputs, known) {
-		return fmt.Errorf("input %.80q is no column of the schema, and others are; give them all the "+
-			"names of their columns", inputs[stranger].Name)
+	for name, at := range first {
+		name = notInName.ReplaceAllString(name, "_")
+		if name != "" && name[0] >= '0' && name[0] <= '9' {
+			name = "_" + name
+		}
+		converted[name] = append(converted[name], at)
 	}
-	if n := r.width(); stranger >= 0 && n != int64(len(r.columns)) {
+	for name, places := range converted {
+		if len(places) == 1 {
+			first[name] = places[0]
+		}
+	}
+	return first
+}
+
+// bind gives the graph's inputs their columns: by name if all have that of a column, else in order.
+func (r *reader) bind() error {
+	first, inputs := r.placesByName(), r.graph.Inputs
+	var strangers []string
+	for _, in := range inputs {
+		if _, known := first[in.Name]; !known {
+			strangers = append(strangers, in.Name)
+		}
+	}
+	named := strangers == nil
+	if !named && len(strangers) < len(inputs) {
+		return fmt.Errorf("the schema lacks the model's inputs %.80q; give it columns of these names",
+			strangers[:min(len(strangers), 20)])
+	}
+	if n := r.width(); !named && n != int64(len(r.columns)) {
 		return fmt.Errorf("the graph reads %d values, and the schema has %d beside the label; list the "+
 			"model's columns in its order, and others under ignore", n, len(r.columns))
 	}
 	at := 0
+	var faults []string
 	for _, in := range inputs {
-		if stranger < 0 {
+		if named {
 			at = first[in.Name]
 		}
-		v, err := r.input(in, at, stranger < 0)
+		v, err := r.input(in, at, named)
 		if err != nil {
-			return fmt.Errorf("input %.80q: %w", in.Name, err)
+			faults = append(faults, fmt.Sprintf("input %.80q: %v", in.Name, err))
 		}
-		r.values[in.Name], at = v, at+len(v.features)
+		if len(faults) == 20 || r.features > maxFeatures {
+			break
+		}
+		r.values[in.Name], at = v, at+r.widthOf(in)
+	}
+	if faults != nil {
+		return errors.New(strings.Join(faults, "; "))
 	}
 	return nil
 }
@@ -58,7 +95,7 @@ func (r *reader) widthOf(in onnxfile.Value) int {
 // input returns the columns from at on, as an input reads them.
 func (r *reader) input(in onnxfile.Value, at int, byName bool) (value, error) {
 	v, end := value{rank: 2}, at+r.widthOf(in)
-	if len(in.Shape) > 2 || end > len(r.columns) || byName && r.columns[end-1].Name != in.Name {
+	if len(in.Shape) > 2 || end > len(r.columns) || byName && r.columns[end-1].Name != r.columns[at].Name {
 		return v, fmt.Errorf("its shape %v does not fit the schema's columns", in.Shape)
 	}
 	if len(in.Shape) == 1 {

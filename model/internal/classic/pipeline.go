@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnxfile"
@@ -25,6 +24,11 @@ func (*reader) cast(n *onnxfile.Node, x value) (value, error) {
 		return x, x.checkNumbers()
 	case onnxfile.Int32, onnxfile.Int64:
 		return x.then(truncate, []float32{0})
+	case onnxfile.Bool:
+		if len(x.features) == 1 && x.features[0].isFlag() {
+			return x, nil
+		}
+		fallthrough
 	default:
 		return x, fmt.Errorf("it converts to type %d; convert the model for float32 inputs", to)
 	}
@@ -136,100 +140,4 @@ func (x value) checkNumbers() error {
 		return errStrings
 	}
 	return nil
-}
-
-// oneHot gives zeros for a category that the graph does not know.
-func (r *reader) oneHot(n *onnxfile.Node, x value) (_ value, err error) {
-	if len(x.features) != 1 {
-		return x, errors.New("it encodes several columns at once; convert the model with skl2onnx")
-	}
-	f, hot := x.features[0], value{rank: x.rank + 1}
-	var codes []float32
-	if f.text {
-		codes, err = codesOf(n.Strings("cats_strings"), r.columns[f.at])
-	} else if codes = codesOfNumbers(n.Ints("cats_int64s"), f, r.columns[f.at]); codes == nil {
-		for _, v := range n.Ints("cats_int64s") {
-			codes = append(codes, float32(v))
-		}
-		x, err = x.then(truncate, []float32{0})
-	}
-	if len(codes) == 0 || len(codes) > maxFeatures {
-		return x, errors.Join(err, fmt.Errorf("it has %d categories of its input's type", len(codes)))
-	}
-	for _, code := range codes {
-		hot.features = append(hot.features, feature{at: f.at, table: f.table, gap: f.gap,
-			steps: append(slices.Clip(x.features[0].steps), step{equals, code})})
-	}
-	return hot, err
-}
-
-// labelEncoder gives each category a number, as an OrdinalEncoder does.
-func (r *reader) labelEncoder(n *onnxfile.Node, x value) (value, error) {
-	keys, numbers := n.Strings("keys_strings"), n.Floats("values_floats")
-	other := n.Float("default_float", 0)
-	if numbers == nil {
-		other = float32(n.Int("default_int64", -1))
-		for _, v := range n.Ints("values_int64s") {
-			numbers = append(numbers, float32(v))
-		}
-	}
-	if len(x.features) != 1 || !x.features[0].text || len(keys) == 0 || len(numbers) != len(keys) {
-		return x, errors.New("only one column of strings can be encoded, and only as numbers; " + cure)
-	}
-	at := x.features[0].at
-	column := r.columns[at]
-	if r.features += len(column.Categories); r.features > maxFeatures {
-		return x, errTooWide
-	}
-	f := feature{at: at, table: slices.Repeat([]float32{other}, len(column.Categories)), gap: other}
-	places, err := codesOf(keys, column)
-	for i, place := range places {
-		if place != place {
-			f.gap = numbers[i]
-		} else if place >= 0 {
-			f.table[int(place)] = numbers[i]
-		}
-	}
-	return value{features: []feature{f}, rank: x.rank}, err
-}
-
-// codesOf returns the raw value of each text: its index among the column's categories, missing for
-// the text that stands for a gap, and -1, which no row has, for others.
-func codesOf(texts []string, c Column) (codes []float32, err error) {
-	places := map[string]float32{}
-	for _, gap := range []string{"", "nan", "None", "<NA>"} { // as skl2onnx writes pandas' gaps
-		if slices.Contains(texts, gap) && !slices.Contains(c.Categories, gap) {
-			places[gap] = missing
-			break
-		}
-	}
-	for i, name := range c.Categories {
-		places[name] = float32(i + 1)
-	}
-	for _, text := range texts {
-		codes = append(codes, places[text]-1)
-	}
-	if !slices.ContainsFunc(codes, func(code float32) bool { return code >= 0 }) {
-		err = fmt.Errorf("it knows no category of column %s; spell them as the model does", c.Name)
-	}
-	return codes, err
-}
-
-// codesOfNumbers is codesOf for a graph that lists a category's values as numbers. It returns nil
-// if they may be places as well, which is the documented reading.
-func codesOfNumbers(numbers []int64, f feature, c Column) []float32 {
-	var texts []string
-	certain := false
-	for _, n := range numbers {
-		text := strconv.FormatInt(n, 10)
-		texts = append(texts, text)
-		noPlace := n < 0 || n >= int64(len(c.Categories))
-		certain = certain || noPlace && slices.Contains(c.Categories, text)
-	}
-	changes := func(s step) bool { return s.op != truncate }
-	if !certain || f.table != nil || slices.ContainsFunc(f.steps, changes) {
-		return nil
-	}
-	codes, _ := codesOf(texts, c) // one of them is a category
-	return codes
 }

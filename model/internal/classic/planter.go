@@ -46,6 +46,9 @@ func (e *ensemble) build(bias []float32, link string) (Model, error) {
 	}
 	f.Sums, f.Outputs, f.Link = len(bias), len(bias), link
 	f.Base, f.Mix, f.Shift = bias, identity(len(bias)), make([]float32, len(bias))
+	if link == forest.MeanLogit { // all sums become the same
+		f.Outputs, f.Mix, f.Shift = 1, f.Mix[:len(bias)], f.Shift[:1]
+	}
 	if err := f.Check(); err != nil {
 		return Model{}, err
 	}

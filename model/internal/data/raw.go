@@ -32,6 +32,9 @@ func MissingOf(t *Statistics, i int) float32 {
 	if t.schema.view.raw == InputsRawNaN {
 		return float32(math.NaN())
 	}
+	if gap := t.columns[i].gap; gap != nil {
+		return *gap
+	}
 	return t.standIn(i)
 }
 

@@ -1,6 +1,9 @@
 package data
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // Standardised turns rows of raw features into standard ones, and returns the statistics that
 // belong to them. It also converts labels or outputs y, since raw inputs do not take the logarithm
@@ -45,8 +48,11 @@ func (s *Schema) rawRow(row Row, places []int, x []float32) {
 		for k := range values {
 			values[k] = float64(x[k])
 		}
-		if c.Kind == Numeric {
-			values[0] = min(max(values[0], c.Min), c.Max) // float32 may round it beyond
+		switch v := values[0]; {
+		case c.Kind == Numeric:
+			values[0] = min(max(v, c.Min), c.Max) // float32 may round it beyond
+		case c.choices() > 0 && (v < 0 || v >= float64(c.choices()) || v != math.Trunc(v)):
+			values[0] = math.NaN() // the model's own value for a gap
 		}
 		x = x[len(values):]
 	}

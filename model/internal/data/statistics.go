@@ -122,6 +122,7 @@ type columnStats struct {
 	pixel     bool      // numeric: not standardised, as a pixel of an image
 	values    int64     // number of rows in which the value is not missing
 	pieces    *Pieces   // numeric: nil for standard inputs
+	gap       *float32  // raw inputs: what the model takes for a missing value; nil for the stand-in
 }
 
 // maxStatRows is the largest number of rows in statistics. Every sum then stays below 2^62.
@@ -287,12 +288,17 @@ func numericStatistics(sums []int64) columnStats {
 func (t *Statistics) Schema() *Schema { return t.schema }
 
 // Encode returns the canonical encoding: the sums. For other inputs than the standard ones it has
-// version 2, names them, and has the edges of bins or ramps in place of the histograms.
+// version 2, names them, and has the edges of bins or ramps in place of the histograms. Version 3
+// adds a model's own values for gaps.
 func (t *Statistics) Encode() []byte {
 	var w canon.Writer
-	if t.schema.view == (view{}) {
+	switch {
+	case t.schema.view == view{}:
 		w.Uint(1)
-	} else {
+	case t.gapColumns() != nil:
+		w.Uint(3)
+		w.String(t.schema.Inputs())
+	default:
 		w.Uint(2)
 		w.String(t.schema.Inputs())
 	}
@@ -301,14 +307,16 @@ func (t *Statistics) Encode() []byte {
 		w.Int(v)
 	}
 	t.writePieces(&w)
+	t.writeGaps(&w)
 	return w.Buf
 }
 
 // DecodeStatistics reads what Encode wrote for the same schema, with any inputs.
 func DecodeStatistics(s *Schema, b []byte) (*Statistics, error) {
 	r, inputs := canon.NewReader(b), ""
-	switch v := r.Uint(); {
-	case v == 2:
+	v := r.Uint()
+	switch {
+	case v == 2 || v == 3:
 		inputs = r.String()
 		if inputs == "" || inputs == InputsStandard {
 			r.Fail("version 2 with standard inputs")
@@ -334,7 +342,11 @@ func DecodeStatistics(s *Schema, b []byte) (*Statistics, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(t.readPieces(r), r.Close()); err != nil {
+	err = t.readPieces(r)
+	if v == 3 {
+		t.readGaps(r)
+	}
+	if err := cmp.Or(err, r.Close()); err != nil {
 		return nil, fmt.Errorf("decode statistics: %w", err)
 	}
 	return t, nil

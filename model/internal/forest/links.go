@@ -13,6 +13,8 @@ const (
 	LogSigmoid = "log-sigmoid" // each sum is the logit of one class against the rest
 	Exp        = "exp"         // the sum is the logarithm of a number
 	Sigmoid    = "sigmoid"     // the sum is the logit of a number from 0 to 1
+	// Each sum is the logit of yes of one model. All become the logit of the mean probability.
+	MeanLogit = "mean-logit"
 )
 
 const (
@@ -27,12 +29,14 @@ type link struct {
 }
 
 var links = map[string]link{
-	"": {func(x float64) float64 { return x }, func(_ *onnx.Graph, x string) string { return x }},
-	Logit: {func(p float64) float64 { return logShare(p) - logShare(1-p) },
-		func(g *onnx.Graph, p string) string {
-			return g.Binary("Sub", onnxLog(g, p), onnxLog(g, g.Binary("Sub", g.Scalar(1), p)))
+	MeanLogit: {func(x float64) float64 { return 1 / (1 + math.Exp(-x)) }, // pool follows
+		func(g *onnx.Graph, x string) string {
+			p := g.Op("ReduceMean", []string{g.Unary("Sigmoid", x)}, onnx.IntsAttribute("axes", 1))
+			return g.Binary("Add", onnxLogit(g, p), g.Binary("Mul", x, g.Scalar(0)))
 		}},
-	Log: {logShare, onnxLog},
+	"":    {func(x float64) float64 { return x }, func(_ *onnx.Graph, x string) string { return x }},
+	Logit: {logit, onnxLogit},
+	Log:   {logShare, onnxLog},
 	Sigmoid: {func(x float64) float64 { return 1 / (1 + math.Exp(-x)) },
 		func(g *onnx.Graph, x string) string { return g.Unary("Sigmoid", x) }},
 	LogSigmoid: {func(x float64) float64 { return -softplus(-x) },
@@ -45,9 +49,26 @@ var links = map[string]link{
 		}},
 }
 
+func logit(p float64) float64    { return logShare(p) - logShare(1-p) }
 func logShare(p float64) float64 { return math.Log(max(p, leastShare)) }
 func softplus(x float64) float64 { return max(x, 0) + math.Log1p(math.Exp(-math.Abs(x))) }
 
 func onnxLog(g *onnx.Graph, p string) string {
 	return g.Unary("Log", g.Binary("Max", p, g.Scalar(leastShare)))
+}
+
+func onnxLogit(g *onnx.Graph, p string) string {
+	return g.Binary("Sub", onnxLog(g, p), onnxLog(g, g.Binary("Sub", g.Scalar(1), p)))
+}
+
+// pool replaces each probability by the logit of their mean.
+func pool(shares []float64) {
+	var sum float64
+	for _, p := range shares {
+		sum += p
+	}
+	z := logit(sum / float64(len(shares)))
+	for i := range shares {
+		shares[i] = z
+	}
 }

@@ -155,6 +155,9 @@ func (p *Predictor) finish(sums []float64, out []float32) {
 	for i, sum := range sums {
 		sums[i] = p.link(sum)
 	}
+	if p.Link == MeanLogit {
+		pool(sums)
+	}
 	for o := range out {
 		y := float64(p.Shift[o])
 		for i, v := range sums {

@@ -18,7 +18,22 @@ func importClassic(g *onnxfile.Graph, in Input) (Result, error) {
 		return Result{}, errors.New("trees and linear models read columns; take image out of the schema")
 	}
 	m, err := classic.Import(g, in.values(), in.Numbers)
-	return Result{Spec: m.Spec, Params: m.Params, Classes: m.Classes}, err
+	if err != nil && g.Producer == "OnnxMLTools" {
+		err = fmt.Errorf("%w; XGBoost and LightGBM need no converter: give choir the file that their "+
+			"save_model writes", err)
+	}
+	return Result{Spec: m.Spec, Params: m.Params, Classes: m.Classes, Gaps: m.Gaps}, err
+}
+
+// importAny is Import, but first takes any graph of scikit-learn for a classic one. An MLPRegressor
+// has only the operators of networks, and may still read codes, or columns under skl2onnx's names.
+func importAny(g *onnxfile.Graph, in Input) (Result, error) {
+	if g.Producer == "skl2onnx" && !classic.Reads(g) {
+		if r, err := importClassic(g, in); err == nil {
+			return r, nil
+		}
+	}
+	return Import(g, in)
 }
 
 // values returns a column for each value of a row.

@@ -36,6 +36,7 @@ type Result struct {
 	Removed string   // "sigmoid", "softmax" or "logsoftmax" if the graph ended in it
 	// whether the outputs cannot leave 0 to 1, although no sigmoid or softmax was removed
 	Bounded bool
+	Gaps    map[string]float32 // as for data.WithGaps
 }
 
 // A builder runs through a graph once, and computes with values instead of numbers.

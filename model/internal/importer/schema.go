@@ -52,7 +52,7 @@ func ForSchema(
 	if own && s.Image != nil {
 		g = unrounded(g)
 	}
-	r, err := Import(g, in)
+	r, err := importAny(g, in)
 	if err == nil && r.Bounded && !in.Numbers {
 		err = errProbabilities
 	}

@@ -32,6 +32,8 @@ var curves = map[string]curve{
 	"gelu":        {gelu, geluGrad, geluONNX},
 	"leaky-relu":  {leakyReLU, leakyReLUGrad, leakyReLUONNX},
 	"log-sigmoid": {logSigmoid, logSigmoidGrad, logSigmoidONNX},
+	"exp":         {exp, expGrad, expONNX},
+	"logit":       {logit, logitGrad, logitONNX},
 }
 
 // Fusable reports whether a dense, conv or scale layer takes the activation. Others need a layer of

@@ -25,6 +25,7 @@ func TestActivationValues(t *testing.T) {
 		"gelu":        {-.000127, -.100211, 0, 1.399789, 7},
 		"leaky-relu":  {-.04, -.015, 0, 1.5, 7},
 		"log-sigmoid": {-4.01815, -1.701413, -.693147, -.201413, -.000911},
+		"exp":         {.018316, .22313, 1, 4.481689, 1096.6332},
 	} {
 		l := LayerSpec{Kind: "activation", Activation: name}
 		got := after(t, []int{5}, x, l)

@@ -49,7 +49,7 @@ type LayerSpec struct {
 	Padding int `json:"padding,omitempty" yaml:"padding"`
 	Groups  int `json:"groups,omitempty" yaml:"groups"` // groups of channels; default 1
 	// relu, relu6, sigmoid, hardsigmoid or tanh; in a layer of kind activation also hardswish, silu,
-	// gelu, leaky-relu or log-sigmoid; default none
+	// gelu, leaky-relu, log-sigmoid, exp or logit; default none
 	Activation string `json:"activation,omitempty" yaml:"activation"`
 	// share of values that dropout sets to zero
 	Rate float64 `json:"rate,omitempty" yaml:"rate"`
@@ -87,6 +87,12 @@ type LayerSpec struct {
 
 // Protocol returns the oldest protocol version that has these layers.
 func Protocol(layers []LayerSpec) uint32 {
+	if slices.ContainsFunc(layers, func(l LayerSpec) bool {
+		return l.Kind == "activation" && (l.Activation == "exp" || l.Activation == "logit") ||
+			l.Activation == "mean-logit" // a forest's link
+	}) {
+		return protocol.V4
+	}
 	if slices.ContainsFunc(layers, func(l LayerSpec) bool {
 		return l.Spans != nil || l.Gain != 0 || l.Zeros || l.Pool == "sqrt" ||
 			l.Kind == "multiply" || l.Kind == "scale" || l.Kind != "conv" && l.Padding != 0 ||

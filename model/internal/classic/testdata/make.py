@@ -23,10 +23,14 @@ from onnx import helper, numpy_helper
 from onnxmltools.convert.common.data_types import FloatTensorType as BoosterInput
 from skl2onnx.common.data_types import FloatTensorType, StringTensorType
 from sklearn import ensemble, linear_model, tree
+from sklearn.calibration import CalibratedClassifierCV
 from sklearn.compose import ColumnTransformer
+from sklearn.decomposition import PCA
 from sklearn.impute import SimpleImputer
+from sklearn.neural_network import MLPClassifier, MLPRegressor
 from sklearn.pipeline import make_pipeline
-from sklearn.preprocessing import Binarizer, MinMaxScaler, OneHotEncoder, PowerTransformer, StandardScaler
+from sklearn.preprocessing import Binarizer, MinMaxScaler, OneHotEncoder, OrdinalEncoder, PowerTransformer, StandardScaler
+from sklearn.svm import LinearSVC
 
 FULL = "--full" in sys.argv
 ROWS, WIDTH, CHECKED = (4000, 20, 300) if FULL else (200, 4, 24)
@@ -118,7 +122,7 @@ def pipelines() -> Iterator[Case]:
     for name, last, label, x in [
         ("columns-forest", ensemble.RandomForestClassifier(**BAGGED), "words", HOLED),
         ("columns-logistic", linear_model.LogisticRegression(), "three", WHOLE),
-        ("refused-imputer", linear_model.LogisticRegression(), "two", HOLED),
+        ("imputer-two", linear_model.LogisticRegression(), "two", HOLED),
     ]:
         fill = [SimpleImputer()] if x is HOLED else []
         frame = columns(x)
@@ -130,6 +134,46 @@ def pipelines() -> Iterator[Case]:
         types = [(key, (StringTensorType if key == "x3" else FloatTensorType)([None, 1]))
                  for key in frame]
         yield name, skl2onnx.convert_sklearn(model, initial_types=types), x
+
+
+def further() -> Iterator[Case]:
+    """Several layers, links and calibration."""
+    logistic, forest = linear_model.LogisticRegression, ensemble.RandomForestClassifier(**BAGGED)
+    for label, activation in ("two", "relu"), ("words", "logistic"), ("number", "tanh"):
+        make = MLPRegressor if label == "number" else MLPClassifier
+        net = make(hidden_layer_sizes=(5, 3), activation=activation, random_state=0)
+        yield f"perceptron-{label}", learn(make_pipeline(SimpleImputer(), net), label, HOLED), HOLED
+    yield "rotated-two", learn(make_pipeline(PCA(3, whiten=True), StandardScaler(), logistic()), "two"), WHOLE
+    yield "refused-rotated", learn(make_pipeline(PCA(2), forest), "two"), WHOLE
+    for name, model in [("calibrated-forest", CalibratedClassifierCV(forest, cv=3)),
+                        ("calibrated-linear", CalibratedClassifierCV(LinearSVC(), cv=3)),
+                        ("calibrated-once", CalibratedClassifierCV(forest, cv=2, ensemble=False))]:
+        yield f"{name}-two", learn(model, "two"), WHOLE
+    yield "refused-isotonic", learn(CalibratedClassifierCV(LinearSVC(), method="isotonic", cv=2), "two"), WHOLE
+    counts = make_pipeline(StandardScaler(), SimpleImputer(strategy="constant", fill_value=-3),
+                           linear_model.PoissonRegressor()).fit(HOLED, abs(NUMBER))
+    yield "counts-number", skl2onnx.to_onnx(counts, HOLED[:1]), HOLED
+    tweedie = xgboost.XGBRegressor(objective="reg:tweedie", n_jobs=1, **BOOSTED).fit(HOLED, abs(NUMBER))
+    yield "tweedie-number", onnxmltools.convert_xgboost(
+        tweedie, initial_types=[("input", BoosterInput([None, WIDTH]))]), HOLED
+
+
+def words() -> Iterator[Case]:
+    """Encoders of the strings in x3, which has gaps."""
+    frame = columns(HOLED)
+    types = [(key, (StringTensorType if key == "x3" else FloatTensorType)([None, 1])) for key in frame]
+    constant = SimpleImputer(missing_values="", strategy="constant", fill_value="none")
+    frequent = SimpleImputer(missing_values="", strategy="most_frequent")
+    for name, steps, last in [
+        ("filled-forest", [constant, OneHotEncoder()], ensemble.RandomForestClassifier(**BAGGED)),
+        ("filled-ordinal", [frequent, OrdinalEncoder()], linear_model.LogisticRegression()),
+        ("gaps-perceptron", [OneHotEncoder(drop="first")], MLPClassifier((4,), random_state=0)),
+    ]:
+        model = make_pipeline(ColumnTransformer([
+            ("city", make_pipeline(*steps), [3]),
+            ("numbers", SimpleImputer(strategy="median"), [i for i in range(WIDTH) if i != 3]),
+        ]), last).fit(np.hstack(list(frame.values())), LABELS["two"])
+        yield f"{name}-two", skl2onnx.convert_sklearn(model, initial_types=types), HOLED
 
 
 def columns(x: np.ndarray) -> dict[str, np.ndarray]:
@@ -179,6 +223,6 @@ if __name__ == "__main__":
     warnings.simplefilter("ignore")
     onnxruntime.set_default_logger_severity(3)
     Path(sys.argv[1]).mkdir(parents=True, exist_ok=True)
-    for cases in boosters, linear, newer, pipelines, scikit_trees:
+    for cases in boosters, linear, newer, pipelines, scikit_trees, further, words:
         for case in cases():
             write(Path(sys.argv[1]), *case)

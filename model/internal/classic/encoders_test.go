@@ -24,18 +24,19 @@ func TestGapsThatAnEncoderHasLearntAreMissingValues(t *testing.T) {
 
 func TestAnEncodersNumbersNameCategoriesIfTheyAreNoPlaces(t *testing.T) {
 	for _, c := range []struct {
-		graph  []int64
+		graph  []float64
 		schema []string
 		steps  []step
 		want   string
 	}{
-		{[]int64{101, 205, 310}, []string{"205", "101"}, nil, "[1 0 -1]"},
-		{[]int64{1, 2, 3}, []string{"1", "2", "3"}, []step{{op: truncate}}, "[0 1 2]"},
-		{[]int64{0, 1}, []string{"101", "205"}, nil, "[]"},
-		{[]int64{0, 1}, []string{"1", "0"}, nil, "[]"},
-		{[]int64{1, 2}, []string{"1", "2"}, []step{{"Add", 1}}, "[]"},
+		{[]float64{101, 205, 310}, []string{"205", "101"}, nil, "[1 0 -1]"},
+		{[]float64{1, 2, 3}, []string{"1", "2", "3"}, []step{{op: truncate}}, "[0 1 2 -1]"},
+		{[]float64{0, 1}, []string{"101", "205"}, nil, "[0 1 -1]"},
+		{[]float64{0, 1}, []string{"1", "0"}, nil, "[0 1 -1]"},
+		{[]float64{1, 2}, []string{"2", "1"}, []step{{"Add", 1}}, "[0 1 -1]"},
+		{[]float64{101, 205}, []string{"205.0", "101.0"}, []step{{impute, 205}}, "[1 0 1]"},
 	} {
-		codes := codesOfNumbers(c.graph, feature{steps: c.steps}, Column{Categories: c.schema})
+		codes := feature{steps: c.steps}.placesOfNumbers(c.graph, Column{Categories: c.schema})
 		if got := fmt.Sprint(codes); got != c.want {
 			t.Errorf("%v for the categories %q: %s, want %s", c.graph, c.schema, got, c.want)
 		}

@@ -1,0 +1,228 @@
+package classic
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+
+	"choir.example/model/internal/onnxfile"
+)
+
+// The operators that read categories.
+
+// oneHot gives zeros for a category that the graph does not know.
+func (r *reader) oneHot(n *onnxfile.Node, x value) (_ value, err error) {
+	if len(x.features) != 1 {
+		return x, errors.New("it encodes several columns at once; convert the model with skl2onnx")
+	}
+	f, texts, numbers := x.features[0], n.Strings("cats_strings"), widened(n.Ints("cats_int64s"))
+	column, hot := r.columns[f.at], value{rank: x.rank + 1}
+	var codes []float32
+	switch {
+	case f.text && f.fill == "":
+		codes, err = codesOf(texts, column)
+	case f.text || namesCategories(numbers, f, column):
+		count := len(numbers)
+		if f.text {
+			count = len(texts)
+		}
+		for i := range count {
+			codes = append(codes, float32(i))
+		}
+		f, err = r.lookUp(f, texts, numbers, codes, -1)
+	default:
+		codes = narrowed(numbers)
+		x, err = x.then(truncate, []float32{0})
+		f = x.features[0]
+		f.strict = f.find(impute) < 0 && (f.table == nil || f.gap != f.gap)
+	}
+	if len(codes) == 0 || len(codes) > maxFeatures {
+		return x, errors.Join(err, fmt.Errorf("it has %d categories of its input's type", len(codes)))
+	}
+	if f.text {
+		f.strict = !slices.ContainsFunc(codes, func(code float32) bool { return code != code })
+	}
+	for _, code := range codes {
+		hot.features = append(hot.features, feature{at: f.at, table: f.table, gap: f.gap,
+			strict: f.strict && n.Int("zeros", 1) == 0,
+			steps:  append(slices.Clip(f.steps), step{equals, code})})
+	}
+	return hot, err
+}
+
+// labelEncoder gives each category a number, as an OrdinalEncoder does.
+func (r *reader) labelEncoder(n *onnxfile.Node, x value) (value, error) {
+	texts, keys := n.Strings("keys_strings"), widened(n.Ints("keys_int64s"))
+	keys = append(keys, widened(n.Floats("keys_floats"))...)
+	values, other := n.Floats("values_floats"), n.Float("default_float", 0)
+	if values == nil {
+		values, other = narrowed(widened(n.Ints("values_int64s"))), float32(n.Int("default_int64", -1))
+	}
+	if len(x.features) != 1 || len(values) == 0 || len(values) != len(texts)+len(keys) ||
+		x.features[0].text != (len(keys) == 0) || len(texts) > 0 && len(keys) > 0 {
+		return x, errors.New("only one column can be encoded, and only as numbers; " + cure)
+	}
+	f, err := r.lookUp(x.features[0], texts, keys, values, other)
+	_, hasInt := n.Attributes["default_int64"]
+	_, hasFloat := n.Attributes["default_float"]
+	f.strict = f.strict && !hasInt && !hasFloat
+	return value{features: []feature{f}, rank: x.rank}, err
+}
+
+// lookUp returns the feature that has the value of a category's key, or other. The keys are texts
+// or numbers, as f is. The feature is strict if a missing category has no key.
+func (r *reader) lookUp(f feature, texts []string, keys []float64, values []float32, other float32) (
+	out feature, err error,
+) {
+	c := r.columns[f.at]
+	if c.Categories == nil {
+		return f, fmt.Errorf("it encodes the values of column %s one by one; make it a category", c.Name)
+	}
+	if r.features += len(c.Categories); r.features > maxFeatures {
+		return f, errTooWide
+	}
+	var found []int
+	if f.text {
+		found, err = f.placesOfWords(texts, c)
+	} else {
+		found = f.placesOfNumbers(keys, c)
+	}
+	table := slices.Repeat([]float32{other}, len(found))
+	for i, key := range found {
+		if key >= 0 {
+			table[i] = values[key]
+		}
+	}
+	last := len(c.Categories)
+	return feature{at: f.at, table: table[:last], gap: table[last], strict: found[last] < 0}, err
+}
+
+// placesOfWords returns the place among the keys of each category, and then of a gap; -1 for none.
+func (f feature) placesOfWords(keys []string, c Column) ([]int, error) {
+	found := slices.Repeat([]int{-1}, len(c.Categories)+1)
+	codes, err := codesOf(keys, c)
+	for key, code := range codes {
+		if code != code {
+			found[len(c.Categories)] = key
+		} else if code >= 0 {
+			found[int(code)] = key
+		}
+	}
+	if f.fill != "" {
+		key := slices.Index(keys, f.fill)
+		found[len(c.Categories)] = key
+		if at := slices.Index(c.Categories, f.replaced); at >= 0 {
+			found[at] = key
+		}
+	}
+	if len(keys) == 1 && f.fill == "" { // an imputer asks for the word that stands for a gap
+		err = nil
+	}
+	return found, err
+}
+
+// placesOfNumbers is placesOfWords for keys that are numbers.
+func (f feature) placesOfNumbers(keys []float64, c Column) (found []int) {
+	places, gap := map[float64]int{}, float64(f.of(missing)) // places count from 1
+	for i, key := range keys {
+		places[key] = i + 1
+	}
+	named := namesCategories(keys, f, c)
+	for place, name := range c.Categories {
+		key := float64(f.of(float32(place)))
+		if named {
+			key = numberOf(name)
+		}
+		found = append(found, places[key]-1)
+	}
+	if gap != gap {
+		return append(found, slices.IndexFunc(keys, math.IsNaN))
+	}
+	return append(found, places[gap]-1)
+}
+
+// namesCategories reports whether an encoder's keys are the numbers that a column's categories
+// spell. It is false if they may be places as well, which is the documented reading.
+func namesCategories(keys []float64, f feature, c Column) bool {
+	changes := func(s step) bool { return s.op != truncate && s.op != impute }
+	if f.table != nil || slices.ContainsFunc(f.steps, changes) {
+		return false
+	}
+	spelled := map[float64]bool{}
+	for _, name := range c.Categories {
+		spelled[numberOf(name)] = true
+	}
+	return slices.ContainsFunc(keys, func(key float64) bool {
+		return spelled[key] && (key < 0 || key >= float64(len(c.Categories)))
+	})
+}
+
+// numberOf returns the number that a category spells, or NaN.
+func numberOf(name string) float64 {
+	x, err := strconv.ParseFloat(name, 64)
+	if err != nil {
+		return math.NaN()
+	}
+	return x
+}
+
+func widened[T int64 | float32](list []T) (wide []float64) {
+	for _, v := range list {
+		wide = append(wide, float64(v))
+	}
+	return wide
+}
+
+// isFlag reports whether the feature is 0 or 1 for each category and for a gap.
+func (f feature) isFlag() bool {
+	other := func(v float32) bool { return v != 0 && v != 1 }
+	return f.table != nil && f.steps == nil && !other(f.gap) && !slices.ContainsFunc(f.table, other)
+}
+
+// where reads an imputer of words, which replaces the word that stands for a gap. In choir's rows an
+// empty field is a gap as well.
+func (r *reader) where(n *onnxfile.Node, x value) (value, error) {
+	refusal := errors.New("only the gaps of one column of strings can be replaced; " + cure)
+	if len(n.Inputs) != 3 {
+		return x, refusal
+	}
+	words, text := r.constant(n, 1).Strings, r.values[n.Inputs[2]]
+	if len(x.features) != 1 || len(text.features) != 1 || len(words) != 1 || words[0] == "" {
+		return x, refusal
+	}
+	flag, f := x.features[0], text.features[0]
+	at := slices.Index(flag.table, 1)
+	if !flag.isFlag() || !f.text || f.fill != "" || f.at != flag.at ||
+		slices.Contains(flag.table[at+1:], 1) {
+		return x, refusal
+	}
+	f.fill = words[0]
+	if at >= 0 {
+		f.replaced = r.columns[f.at].Categories[at]
+	}
+	return value{features: []feature{f}, rank: text.rank}, nil
+}
+
+// codesOf returns the raw value of each text: its index among the column's categories, missing for
+// the text that stands for a gap, and -1, which no row has, for others.
+func codesOf(texts []string, c Column) (codes []float32, err error) {
+	places := map[string]float32{}
+	for _, gap := range []string{"", "nan", "None", "<NA>"} { // as skl2onnx writes pandas' gaps
+		if slices.Contains(texts, gap) && !slices.Contains(c.Categories, gap) {
+			places[gap] = missing
+			break
+		}
+	}
+	for i, name := range c.Categories {
+		places[name] = float32(i + 1)
+	}
+	for _, text := range texts {
+		codes = append(codes, places[text]-1)
+	}
+	if !slices.ContainsFunc(codes, func(code float32) bool { return code >= 0 }) {
+		err = fmt.Errorf("it knows no category of column %s; spell them as the model does", c.Name)
+	}
+	return codes, err
+}

@@ -1,0 +1,56 @@
+package nn
+
+import (
+	"math"
+
+	"choir.example/model/internal/onnx"
+)
+
+// The activations that end imported linear models. They have the bounds of a forest's links.
+const (
+	mostPower  = 80      // keeps an exponential within float32
+	leastShare = 0x1p-24 // stands for a probability of 0, whose logarithm is not finite
+)
+
+func exp(dst, x []float32) {
+	for i, v := range x {
+		dst[i] = float32(math.Exp(float64(min(v, mostPower))))
+	}
+}
+
+func expGrad(grad, x, work []float32) {
+	exp(work, x)
+	for i, v := range x {
+		grad[i] *= work[i]
+		if v > mostPower {
+			grad[i] = 0
+		}
+	}
+}
+
+func expONNX(g *onnx.Graph, x string) string {
+	return g.Unary("Exp", g.Binary("Min", x, g.Scalar(mostPower)))
+}
+
+// logit is the inverse of the sigmoid.
+func logit(dst, x []float32) {
+	for i, v := range x {
+		p := float64(min(max(v, leastShare), 1-leastShare))
+		dst[i] = float32(math.Log(p / (1 - p)))
+	}
+}
+
+func logitGrad(grad, x, _ []float32) {
+	for i, p := range x {
+		if p > leastShare && p < 1-leastShare {
+			grad[i] /= p * (1 - p)
+		} else {
+			grad[i] = 0
+		}
+	}
+}
+
+func logitONNX(g *onnx.Graph, x string) string {
+	p := g.Binary("Min", g.Binary("Max", x, g.Scalar(leastShare)), g.Scalar(1-leastShare))
+	return g.Unary("Log", g.Binary("Div", p, g.Binary("Sub", g.Scalar(1), p)))
+}
