@@ -287,12 +287,15 @@ func algorithmNeeds(settings []byte) uint32 {
 
 // SchemaNeeds returns the oldest protocol version that supports a job's schema. V1 has no columns
 // of ids or texts in jobs, no parts of a time, and no images. V2 has no open categories, no
-// image columns, and no keys, which commands leave out. V3 has no zones.
+// image columns, and no keys, which commands leave out. V3 has no zones, and no recommenders whose
+// rows hold their histories.
 func SchemaNeeds(schema []byte) uint32 {
 	var s struct {
+		Label   string
 		Image   json.RawMessage
 		Columns []struct {
 			Kind         data.Kind
+			Of           string
 			Hashed, Part json.RawMessage
 			Open, Key    json.RawMessage
 			Zone         json.RawMessage
@@ -302,10 +305,16 @@ func SchemaNeeds(schema []byte) uint32 {
 		// a malformed schema is refused elsewhere
 		return protocol.V1
 	}
+	var written, gathered bool
 	for _, c := range s.Columns {
 		if c.Zone != nil {
 			return protocol.V4
 		}
+		written = written || c.Kind == data.Sequence && c.Of == ""
+		gathered = gathered || c.Of == s.Label
+	}
+	if written && !gathered && task.LabelKind(schema) == data.ID {
+		return protocol.V4
 	}
 	for _, c := range s.Columns {
 		if c.Open != nil || c.Key != nil || c.Kind == data.Image {

@@ -36,8 +36,7 @@ func itemOf(s *data.Schema, _ *data.Statistics) (Task, error) {
 	from := slices.IndexFunc(features, func(c data.Column) bool { return c.Of == label.Name })
 	switch {
 	case from < 0:
-		return nil, fmt.Errorf("label %s is an id, which models predict from a history; want a column of kind sequence, with of: %s and by: the column of its owner",
-			label.Name, label.Name)
+		return itemOfWritten(label, features)
 	case !slices.ContainsFunc(s.Columns, func(c data.Column) bool { return c.Kind == data.Time }):
 		return nil, fmt.Errorf("label %s is predicted from the history %s, which needs an order; want a column of kind time",
 			label.Name, features[from].Name)
@@ -52,6 +51,34 @@ func itemOf(s *data.Schema, _ *data.Statistics) (Task, error) {
 		}
 	}
 	return item{label: label, from: from, to: from + features[from].Length, k: most}, nil
+}
+
+// itemOfWritten returns the task of a schema whose rows hold their histories. The history is the
+// one sequence with the label's max.
+func itemOfWritten(label *data.Column, features []data.Column) (Task, error) {
+	isHistory := func(c data.Column) bool {
+		return c.Kind == data.Sequence && c.Of == "" && c.Max == label.Max
+	}
+	from := slices.IndexFunc(features, isHistory)
+	gathered := "a column of kind sequence, with of: " + label.Name +
+		" and by: the column of its owner"
+	switch {
+	case label.Hashed || len(label.Categories) > 0:
+		return nil, fmt.Errorf("label %s has names, and a written history only numbers; number the "+
+			"items from 1, or add %s", label.Name, gathered)
+	case from < 0:
+		return nil, fmt.Errorf("label %s is an id, which models predict from a history; want %s, "+
+			"or one with max: %v that each row writes out", label.Name, gathered, int(label.Max))
+	case label.Min < 1:
+		return nil, fmt.Errorf("label %s has ids from %v, and history %s from 1; number the items "+
+			"from 1", label.Name, label.Min, features[from].Name)
+	}
+	to := from + features[from].Length
+	if other := slices.IndexFunc(features[to:], isHistory); other >= 0 {
+		return nil, fmt.Errorf("both %s and %s may be the history of label %s; give the one that is "+
+			"not a larger max", features[from].Name, features[to+other].Name, label.Name)
+	}
+	return item{label: label, from: from, to: to, k: most}, nil
 }
 
 // WithItems returns a recommender's task whose answers have k items, and any other task as it is.

@@ -149,7 +149,7 @@ func TestHistoryIsNamed(t *testing.T) {
 		{`"owner":true,"required":true`, `"owner":true`, "column customer in every row"},
 		{`"time","required":true`, `"time"`, "column at in every row"},
 		{`{"name":"at","kind":"time","required":true},`, ``, "want a column of kind time"},
-		{`,"of":"item","by":"customer"`, ``, "of: item"},
+		{`,"of":"item","by":"customer"`, `0`, "of: item"}, // nor is its max that of the label
 	} {
 		if _, err := Of(baskets(t, strings.Replace(basket, c.old, c.new, 1))); err == nil ||
 			!strings.Contains(err.Error(), c.want) {
