@@ -24,7 +24,9 @@ type Maker struct {
 	Public []float32 // features of the public rows that a student learns from; may be nil
 	// outputs of another teacher for the public rows, as compress.DistilAnswers takes them; may be
 	// nil. The usual student then has the architecture of Float
-	Answers  []float32
+	Answers []float32
+	// in place of Answers, the best items of another recommender for each public row; may be nil
+	Best     []Best
 	Progress compress.Progress // may be nil
 
 	student *model.Model // nil until it is made
@@ -63,6 +65,8 @@ func (c *Maker) distil(ctx context.Context) (*model.Model, error) {
 		return nil, err
 	}
 	switch {
+	case c.Best != nil:
+		return c.distilBest(ctx, cfg)
 	case c.Answers != nil:
 		return compress.DistilAnswers(ctx, c.Float, cfg, c.Public, c.Answers)
 	case c.Public == nil:
@@ -97,11 +101,12 @@ func (c *Maker) distillation() (cfg compress.DistilConfig, err error) {
 	if job.Schema.Inputs() != data.InputsStandard { // among so many inputs, unclipped SGD can diverge
 		cfg.Clip = job.Local.Clip
 	}
-	if c.Answers != nil || job.Imported(spec) {
+	recorded := c.Answers != nil || c.Best != nil
+	if recorded || job.Imported(spec) {
 		cfg.Optimiser, cfg.Batch, cfg.Clip = model.Optimiser{Kind: "adam"}, importedBatch, 0
 		cfg.Rate = cmp.Or(namedRate(spec), importedRate)
 	}
-	if c.Answers != nil && len(spec.Student) == 0 {
+	if recorded && len(spec.Student) == 0 {
 		cfg.Student = new(c.Float.Network.Spec())
 		return cfg, nil
 	}

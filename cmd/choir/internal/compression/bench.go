@@ -17,6 +17,7 @@ type bench struct {
 	rows     []data.Row
 	labelled bool       // otherwise their labels are stand-ins, and no gate applies
 	further  []data.Row // labelled rows that the teacher has not answered; may be nil
+	owned    [][]int32  // the items of each row's owner, if more rows tell them than these
 
 	teacher *answers
 }
@@ -73,8 +74,10 @@ func (b *bench) ask(m *model.Model, p task.Predictor) (*answers, error) {
 		return nil, err
 	}
 	l := &listener{Predictor: p, m: m}
-	sums := task.EvaluateByBatch(judge, l, m.Network.Outputs(), m.Statistics, b.rows,
-		data.NewHoldings(m.Schema, b.rows).Before(b.rows)...)
+	if b.owned == nil {
+		b.owned = data.NewHoldings(m.Schema, b.rows).Before(b.rows)
+	}
+	sums := task.EvaluateByBatch(judge, l, m.Network.Outputs(), m.Statistics, b.rows, b.owned...)
 	return &answers{judge, sums, l.each}, nil
 }
 
@@ -105,7 +108,7 @@ func (b *bench) measure(m *model.Model, gate int64) (v variant, err error) {
 			new(a.judge.Within(&b.teacher.sums, &a.sums, gate))
 	}
 	if b.further != nil {
-		sums, err := task.EvaluateRows(m, b.further, nil)
+		sums, err := task.EvaluateRows(m, b.further, data.NewHoldings(m.Schema, b.further))
 		v.Metrics = qualityOf(a.judge, &sums)
 		return v, err
 	}

@@ -40,7 +40,8 @@ Without --public, a student of images or texts learns from half of the validatio
 variants are measured on the other half.
 
 --teacher-outputs needs no model. It has a line of logits, probabilities or numbers for each row of
---public. A fifth of the rows, at most 5000, is held out to compare student and teacher.
+--public; for a recommender, its best items and then their scores. A fifth of the rows, at most
+5000, is held out to compare student and teacher.
 
 To let nodes train the student further, release it: choir model push DIR/student.safetensors
 

@@ -16,10 +16,10 @@ import (
 // StudentFlags say what a student is, and what it learns from.
 type StudentFlags struct {
 	Student        string `help:"The student: widths of hidden layers such as 64,32, a name such as mobile, a YAML file with what a job's key student has, or none. Default: one that suits the schema." placeholder:"ARCHITECTURE"`
-	StudentEpochs  uint32 `help:"Passes of the student over its rows. Default: 15; more for few rows of --teacher-outputs." placeholder:"N"`
+	StudentEpochs  uint32 `help:"Passes of the student over its rows. Default: 15; with --teacher-outputs more for few rows, and fewer for a recommender with many." placeholder:"N"`
 	Public         string `help:"Rows that the student learns from. They need no labels." placeholder:"FILE" type:"path"`
 	TeacherOutputs string `help:"What any model answered to each row of --public, or else of --validation: a CSV or .npy file. It replaces the model file." placeholder:"FILE" type:"path"`
-	TeacherGives   string `help:"What these outputs are, for a label with classes: logits or probabilities. Default: detected." enum:"logits,probabilities," default:""`
+	TeacherGives   string `help:"What these outputs are, for a label with classes or items: logits or probabilities. Default: detected." enum:"logits,probabilities," default:""`
 }
 
 // none is the value of --student for no student.

@@ -19,10 +19,12 @@ import (
 )
 
 const (
-	fewestAnswered = 20   // rows that a teacher must have answered
-	mostHeldOut    = 5000 // rows that compare student and teacher
+	fewestAnswered = 20      // rows that a teacher must have answered
+	mostHeldOut    = 5000    // rows that compare student and teacher
+	mostRecorded   = 1 << 26 // the teacher's outputs for these: 256 MiB
 	// With few rows a student trains for more epochs, until it has seen this many examples.
 	minExamplesSeen = 64_000
+	mostUsualEpochs = 200
 )
 
 // Distil returns the student of --teacher-outputs, and tells how it compares with its teacher.
@@ -71,18 +73,19 @@ func (f *StudentFlags) fromOutputs(t *cli.Terminal, source modelfile.Source) (*w
 	if err != nil {
 		return nil, err
 	}
-	if err := checkTeachable(schema); err != nil {
+	if _, err := task.Of(schema); err != nil {
 		return nil, err
 	}
-	rows, err := source.Rows(t, path, schema, true)
+	rows, err := source.AnsweredRows(t, path, schema)
 	if err != nil {
 		return nil, err
 	}
-	outputs, err := readOutputs(f.TeacherOutputs, f.TeacherGives, schema, rows)
-	if err != nil {
-		return nil, err
+	var w *work
+	if schema.LabelColumn().Kind == data.ID {
+		w, err = f.teachItems(t.Err, schema, rows)
+	} else {
+		w, err = f.teach(schema, rows)
 	}
-	w, err := f.teach(schema, rows, outputs)
 	if err == nil && source.Validation != "" && !jobfile.SameFile(path, source.Validation) {
 		w.bench.further, err = source.Rows(t, source.Validation, schema, false)
 		jobfile.WarnOfOverlap(t.Err, schema, rows, w.bench.further)
@@ -90,59 +93,67 @@ func (f *StudentFlags) fromOutputs(t *cli.Terminal, source modelfile.Source) (*w
 	return w, err
 }
 
-// checkTeachable refuses schemas whose rows or answers no file of outputs lines up with.
-func checkTeachable(s *data.Schema) error {
-	if _, err := task.Of(s); err != nil {
-		return err
-	}
-	if s.LabelColumn().Kind == data.ID ||
-		slices.ContainsFunc(s.Columns, func(c data.Column) bool { return c.Of != "" }) {
-		return cli.WithHint(fmt.Errorf("schema %s gathers histories, so its rows do not line up "+
-			"with --teacher-outputs", s.Name), "write each row's history into a column of kind sequence")
-	}
-	return nil
-}
-
 // teach divides the answered rows between student and bench. It fills in missing labels.
-func (f *StudentFlags) teach(s *data.Schema, rows []data.Row, outputs [][]float32) (*work, error) {
-	if len(rows) < fewestAnswered {
-		return nil, fmt.Errorf("the teacher answered %d rows, want at least %d, and better thousands",
-			len(rows), fewestAnswered)
+func (f *StudentFlags) teach(s *data.Schema, rows []data.Row) (*work, error) {
+	outputs, err := readOutputs(f.TeacherOutputs, f.TeacherGives, s, rows)
+	if err != nil {
+		return nil, err
 	}
-	held, taught, labelled := holdOut(s, rows)
+	held, taught, labelled, err := holdOut(s, rows)
+	if err != nil {
+		return nil, err
+	}
 	for i, row := range rows {
 		if label := &row[s.LabelPlace()]; math.IsNaN(*label) {
 			*label = clamped(s, answerOf(s, outputs[i]))
 		}
 	}
-	p := &jobfile.Pushed{}
-	if err := f.into(p); err != nil {
-		return nil, err
+	epochs := 0
+	if s.Image == nil {
+		epochs = min(max(minExamplesSeen/len(taught), 15), mostUsualEpochs)
 	}
-	if p.StudentEpochs == 0 && s.Image == nil {
-		p.StudentEpochs = uint32(min(max(minExamplesSeen/len(taught), 15), 200))
-	}
-	var err error
-	if p.Model, err = untrained(s, pick(rows, taught)); err != nil {
-		return nil, err
-	}
-	w, err := newWork(p, pick(rows, taught))
+	w, err := f.studentWork(s, pick(rows, taught), epochs, false)
 	if err != nil {
 		return nil, err
 	}
 	if numeric(s) {
-		standardise(p.Model.Statistics, rows, outputs)
+		standardise(w.maker.Float.Statistics, rows, outputs)
 	}
-	w.names = []string{model.VariantStudent, model.VariantStudentInt8}
 	w.bench = bench{rows: pick(rows, held), labelled: labelled}
 	w.maker.Answers, w.recorded = slices.Concat(pick(outputs, taught)...),
 		slices.Concat(pick(outputs, held)...)
 	return w, nil
 }
 
+// studentWork prepares a student that learns from the rows, for so many epochs unless a flag says
+// otherwise; 0 is a job's usual number.
+func (f *StudentFlags) studentWork(
+	s *data.Schema, rows []data.Row, epochs int, repeats bool,
+) (*work, error) {
+	p := &jobfile.Pushed{}
+	err := f.into(p)
+	if err != nil {
+		return nil, err
+	}
+	p.StudentEpochs = cmp.Or(p.StudentEpochs, uint32(epochs))
+	if p.Model, err = untrained(s, rows, repeats); err != nil {
+		return nil, err
+	}
+	w, err := newWork(p, rows)
+	if err != nil {
+		return nil, err
+	}
+	w.names = []string{model.VariantStudent, model.VariantStudentInt8}
+	return w, nil
+}
+
 // holdOut draws a fifth of the rows. If enough rows have labels, it draws only from these.
-func holdOut(s *data.Schema, rows []data.Row) (held, taught []int, labelled bool) {
-	n := min(len(rows)/5, mostHeldOut)
+func holdOut(s *data.Schema, rows []data.Row) (held, taught []int, labelled bool, _ error) {
+	if len(rows) < fewestAnswered {
+		return nil, nil, false, fmt.Errorf("the teacher answered %d rows, want at least %d, and "+
+			"better thousands", len(rows), fewestAnswered)
+	}
+	n := min(len(rows)/5, mostHeldOut, mostRecorded/max(s.Classes(), 1))
 	order := rand.New(rand.NewPCG(1, 1)).Perm(len(rows))
 	for _, i := range order {
 		if len(held) < n && !math.IsNaN(rows[i][s.LabelPlace()]) {
@@ -152,13 +163,13 @@ func holdOut(s *data.Schema, rows []data.Row) (held, taught []int, labelled bool
 		}
 	}
 	if len(held) < min(n, 100) {
-		return order[:n], order[n:], false
+		return order[:n], order[n:], false, nil
 	}
-	return held, taught, true
+	return held, taught, true, nil
 }
 
 // untrained returns the default student for a schema, with its initial weights.
-func untrained(s *data.Schema, rows []data.Row) (m *model.Model, err error) {
+func untrained(s *data.Schema, rows []data.Row, repeats bool) (m *model.Model, err error) {
 	m = &model.Model{Name: s.Name, Variant: model.VariantFloat32, Schema: s}
 	if m.Statistics, err = data.NewStatistics(s, data.Collect(s, rows)); err != nil {
 		return nil, err
@@ -167,6 +178,7 @@ func untrained(s *data.Schema, rows []data.Row) (m *model.Model, err error) {
 	if err != nil {
 		return nil, err
 	}
+	spec.Layers[len(spec.Layers)-1].Repeats = repeats
 	if m.Network, err = spec.Compile(); err != nil {
 		return nil, err
 	}

@@ -31,22 +31,11 @@ const mostBytes = 1 << 30
 
 // Read reads a CSV or .npy file.
 func Read(path string) (*Matrix, error) {
-	f, size, err := rowsfile.Open(path)
+	file, err := readFile(path)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
-	var file []byte
-	if size <= mostBytes {
-		file, err = io.ReadAll(io.LimitReader(f, mostBytes+1))
-	}
-	if size > mostBytes || len(file) > mostBytes {
-		err = errors.New("more than 1 GiB; answer fewer rows")
-	}
-	var m *Matrix
-	if err == nil {
-		m, err = parse(file)
-	}
+	m, err := parse(file)
 	if err != nil {
 		return nil, cli.WithHint(fmt.Errorf("%s: %w", path, err), "write finite numbers with "+
 			`numpy.save(path, outputs.astype("float32")), or as CSV with a line for each row`)
@@ -54,11 +43,32 @@ func Read(path string) (*Matrix, error) {
 	return m, nil
 }
 
+// readFile returns a file without its byte-order mark.
+func readFile(path string) (file []byte, err error) {
+	f, size, err := rowsfile.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if size <= mostBytes {
+		file, err = io.ReadAll(io.LimitReader(f, mostBytes+1))
+	}
+	if size > mostBytes || len(file) > mostBytes {
+		err = errors.New("more than 1 GiB; answer fewer rows")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return bytes.TrimPrefix(file, []byte("\ufeff")), nil
+}
+
+const numPyMagic = "\x93NUMPY"
+
 func parse(file []byte) (m *Matrix, err error) {
-	if rest, ok := bytes.CutPrefix(file, []byte("\x93NUMPY")); ok {
+	if rest, ok := bytes.CutPrefix(file, []byte(numPyMagic)); ok {
 		m, err = parseNumPy(rest)
 	} else {
-		m, err = parseCSV(bytes.TrimPrefix(file, []byte("\ufeff")))
+		m, err = parseCSV(file)
 	}
 	if err != nil {
 		return nil, err

@@ -18,7 +18,7 @@ import (
 
 // OriginalFlags say how an imported model answered at home, and what it read.
 type OriginalFlags struct {
-	Answers string   `help:"What the original model answered to the validation rows: a CSV or .npy file, or a column of theirs; for classes, columns with commas between them. Other answers are refused." placeholder:"FILE|COLUMN"`
+	Answers string   `help:"What the original model answered to the validation rows: a CSV or .npy file, or a column of theirs; for classes, columns with commas between them; for a recommender, its best items and their scores. Other answers are refused." placeholder:"FILE|COLUMN"`
 	Codes   []string `help:"Categories that trees or a linear model know by their numbers, such as store 205, and not by their places in the schema. Default: as --answers show, else none." placeholder:"COLUMN"`
 }
 
@@ -45,21 +45,36 @@ func (s Source) compare(t *cli.Terminal, m *model.Model, rows table) error {
 		}
 		return nil
 	}
-	answered, err := s.answered(m, rows)
-	if err == nil {
-		err = original.Compare(m, answered)
+	compare := s.compareAnswers
+	if m.Schema.LabelColumn().Kind == data.ID {
+		compare = s.compareItems
 	}
+	n, err := compare(m, rows)
 	if err == nil {
 		fmt.Fprintf(t.Err, "the model answers as the original did, on %s\n",
-			format.Count(len(answered.Rows), "validation row"))
+			format.Count(n, "validation row"))
 	}
 	return err
+}
+
+// compareAnswers compares classes or numbers, and returns on how many rows.
+func (s Source) compareAnswers(m *model.Model, rows table) (int, error) {
+	answered, err := s.answered(m, rows)
+	if err != nil {
+		return 0, err
+	}
+	return len(answered.Rows), original.Compare(m, answered)
+}
+
+// compared returns how many of so many rows are compared.
+func compared(m *model.Model, rows int) int {
+	return int(min(float64(rows), max(20, comparedFLOPs/float64(m.Network.FLOPs()+1))))
 }
 
 // answered returns the rows to compare on, with the original's answers.
 func (s Source) answered(m *model.Model, rows table) (original.Answered, error) {
 	answers, err := s.answers(m.Schema, rows)
-	n := int(min(float64(len(answers)), max(20, comparedFLOPs/float64(m.Network.FLOPs()+1))))
+	n := compared(m, len(answers))
 	return original.Answered{File: s.Validation, Codes: s.Codes, Rows: spread(rows.rows, n),
 		Lines: spread(rows.lines, n), Answers: spread(answers, n)}, err
 }
@@ -71,7 +86,7 @@ func (s Source) withCodes(
 ) *model.Model {
 	const mostMixed = 4 // further columns are always tried as codes
 	columns := original.Codes(m.Schema)
-	if len(columns) == 0 {
+	if len(columns) == 0 || m.Schema.LabelColumn().Kind == data.ID {
 		return m
 	}
 	answered, err := s.answered(m, rows)
@@ -119,7 +134,11 @@ func (s Source) validation(t *cli.Terminal, schema *data.Schema) (table, error) 
 			without.Ignore = append(slices.Clip(without.Ignore), name)
 		}
 	}
-	return s.read(t, s.Validation, &without, false)
+	rows, err := s.read(t, s.Validation, &without, false)
+	if err != nil || s.Answers == "" {
+		return rows, err
+	}
+	return rows.inFileOrder(s.Validation, schema)
 }
 
 // answers returns the original's answers for each row, with classes in the schema's order.

@@ -41,12 +41,10 @@ type comparison struct {
 }
 
 // Compare returns an error if the model answers some row otherwise. The error names rows, and its
-// hint the likely cause. The model must be native, and there must be rows.
+// hint the likely cause. The model must be native, and there must be rows. For a recommender see
+// CompareItems.
 func Compare(m *model.Model, a Answered) error {
 	c := &comparison{Answered: a, label: m.Schema.LabelColumn()}
-	if c.label.Kind == data.ID {
-		return cli.Usage("--answers cannot compare a recommender's items", "leave it out")
-	}
 	release, err := predictor.New(m)
 	if err != nil {
 		return err

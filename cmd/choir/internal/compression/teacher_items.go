@@ -1,0 +1,201 @@
+package compression
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"slices"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/matrixfile"
+	"choir.example/internal/job/variants"
+	"choir.example/model/data"
+)
+
+// A recommender's student sees about so many examples, in at least fewestItemEpochs.
+const itemExamplesSeen, fewestItemEpochs = 1_000_000, 3
+
+// teachItems is teach for a recommender, of which the best items for each row are known.
+func (f *StudentFlags) teachItems(talk io.Writer, s *data.Schema, rows []data.Row) (*work, error) {
+	best, err := readBest(f.TeacherOutputs, f.TeacherGives, s.LabelColumn(), len(rows))
+	if err != nil {
+		return nil, err
+	}
+	held, taught, labelled, err := holdOut(s, rows)
+	if err != nil {
+		return nil, err
+	}
+	e := events{label: s.LabelPlace(), rows: rows, owned: ownedItems(s, rows), best: best}
+	if err := e.check(f.TeacherOutputs, s); err != nil {
+		return nil, err
+	}
+	repeats := e.repeat()
+	if repeats {
+		fmt.Fprintln(talk, "note: many rows repeat an item and the teacher offers such items, so the "+
+			"student does too; if it should not, give them the score -inf")
+	}
+	for i, row := range rows {
+		if math.IsNaN(row[e.label]) {
+			row[e.label] = float64(best[i].Items[0])
+		}
+	}
+	epochs := max(min(itemExamplesSeen/len(taught), 15), fewestItemEpochs,
+		min(minExamplesSeen/len(taught), mostUsualEpochs))
+	w, err := f.studentWork(s, pick(rows, taught), epochs, repeats)
+	if err != nil {
+		return nil, err
+	}
+	w.bench = bench{rows: pick(rows, held), labelled: labelled, owned: pick(e.owned, held)}
+	w.maker.Best, w.recorded = pick(best, taught), logitsOfAll(pick(best, held), s.Classes())
+	return w, nil
+}
+
+// readBest returns a teacher's best items for so many rows. gives is the flag --teacher-gives.
+func readBest(path, gives string, label *data.Column, rows int) ([]variants.Best, error) {
+	all, err := matrixfile.ReadItems(path, label, rows)
+	if err != nil {
+		return nil, err
+	}
+	outside := slices.IndexFunc(all, func(r matrixfile.Ranking) bool {
+		return r.Scores[0] > 1 || r.Scores[len(r.Scores)-1] < 0
+	})
+	above := slices.IndexFunc(all, func(r matrixfile.Ranking) bool { return sum(r.Scores) > 1.02 })
+	switch {
+	case gives == "probabilities" && outside >= 0:
+		return nil, cli.WithHint(fmt.Errorf("%s: row %d has a score outside 0 to 1", path, outside+1),
+			"write probabilities, or use --teacher-gives logits")
+	case gives == "" && outside < 0 && above >= 0:
+		return nil, cli.WithHint(fmt.Errorf("%s: all scores are from 0 to 1, but those of row %d add "+
+			"up to more than 1", path, above+1),
+			"say what they are: --teacher-gives probabilities, or --teacher-gives logits")
+	}
+	best := make([]variants.Best, rows)
+	for i, r := range all {
+		toShares(r.Scores, gives == "logits" || outside >= 0)
+		best[i] = variants.Best{Items: r.Items, Shares: r.Scores}
+	}
+	return best, nil
+}
+
+// toShares makes falling scores add up to 1.
+func toShares(scores []float32, logits bool) {
+	top := scores[0]
+	for k, z := range scores {
+		if logits {
+			scores[k] = float32(math.Exp(float64(z) - float64(top)))
+		} else if top == 0 {
+			scores[k] = 1
+		}
+	}
+	all := sum(scores)
+	for k := range scores {
+		scores[k] /= all
+	}
+}
+
+func sum(all []float32) (total float32) {
+	for _, x := range all {
+		total += x
+	}
+	return total
+}
+
+// logitsOfAll returns a logit for each row and id. The ids that a row lacks come last.
+func logitsOfAll(best []variants.Best, ids int) []float32 {
+	logits := slices.Repeat([]float32{float32(math.Log(leastProbability))}, len(best)*ids)
+	for i, b := range best {
+		for k, id := range b.Items {
+			logits[i*ids+int(id)] = float32(math.Log(float64(b.Shares[k]) + 2*leastProbability))
+		}
+	}
+	return logits
+}
+
+// ownedItems returns the items that each row's owner had before it, as far as the rows tell.
+func ownedItems(s *data.Schema, rows []data.Row) [][]int32 {
+	if owned := data.NewHoldings(s, rows).Before(rows); owned != nil {
+		return owned
+	}
+	history := slices.IndexFunc(s.Columns, func(c data.Column) bool {
+		return c.Kind == data.Sequence && c.Of == "" && c.Max == s.LabelColumn().Max
+	})
+	from, to := s.Place(s.Columns[history].Name)
+	owned := make([][]int32, len(rows))
+	for i, row := range rows {
+		for _, id := range row[from:to] {
+			if id > 0 {
+				owned[i] = append(owned[i], int32(id))
+			}
+		}
+	}
+	return owned
+}
+
+// events are rows with their owners' earlier items, and the teacher's answers.
+type events struct {
+	label int // its place in a row, where it may be NaN
+	rows  []data.Row
+	owned [][]int32
+	best  []variants.Best
+}
+
+// check refuses rows and answers from which a student would learn nothing.
+func (e events) check(path string, s *data.Schema) error {
+	switch {
+	case !slices.ContainsFunc(e.owned, func(items []int32) bool { return len(items) > 0 }):
+		return cli.WithHint(fmt.Errorf("no row that %s answers has a history", path),
+			"give several rows of each customer with their items, or write the histories into the "+
+				"column of a sequence that has no of and by")
+	case !e.aligned(s.Classes()):
+		return cli.WithHint(fmt.Errorf("%s: the items fit the labels no better than chance", path),
+			"write them in the order of the rows, and numbered as the label is; a row's answer is for "+
+				"the history before its own item")
+	}
+	return nil
+}
+
+// aligned reports whether the teacher gives the rows' own labels more probability than it would
+// give those of other rows, by three standard errors. Few labels show nothing, and neither does a
+// teacher whose answers all begin alike.
+func (e events) aligned(ids int) bool {
+	const fewest = 500
+	counts, n, varies := make([]float64, ids), 0.0, false
+	for _, row := range e.rows {
+		if !math.IsNaN(row[e.label]) {
+			counts[int(row[e.label])]++
+			n++
+		}
+	}
+	var excess, variance float64
+	for i, row := range e.rows {
+		if math.IsNaN(row[e.label]) {
+			continue
+		}
+		var mean, square float64
+		for k, id := range e.best[i].Items {
+			p := float64(e.best[i].Shares[k])
+			mean, square = mean+p*counts[id]/n, square+p*p*counts[id]/n
+			excess += p * is(float64(id) == row[e.label])
+		}
+		excess, variance = excess-mean, variance+square-mean*mean
+		varies = varies || e.best[i].Items[0] != e.best[0].Items[0]
+	}
+	return n < fewest || !varies || excess > 3*math.Sqrt(max(variance, 0))
+}
+
+// repeat reports whether more than a tenth of the labels are items that the owner had already, and
+// the teacher offers some of these.
+func (e events) repeat() bool {
+	labels, repeated, offered := 0, 0, false
+	for i, row := range e.rows {
+		if math.IsNaN(row[e.label]) {
+			continue
+		}
+		labels++
+		if id := int32(row[e.label]); slices.Contains(e.owned[i], id) {
+			at := slices.Index(e.best[i].Items, id)
+			repeated, offered = repeated+1, offered || at >= 0 && e.best[i].Shares[at] > leastProbability
+		}
+	}
+	return 10*repeated > labels && offered
+}

@@ -1,0 +1,110 @@
+package compression
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/cmd/choir/internal/modelfile"
+)
+
+const (
+	itemColumn = "{name: item, kind: id, min: 1, max: 40, required: true}"
+	gathering  = "{name: who, kind: id, hashed: true, owner: true, required: true}, " +
+		"{name: at, kind: time, required: true}, " +
+		"{name: history, kind: sequence, length: 2, max: 40, of: item, by: who}, "
+)
+
+func itemSchema(t *testing.T, label, columns string) string {
+	return write(t, "s.yaml", "{name: s, unit: row, label: "+label+", columns: ["+columns+"]}")
+}
+
+// walks returns shuffled purchases of customers who go up the catalogue in steps, both as events
+// and with histories. The teacher knows each item, and names another one second.
+func walks(step int) (events, written, best []string) {
+	for _, i := range rand.New(rand.NewPCG(1, 2)).Perm(600) {
+		who, k := i/15, i%15
+		item := func(k int) int { return (who+(k+40)*step)%40 + 1 }
+		events = append(events, fmt.Sprintf("c%d,%d,%d", who, 1700000000+k, item(k)))
+		written = append(written, fmt.Sprintf("%d,%d", item(k-1), item(k)))
+		best = append(best, fmt.Sprintf("%d,%d,3,0.5", item(k), item(k)%40+1))
+	}
+	return slices.Insert(events, 0, "who,at,item"), slices.Insert(written, 0, "history,item"), best
+}
+
+func teaching(t *testing.T, schema string, rows, outputs []string) Command {
+	return Command{Schema: schema, StudentFlags: StudentFlags{Public: lines(t, rows),
+		TeacherOutputs: lines(t, outputs), StudentEpochs: 8}}
+}
+
+func TestStudentLearnsBestItems(t *testing.T) {
+	events, written, best := walks(3)
+	for name, c := range map[string]Command{
+		"gathered": teaching(t, itemSchema(t, "item", gathering+itemColumn), events, best),
+		"written": teaching(t, itemSchema(t, "item",
+			"{name: history, kind: sequence, length: 2, max: 40}, "+itemColumn), written, best),
+	} {
+		r, talk, err := run(t, c)
+		if err != nil {
+			t.Fatal(name, err)
+		}
+		// Nothing tells a customer's first item, which is one in 15. Guessing gets about 0.12.
+		teacher, student := r.Variants[0].Metrics["ndcg@10"], r.Variants[1].Metrics["ndcg@10"]
+		if teacher != 1 || student < .88 || strings.Contains(talk, "repeat") {
+			t.Errorf("%s: teacher %v, student %v; %s", name, teacher, student, talk)
+		}
+	}
+}
+
+func TestStudentOffersRepeatsIfRowsAndTeacherDo(t *testing.T) {
+	events, _, best := walks(20)
+	c := teaching(t, itemSchema(t, "item", gathering+itemColumn), events, best)
+	c.Out = t.TempDir()
+	r, talk, err := run(t, c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := modelfile.Read(r.Variants[2].File)
+	if err != nil || !m.Network.Repeats() || !strings.Contains(talk, "repeat") {
+		t.Errorf("no repeats: %v; %s", err, talk)
+	}
+}
+
+func TestUselessBestItemsAreRefused(t *testing.T) {
+	events, _, best := walks(3)
+	schema := itemSchema(t, "item", gathering+itemColumn)
+	strangers := slices.Clone(events)
+	for i := range strangers[1:] {
+		strangers[i+1] = fmt.Sprint("n", i, strangers[i+1])
+	}
+	logits := teaching(t, schema, events, best)
+	logits.TeacherGives = "probabilities"
+	for want, c := range map[string]Command{
+		"no better than chance": teaching(t, schema, events, slices.Concat(best[1:], best[:1])),
+		"has a history":         teaching(t, schema, strangers, best),
+		"add up to more than 1": teaching(t, schema, events, slices.Repeat([]string{"1,2,.9,.8"}, 600)),
+		"outside 0 to 1":        logits,
+	} {
+		if _, _, err := run(t, c); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %s", err, want)
+		}
+	}
+}
+
+// Gathering sorts rows by time, and a part of a time is derived like a history.
+func TestOutputsFollowTheFileForAnyLabel(t *testing.T) {
+	rows, _, _ := walks(3)
+	rows[0] += ",y"
+	var outputs []string
+	for i := range rows[1:] {
+		yes := strings.HasSuffix(rows[i+1], "1")
+		rows[i+1], outputs = fmt.Sprint(rows[i+1], ",", yes), append(outputs, fmt.Sprint(is(yes)))
+	}
+	r, _, err := run(t, teaching(t, itemSchema(t, "y", gathering+itemColumn+", {name: y, kind: "+
+		"boolean}, {name: hour, kind: category, part: hour, of: at}"), rows, outputs))
+	if err != nil || r.Variants[0].Metrics["auc"] != 1 {
+		t.Errorf("%+v, %v", r, err)
+	}
+}

@@ -1,0 +1,309 @@
+package matrixfile
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/format"
+	"choir.example/model/data"
+)
+
+// Ranking is what a recommender answered to one row: one or more different ids with their finite
+// scores, the best first.
+type Ranking struct {
+	Items  []int32
+	Scores []float32
+}
+
+// mostRanked is how many items are kept of a row that scores all.
+const mostRanked = 100
+
+const itemsCure = "write a row's k best items and then their k scores, without an index: " +
+	`scores, items = logits.topk(50); numpy.save(path, torch.cat([items, scores], 1).numpy())`
+
+// ReadItems reads a recommender's answers to so many rows, from a CSV or .npy file. A line has k
+// items and their k scores, in either order, or a score for each id from 0. Items are written as in
+// the label's column. A score of -inf, or an empty one, leaves its item out.
+func ReadItems(path string, label *data.Column, rows int) ([]Ranking, error) {
+	file, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	all, err := parseItems(file, label, rows)
+	if hinted := (*cli.Hinted)(nil); errors.As(err, &hinted) {
+		return nil, cli.WithHint(fmt.Errorf("%s: %v", path, err), hinted.Hint)
+	} else if err != nil {
+		return nil, cli.WithHint(fmt.Errorf("%s: %w", path, err), itemsCure)
+	}
+	return all, nil
+}
+
+func parseItems(file []byte, label *data.Column, rows int) ([]Ranking, error) {
+	if label.Hashed {
+		return nil, cli.WithHint(fmt.Errorf("label %s is hashed, so its items cannot be told apart",
+			label.Name), "list the items in its categories, or number them from 1")
+	}
+	lines, err := linesOf(file)
+	if err != nil {
+		return nil, err
+	}
+	first := 0
+	if lines.n > 0 && isHeader(lines.at(0), lines.n == rows+1) {
+		first = 1
+	}
+	if lines.n-first != rows {
+		return nil, cli.WithHint(fmt.Errorf("answers to %s, want %d",
+			format.Count(lines.n-first, "row"), rows), "write one line for each row, in the order of "+
+			"the file, and skip none: not even a customer's first, whose history is empty")
+	}
+	c := newCatalogue(label)
+	read, err := c.layout(lines, first)
+	if err != nil {
+		return nil, err
+	}
+	all := make([]Ranking, rows)
+	for i := range all {
+		if all[i], err = read(lines.at(first + i)); err != nil {
+			return nil, cli.WithHint(fmt.Errorf("row %d: %v", i+1, err), c.cure(err))
+		}
+	}
+	return all, nil
+}
+
+// cell is a field of a file.
+type cell struct {
+	text   string  // empty in a .npy file
+	number float64 // NaN if it is none
+}
+
+func (c cell) whole() bool { return c.number == math.Trunc(c.number) && !math.IsInf(c.number, 0) }
+
+func (c cell) String() string {
+	if c.text != "" {
+		return c.text
+	}
+	return strconv.FormatFloat(c.number, 'f', -1, 32)
+}
+
+// lines are those of a file, all of one width.
+type lines struct {
+	n  int
+	at func(line int) []cell
+}
+
+func linesOf(file []byte) (lines, error) {
+	if rest, ok := bytes.CutPrefix(file, []byte(numPyMagic)); ok {
+		m, err := parseNumPy(rest)
+		if err != nil {
+			return lines{}, err
+		}
+		return linesOfNumbers(m.Rows), nil
+	}
+	r := csv.NewReader(bytes.NewReader(file))
+	r.ReuseRecord = true
+	var joined []string // a string for each field would take several times the file's size
+	for {
+		fields, err := r.Read()
+		if errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return lines{}, err
+		}
+		line := strings.Join(fields, "\x00")
+		if strings.Count(line, "\x00") >= len(fields) {
+			return lines{}, errors.New("neither text in UTF-8 nor a .npy file")
+		}
+		joined = append(joined, line)
+	}
+	return lines{len(joined), func(line int) (cells []cell) {
+		for text := range strings.SplitSeq(joined[line], "\x00") {
+			cells = append(cells, cellOf(strings.TrimSpace(text)))
+		}
+		return cells
+	}}, nil
+}
+
+func linesOfNumbers(rows [][]float32) lines {
+	return lines{len(rows), func(line int) []cell {
+		cells := make([]cell, len(rows[line]))
+		for i, x := range rows[line] {
+			cells[i].number = float64(x)
+		}
+		return cells
+	}}
+}
+
+func cellOf(text string) cell {
+	if text == "" {
+		return cell{number: math.Inf(-1)}
+	}
+	x, err := strconv.ParseFloat(text, 64)
+	if err != nil {
+		x = math.NaN()
+	}
+	return cell{text, x}
+}
+
+// isHeader reports whether a first line has no number. If it is one too many, it may also count the
+// columns from 0, as pandas does, or each half of them.
+func isHeader(line []cell, spare bool) bool {
+	words, counts := true, spare
+	for i, c := range line {
+		words = words && c.text != "" && math.IsNaN(c.number)
+		counts = counts && (c.text == strconv.Itoa(i) || c.text == strconv.Itoa(i-len(line)/2))
+	}
+	return words || counts
+}
+
+// catalogue has the items of a label.
+type catalogue struct {
+	*data.Column
+	ids map[string]int32 // by name; empty if items are numbers
+}
+
+func newCatalogue(label *data.Column) catalogue {
+	c := catalogue{label, map[string]int32{}}
+	for i, name := range label.Categories {
+		c.ids[name] = int32(i + 1)
+	}
+	return c
+}
+
+// layout returns the reader that the first lines call for.
+func (c catalogue) layout(all lines, first int) (func([]cell) (Ranking, error), error) {
+	const looked = 100
+	width := len(all.at(first))
+	k, dense := width/2, width == int(c.Max)+1
+	front, back := width%2 == 0, width%2 == 0 // whether that half may have the items
+	for i := first; i < min(all.n, first+looked); i++ {
+		line := all.at(i)
+		front = front && c.mayBeItems(line[:k], dense)
+		back = back && c.mayBeItems(line[k:], dense)
+	}
+	switch {
+	case front:
+		return func(line []cell) (Ranking, error) { return c.best(line[:k], line[k:]) }, nil
+	case back:
+		return func(line []cell) (Ranking, error) { return c.best(line[k:], line[:k]) }, nil
+	case dense:
+		return c.bestOfAll, nil
+	}
+	return nil, fmt.Errorf("%s in a row, which are neither k items and k scores, nor a score for "+
+		"each id from 0 to %d", format.Count(width, "value"), int(c.Max))
+}
+
+// mayBeItems reports whether cells are names or whole numbers. Where they could also be the scores
+// of all ids, they must differ, too.
+func (c catalogue) mayBeItems(cells []cell, orScores bool) bool {
+	seen := map[cell]bool{}
+	for _, x := range cells {
+		name := x.text != "" && (math.IsNaN(x.number) || c.ids[x.text] > 0)
+		empty := x.text == "" && math.IsInf(x.number, -1) && !orScores
+		if !name && !empty && !x.whole() || orScores && seen[x] {
+			return false
+		}
+		seen[x] = true
+	}
+	return true
+}
+
+// best reads items with their scores.
+func (c catalogue) best(items, scores []cell) (Ranking, error) {
+	ids := make([]int32, len(items))
+	for i, item := range items {
+		if math.IsInf(scores[i].number, -1) {
+			continue
+		}
+		if ids[i] = c.id(item); ids[i] < 0 {
+			return Ranking{}, fmt.Errorf("%w %.40q", errUnknown, item)
+		}
+	}
+	r, err := ranked(ids, scores, len(ids))
+	sorted := slices.Sorted(slices.Values(r.Items))
+	if len(slices.Compact(sorted)) < len(r.Items) {
+		return r, errTwice
+	}
+	return r, err
+}
+
+var (
+	errUnknown = errors.New("the schema has no item")
+	errTwice   = errors.New("an item comes twice")
+)
+
+// exactFloat32 is the first whole number that a float32 may have rounded.
+const exactFloat32 = 1 << 24
+
+// id returns the number of an item, or -1.
+func (c catalogue) id(item cell) int32 {
+	switch id, listed := c.ids[item.text]; {
+	case listed:
+		return id
+	case !item.whole() || item.text == "" && item.number >= exactFloat32:
+		return -1
+	case len(c.ids) > 0:
+		return cmp.Or(c.ids[strconv.FormatFloat(item.number, 'f', 0, 64)], -1)
+	case item.number < c.Min || item.number > c.Max:
+		return -1
+	}
+	return int32(item.number)
+}
+
+// bestOfAll reads a score for each id.
+func (c catalogue) bestOfAll(scores []cell) (Ranking, error) {
+	scores = scores[int(c.Min):]
+	ids := make([]int32, len(scores))
+	for i := range ids {
+		ids[i] = int32(c.Min) + int32(i)
+	}
+	return ranked(ids, scores, mostRanked)
+}
+
+// ranked returns up to n of the ids.
+func ranked(ids []int32, scores []cell, n int) (r Ranking, _ error) {
+	r = Ranking{make([]int32, 0, n+1), make([]float32, 0, n+1)}
+	for i, c := range scores {
+		z, at := float32(c.number), len(r.Scores)
+		switch {
+		case math.IsNaN(c.number) || z > math.MaxFloat32:
+			return r, fmt.Errorf("score %.20q is not a finite number", c)
+		case z < -math.MaxFloat32:
+			continue
+		}
+		for at > 0 && z > r.Scores[at-1] {
+			at--
+		}
+		kept := min(len(r.Items)+1, n)
+		r.Items = slices.Insert(r.Items, at, ids[i])[:kept]
+		r.Scores = slices.Insert(r.Scores, at, z)[:kept]
+	}
+	if len(r.Items) == 0 {
+		return r, errors.New("no item has a score")
+	}
+	return r, nil
+}
+
+// cure says how to mend an error in a row.
+func (c catalogue) cure(err error) string {
+	switch {
+	case errors.Is(err, errTwice):
+		return "write each item once; fill a shorter list with the score -inf"
+	case !errors.Is(err, errUnknown):
+		return "give each row at least one finite score, and -inf to items that it leaves out"
+	case len(c.ids) > 0:
+		return fmt.Sprintf("write CSV with the names that label %s lists, such as %.40q, and not "+
+			"their indices; give other items the score -inf", c.Name, c.Categories[0])
+	}
+	return fmt.Sprintf("write the numbers that label %s has, %d to %d, and not the model's own "+
+		"indices; give padding and other items the score -inf before topk", c.Name, int(c.Min),
+		int(c.Max))
+}

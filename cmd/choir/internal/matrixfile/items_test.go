@@ -1,0 +1,69 @@
+package matrixfile
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/model/data"
+)
+
+func oneRowOfNumPy(values ...float32) string {
+	header := fmt.Sprintf("{'descr': '<f4', 'fortran_order': False, 'shape': (1, %d), }", len(values))
+	file := binary.LittleEndian.AppendUint16([]byte(numPyMagic+"\x01\x00"), uint16(len(header)))
+	file, _ = binary.Append(append(file, header...), binary.LittleEndian, values)
+	return string(file)
+}
+
+func TestItemsAreReadOrRefusedWithACure(t *testing.T) {
+	numbered := &data.Column{Name: "item", Kind: data.ID, Min: 1, Max: 9}
+	three := &data.Column{Name: "item", Kind: data.ID, Min: 1, Max: 3}
+	named := &data.Column{Name: "item", Kind: data.ID, Min: 1, Max: 4,
+		Categories: []string{"oat milk", "22720", "1.5", "16777216"}}
+	for _, c := range []struct {
+		label      *data.Column
+		file, want string
+	}{
+		{numbered, "7,2,0.5,0.25", "[{[7 2] [0.5 0.25]}]"},
+		{numbered, "0.5,0.25,7,2", "[{[7 2] [0.5 0.25]}]"},
+		{numbered, "2,7,1,3", "[{[7 2] [3 1]}]"},
+		{numbered, "7.0e+00,2.0e+00,-1.5,-2", "[{[7 2] [-1.5 -2]}]"},
+		{numbered, "a,b,c,d\n7,0,0.5,-inf", "[{[7] [0.5]}]"},
+		{numbered, "0,1,2,3\n7,,0.5,", "[{[7] [0.5]}]"},
+		{numbered, "0,1,0,1\n7,2,0.5,0.25", "[{[7 2] [0.5 0.25]}]"},
+		{numbered, oneRowOfNumPy(7, 2, .5, .25), "[{[7 2] [0.5 0.25]}]"},
+		{three, "0,0.2,0.3,0.5", "[{[3 2 1] [0.5 0.3 0.2]}]"},
+		{three, "-inf,-inf,1.5,2", "[{[3 2] [2 1.5]}]"},
+		{three, "3,1,0.5,0.25", "[{[3 1] [0.5 0.25]}]"},
+		{named, "1.5,oat milk,22720.0,3,2,1", "[{[3 1 2] [3 2 1]}]"},
+		{named, oneRowOfNumPy(22720, .5), "[{[2] [0.5]}]"},
+
+		{named, oneRowOfNumPy(16777217, .5), `no item "16777216"`},
+		{named, "1,0.5", `no item "1"; write CSV with the names`},
+		{numbered, "0,2,0.5,0.25", `row 1: the schema has no item "0"; write the numbers`},
+		{numbered, "10,0.5", `no item "10"`},
+		{numbered, "tea,0.5", `no item "tea"`},
+		{numbered, "2,2,0.5,0.25", "comes twice"},
+		{numbered, "2,nan", `score "nan" is not a finite number`},
+		{numbered, "2,-inf", "no item has a score"},
+		{numbered, "0,7,2,0.5,0.25", "5 values in a row, which are neither"},
+		{numbered, "7,0.5,2,0.25", "4 values in a row, which are neither"},
+		{numbered, "7,0.5\n7,0.5", "answers to 2 rows, want 1"},
+		{numbered, "", "answers to 0 rows, want 1"},
+		{&data.Column{Name: "item", Kind: data.ID, Hashed: true}, "1,1", "hashed"},
+	} {
+		all, err := parseItems([]byte(c.file), c.label, 1)
+		got := fmt.Sprint(all)
+		if hinted := (*cli.Hinted)(nil); errors.As(err, &hinted) {
+			got = err.Error() + "; " + hinted.Hint
+		} else if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%q: %s, want %s", c.file, got, c.want)
+		}
+	}
+}

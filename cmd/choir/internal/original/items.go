@@ -1,0 +1,139 @@
+package original
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/matrixfile"
+	"choir.example/internal/format"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/model/task"
+)
+
+// Ranked has rows, and the best items that the original recommender found for them.
+type Ranked struct {
+	File  string
+	Rows  []data.Row
+	Lines []int
+	Owned [][]int32 // the items of each row's owner; may be empty
+	Best  []matrixfile.Ranking
+}
+
+// CompareItems returns an error if a recommender scores the original's best items otherwise, or
+// would offer another item before one of them. The original may have left out what the owner has,
+// or not. Its scores are logits, a softmax over any items, or each item's sigmoid.
+func CompareItems(m *model.Model, r Ranked) error {
+	judge, err := task.OfModel(m)
+	if err != nil {
+		return err
+	}
+	var scores []float64
+	for _, best := range r.Best {
+		for _, z := range best.Scores {
+			scores = append(scores, float64(z))
+		}
+	}
+	c := itemComparison{m.Schema.LabelColumn(), rounding(scores)}
+	readings := []reading{asLogits}
+	if slices.Min(scores) >= 0 && slices.Max(scores) <= 1 {
+		readings = []reading{asSoftmax, asSigmoids, asLogits}
+	}
+	faults := make([][]string, len(readings))
+	p, owned := m.Predictor(), task.RuledOut(judge, r.Owned)
+	x, logits := make([]float32, m.Network.Inputs()), make([]float32, m.Network.Outputs())
+	offered := slices.Clone(logits)
+	for i, row := range r.Rows {
+		m.Statistics.Features(row, x)
+		p.Predict(x, logits)
+		task.Outputs(judge, given(logits)).Predict(x, offered)
+		if len(owned) > 0 {
+			task.LeaveOut(offered, owned[i:i+1])
+		}
+		for k, read := range readings {
+			if fault := c.fault(r.Best[i], logits, offered, read); fault != "" {
+				faults[k] = append(faults[k], fmt.Sprintf("line %d %s", r.Lines[i], fault))
+			}
+		}
+	}
+	fewest := slices.MinFunc(faults, func(a, b []string) int { return len(a) - len(b) })
+	if len(fewest) == 0 {
+		return nil
+	}
+	return cli.WithHint(fmt.Errorf("%s: the model answers %d of %s otherwise than the original: %s",
+		r.File, len(fewest), format.Count(len(r.Rows), "row"),
+		strings.Join(fewest[:min(len(fewest), 3)], "; ")),
+		"check that the answers are in the order of the rows, and leave out no items but the owner's; "+
+			"and that the original read each history as choir gives it: the items before the row's "+
+			"own, the newest last, and zeros in front")
+}
+
+// given is a predictor whose outputs are known.
+type given []float32
+
+func (g given) Predict(_, outputs []float32) { copy(outputs, g) }
+
+// A reading turns an item's logit into the original's kind of score. It is told the logit and the
+// score of the best item, because a constant in all logits changes no answer. It also returns how
+// much the score moves with the logit.
+type reading func(logit, topLogit, topScore float64) (score, slope float64)
+
+func asLogits(logit, topLogit, topScore float64) (float64, float64) {
+	return topScore + logit - topLogit, 1
+}
+
+func asSoftmax(logit, topLogit, topScore float64) (float64, float64) {
+	p := topScore * math.Exp(logit-topLogit)
+	return p, p
+}
+
+func asSigmoids(logit, _, _ float64) (float64, float64) {
+	p := 1 / (1 + math.Exp(-logit))
+	return p, p * (1 - p)
+}
+
+type itemComparison struct {
+	label *data.Column
+	slack float64 // by which the file has rounded a score
+}
+
+// fault says how a row's logits contradict the original's best items; empty if they do not. In
+// offered, the items that no node would offer are -Inf.
+func (c itemComparison) fault(
+	best matrixfile.Ranking, logits, offered []float32, read reading,
+) string {
+	const leastNoise = 2e-7 // of a float32 near 1
+	topLogit, topScore := float64(logits[best.Items[0]]), float64(best.Scores[0])
+	near := relativeNoise + noise*math.Abs(topLogit)
+	for k, id := range best.Items {
+		got, slope := read(float64(logits[id]), topLogit, topScore)
+		want := float64(best.Scores[k])
+		if !(math.Abs(got-want) <= 2*c.slack+leastNoise+near*slope) {
+			return fmt.Sprintf("gets %.4g for %.4g (item %s)", got, want, c.name(int(id)))
+		}
+	}
+	last := len(best.Items) - 1
+	bar := float64(logits[best.Items[last]]) + near
+	for id, z := range offered {
+		if !(float64(z) > bar) || slices.Contains(best.Items, int32(id)) {
+			continue
+		}
+		// Scores that a float32 has made equal, such as sigmoids of 1, come in any order.
+		got, _ := read(float64(z), topLogit, topScore)
+		if float32(got) != best.Scores[last] {
+			return fmt.Sprintf("gets item %s before item %s", c.name(id), c.name(int(best.Items[last])))
+		}
+	}
+	return ""
+}
+
+func (c itemComparison) name(id int) string {
+	if len(c.label.Categories) > 0 {
+		return fmt.Sprintf("%.40q", c.label.Categories[id-1])
+	}
+	return strconv.Itoa(id)
+}

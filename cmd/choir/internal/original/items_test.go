@@ -1,0 +1,90 @@
+package original
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/cmd/choir/internal/matrixfile"
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+// recommender returns a model of nine items, and rows with its three best items that the history
+// lacks.
+func recommender(t *testing.T) (*model.Model, Ranked) {
+	t.Helper()
+	s, err := data.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
+		{"name":"h","kind":"sequence","length":1,"max":9},{"name":"y","kind":"id","min":1,"max":9}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, m := Ranked{File: "rows.csv"}, &model.Model{Schema: s}
+	for id := range 9 {
+		r.Rows, r.Lines = append(r.Rows, data.Row{float64(id + 1), 1}), append(r.Lines, id+2)
+	}
+	m.Statistics, err = data.NewStatistics(s, data.Collect(s, r.Rows))
+	spec, err2 := model.DefaultArchitecture(s).Spec(s.Input(), s.Classes(), s.Tables()...)
+	if err := cmp.Or(err, err2); err != nil {
+		t.Fatal(err)
+	}
+	if m.Network, err = spec.Compile(); err != nil {
+		t.Fatal(err)
+	}
+	m.Params = m.Network.Initial(1)
+	for i := range m.Params {
+		m.Params[i] = float32(math.Sin(float64(i*i))) / 2
+	}
+	for _, row := range r.Rows {
+		z := make([]float32, 10)
+		m.Predictor().Predict([]float32{float32(row[0])}, z)
+		ids := slices.Delete([]int32{1, 2, 3, 4, 5, 6, 7, 8, 9}, int(row[0])-1, int(row[0]))
+		slices.SortFunc(ids, func(a, b int32) int { return cmp.Compare(z[b], z[a]) })
+		r.Best = append(r.Best, matrixfile.Ranking{Items: ids[:3],
+			Scores: []float32{z[ids[0]], z[ids[1]], z[ids[2]]}})
+	}
+	return m, r
+}
+
+func TestItemsAgreeInEachKindOfScore(t *testing.T) {
+	for name, c := range map[string]struct {
+		score func(logit float64) float64
+		same  bool
+	}{
+		"logits":        {func(z float64) float64 { return z }, true},
+		"log softmax":   {func(z float64) float64 { return z - 7 }, true},
+		"softmax":       {func(z float64) float64 { return math.Exp(z - 4) }, true},
+		"rounded":       {func(z float64) float64 { return math.Round(1e3*math.Exp(z-4)) / 1e3 }, true},
+		"sigmoids":      {func(z float64) float64 { return 1 / (1 + math.Exp(-z)) }, true},
+		"other logits":  {func(z float64) float64 { return 1.05 * z }, false},
+		"other softmax": {func(z float64) float64 { return math.Exp(1.05*z - 9) }, false},
+	} {
+		m, r := recommender(t)
+		for _, best := range r.Best {
+			for k, z := range best.Scores {
+				best.Scores[k] = float32(c.score(float64(z)))
+			}
+		}
+		if err := CompareItems(m, r); (err == nil) != c.same {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestOnlyTheOwnersItemsMayBeLeftOut(t *testing.T) {
+	m, r := recommender(t)
+	first := r.Best[4].Items[0]
+	r.Best[4] = matrixfile.Ranking{Items: r.Best[4].Items[1:], Scores: r.Best[4].Scores[1:]}
+	err := CompareItems(m, r)
+	const want = "1 of 9 rows otherwise than the original: line 6"
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("without the best item: %v", err)
+	}
+	r.Owned = make([][]int32, len(r.Rows))
+	r.Owned[4] = []int32{first}
+	if err := CompareItems(m, r); err != nil {
+		t.Errorf("without an item that the owner has: %v", err)
+	}
+}
