@@ -3,7 +3,8 @@
 #
 #   run.sh DATA_DIR WORK_DIR
 #
-# An existing WORK_DIR/teacher.onnx is used as it is. PORT is the first of three free ports on this machine.
+# Existing teacher.onnx and answers.npy in WORK_DIR are used as they are.
+# PORT is the first of three free ports on this machine.
 set -euo pipefail
 [ $# = 2 ] || { echo "usage: run.sh DATA_DIR WORK_DIR" >&2; exit 2; }
 here=$(cd "$(dirname "$0")" && pwd) data=$(cd "$1" && pwd) python=${PYTHON:-python3} port=${PORT:-7460}
@@ -23,10 +24,11 @@ until_says() {
 
 step "the centre trains a teacher"
 "$python" "$here/rows.py" "$data" .
-[ -f teacher.onnx ] || "$python" "$here/teacher.py" "$data" teacher.onnx
+[[ -f teacher.onnx && -f answers.npy ]] || "$python" "$here/teacher.py" "$data" teacher.onnx answers.npy
 
 step "choir compresses it"
-choir model compress teacher.onnx --schema "$schema" --validation validation.csv --public public.csv --out small --force
+choir model compress teacher.onnx --schema "$schema" --validation validation.csv --answers answers.npy \
+  --public public.csv --out small --force
 
 step "a coordinator and two nodes start"
 cluster=$(mktemp -d "$PWD/cluster.XXXX")
@@ -46,7 +48,8 @@ for n in 1 2; do
 done
 
 step "the teacher becomes release 1, and its student release 2"
-choir model push teacher.onnx --name fashion --schema "$schema" --validation validation.csv --student none
+choir model push teacher.onnx --name fashion --schema "$schema" --validation validation.csv --answers answers.npy \
+  --student none
 choir model push small/student.safetensors --name fashion --validation validation.csv
 
 step "the nodes train the student further, without Python"

@@ -1,6 +1,6 @@
-"""Train a convolutional network on Fashion-MNIST, and save it as ONNX.
+"""Train a convolutional network on Fashion-MNIST, and save it as ONNX with its answers to the validation rows.
 
-    python teacher.py DATA_DIR teacher.onnx
+    python teacher.py DATA_DIR teacher.onnx answers.npy
 
 The centre has only the first 40,000 training images. The others belong to the gates and the nodes.
 """
@@ -9,7 +9,9 @@ import gzip
 import sys
 from pathlib import Path
 
+import numpy as np
 import torch
+from rows import PARTS
 from torch import Tensor, nn
 
 ROWS, EPOCHS, BATCH = 40_000, 3, 64
@@ -60,15 +62,17 @@ def train(images: Tensor, labels: Tensor) -> Teacher:
     return model.eval()
 
 
-def main(data: Path, out: Path) -> None:
+def main(data: Path, out: Path, answers: Path) -> None:
     torch.manual_seed(1)
-    images = read(data / "train-images-idx3-ubyte.gz", 16).reshape(-1, 1, 28, 28)[:ROWS]
+    images = read(data / "train-images-idx3-ubyte.gz", 16).reshape(-1, 1, 28, 28)
     labels = read(data / "train-labels-idx1-ubyte.gz", 8)[:ROWS].long()
-    model = train(images, labels)
+    model = train(images[:ROWS], labels)
+    with torch.no_grad():
+        np.save(answers, model(images[list(PARTS["train"]["validation"])].float()).numpy())
     torch.onnx.export(model, (images[:2].float(),), out, dynamic_shapes=({0: "rows"},), external_data=False)
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 3:
+    if len(sys.argv) != 4:
         sys.exit(__doc__)
-    main(Path(sys.argv[1]), Path(sys.argv[2]))
+    main(Path(sys.argv[1]), Path(sys.argv[2]), Path(sys.argv[3]))
