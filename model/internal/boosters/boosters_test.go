@@ -116,6 +116,8 @@ func TestWhatCannotBeReadIsNamed(t *testing.T) {
 		{`is_linear=0`, "is_linear=1", "linear_tree"},
 		{`"trees":\[`, `"trees":[` + strings.Repeat("{},", 1e5), "empty parts"},
 		{`cat_threshold=`, "cat_threshold=" + strings.Repeat("-1 ", 1<<17+1), "so many categories"},
+		{`cat_threshold=`, "cat_threshold=" + strings.Repeat("-1 ", 1<<14), "so many categories"},
+		{`\nend of trees`, strings.Repeat("\nTree", 1e4) + "\nend of trees", "empty trees"},
 		{`end of trees`, "", "cut off"},
 		{`left_child=1 `, "left_child=0 ", "make no tree"},
 		{`pandas_categorical:\[\[`, `pandas_categorical:[["red"], [`, `knows the categories ["red"]`},
@@ -132,6 +134,29 @@ func TestWhatCannotBeReadIsNamed(t *testing.T) {
 		}
 		if !tried {
 			t.Errorf("no sample has %s", c.old)
+		}
+	}
+}
+
+// BenchmarkWholePrediction is run by bench/booster.py, which writes its file.
+func BenchmarkWholePrediction(b *testing.B) {
+	text, err := os.ReadFile(filepath.Join(*dir, "timed.json"))
+	if err != nil {
+		b.Skip("run bench/booster.py")
+	}
+	var s sample
+	if err := json.Unmarshal(text, &s); err != nil {
+		b.Fatal(err)
+	}
+	release, err := s.release()
+	if err != nil {
+		b.Fatal(err)
+	}
+	for i := 0; b.Loop(); i++ {
+		row := i % len(s.Rows)
+		answer, err := release.Predict(s.Rows[row], predict.Options{})
+		if err != nil || math.Abs(answer.Outputs[0].Numbers[0]-s.Answers[row][0]) > 1e-5 {
+			b.Fatalf("row %d gets %v, want %v: %v", row, answer, s.Answers[row], err)
 		}
 	}
 }

@@ -60,6 +60,9 @@ func (e *ensemble) addTree(root branch) {
 
 const domain = "ai.onnx.ml"
 
+// Producer is that of the graphs of Read.
+const Producer = "choir's reader of boosters"
+
 var missing = float32(math.NaN())
 
 func ints(list ...int64) onnxfile.Attribute {
@@ -112,7 +115,7 @@ func flag(b bool) int64 {
 func (b *booster) graph(columns []classic.Column) (*onnxfile.Graph, error) {
 	// No column has a name that begins with a line break.
 	name := func(node int) string { return "\n" + strconv.Itoa(node) }
-	g := &onnxfile.Graph{Constants: map[string]*onnxfile.Tensor{
+	g := &onnxfile.Graph{Producer: Producer, Constants: map[string]*onnxfile.Tensor{
 		name(-1): {Type: onnxfile.Float, Shape: []int{len(b.base)}, Floats: b.base}}}
 	add := func(n onnxfile.Node) string {
 		n.Outputs = []string{name(len(g.Nodes))}

@@ -34,18 +34,25 @@ func (s section) numbers(key string) (list []float64) {
 // readLightGBM reads what GBDT::SaveModelToString writes.
 func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 	text, rest, whole := strings.Cut(string(file), "\nend of trees")
+	if !whole {
+		return nil, damaged(lightGBM, "it is cut off")
+	}
 	sections := []section{{}}
 	for line := range strings.Lines(text) {
 		key, value, _ := strings.Cut(strings.TrimRight(line, "\r\n"), "=")
 		if key == "Tree" {
 			sections = append(sections, section{})
 		}
-		sections[len(sections)-1][key] = value
+		last := sections[len(sections)-1]
+		if len(last) > mostKeys || len(sections) > 2+len(text)/leastTree {
+			return nil, damaged(lightGBM, "it has empty trees, or unknown lines")
+		}
+		last[key] = value
 	}
 	head, trees := sections[0], sections[1:]
 	scores, err := strconv.Atoi(head["num_tree_per_iteration"])
-	if !whole || err != nil || scores < 1 || len(trees) == 0 || len(trees)%scores != 0 {
-		return nil, damaged(lightGBM, "it is cut off, or has no trees")
+	if err != nil || scores < 1 || len(trees) == 0 || len(trees)%scores != 0 {
+		return nil, damaged(lightGBM, "it lacks trees")
 	}
 	b := &booster{base: make([]float32, scores)}
 	factor, err := b.readObjective(strings.Fields(head["objective"]))
@@ -55,7 +62,7 @@ func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 	if _, averages := head["average_output"]; averages {
 		factor /= float64(len(trees) / scores)
 	}
-	if members(trees) > mostMembers {
+	if members(trees) > min(mostMembers, freeMembers+int64(len(text))/2) {
 		return nil, unsupported(lightGBM, "so many categories in its splits")
 	}
 	for i, tree := range trees {
@@ -66,9 +73,16 @@ func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 	return b, nil
 }
 
-// mostMembers bounds the categories of all splits. Each can become four of a forest's 2^24 nodes,
-// and takes only a bit of the file.
-const mostMembers = 1 << 22
+// Limits that keep memory in proportion to the file.
+const (
+	// The categories of all splits. Each can become four of a forest's 2^24 nodes, and takes only a bit
+	// of the file. By default a split has at most 32, and more than twice as many bytes.
+	mostMembers = 1 << 22
+	freeMembers = 1 << 18 // in a file of any size
+
+	mostKeys  = 64 // of a section
+	leastTree = 64 // bytes
+)
 
 func members(trees []section) (n int64) {
 	for _, tree := range trees {

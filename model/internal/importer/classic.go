@@ -62,6 +62,16 @@ func ReadBooster(file []byte, s *data.Schema) (*onnxfile.Graph, error) {
 	return boosters.Read(file, InputOf(view).values())
 }
 
+// boosterClasses names the two classes that a file of XGBoost or LightGBM leaves unnamed. They are
+// sorted, so a word such as 0 or no is the first.
+func boosterClasses(positive string) []string {
+	yes, err := data.ParseBoolean(positive)
+	if positive == "" || err != nil || yes {
+		return nil
+	}
+	return []string{positive, ""}
+}
+
 // mapForest gives a forest other outputs in place of its n.
 func (r Result) mapForest(n int, to []output) (Result, error) {
 	if len(to) > forest.MaxSums {

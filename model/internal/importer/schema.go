@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/model/internal/boosters"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/nn"
 	"choir.example/model/internal/onnxfile"
@@ -61,6 +62,9 @@ func ForSchema(
 	}
 	if err != nil {
 		return r, err
+	}
+	if g.Producer == boosters.Producer && s.LabelColumn().Kind == data.Boolean {
+		r.Classes = boosterClasses(positive)
 	}
 	if r, err = r.withLabel(t, positive); err != nil || s.Inputs() != data.InputsRaw {
 		return r, err

@@ -40,7 +40,7 @@ func (s Source) compare(t *cli.Terminal, m *model.Model, rows table) error {
 	if s.Answers == "" {
 		fmt.Fprintln(t.Err, "note: nothing was compared with the original model; give its answers to "+
 			"the validation rows with --answers")
-		for _, doubt := range original.Doubts(m, rows.rows, s.Codes) {
+		for _, doubt := range original.Doubts(m, rows.rows, rows.reading) {
 			fmt.Fprintln(t.Err, "warning:", doubt)
 		}
 		return nil

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/original"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/boosterfile"
 	"choir.example/model"
@@ -72,6 +73,8 @@ func (s Source) Load(t *cli.Terminal, path string) (m *model.Model, _ []data.Row
 type table struct {
 	rows  []data.Row
 	lines []int // of each row
+	// how an imported model reads them, if no answers tell
+	reading original.Reading
 }
 
 // imported reads a graph for the schema that the flags name.
@@ -97,6 +100,12 @@ func (s Source) imported(t *cli.Terminal, path string) (*model.Model, table, err
 	if err == nil && s.Answers != "" && s.Codes == nil {
 		m = s.withCodes(t, path, from, m, rows)
 	}
+	if err == nil && s.Answers == "" {
+		rows.reading = reading(path, from, m)
+	}
+	if err == nil {
+		warnOfScaling(t.Err, path, m.Schema)
+	}
 	if err == nil && !IsONNX(path) {
 		s.warnOfClasses(t.Err, schema.LabelColumn())
 	}
@@ -110,9 +119,9 @@ func (s Source) warnOfClasses(w io.Writer, label *data.Column) {
 	byNumber := func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) }
 	digits := strings.Trim(strings.Join(label.Categories, ""), "0123456789") == ""
 	switch {
-	case label.Kind == data.Boolean && s.Positive != "":
-		fmt.Fprintf(w, unnamed+"the second counts as true, whatever --positive says. If %.40q is the "+
-			"first, make label %s a category\n", s.Positive, label.Name)
+	case label.Kind == data.Boolean && s.Positive != "" && s.Positive != "0" && s.Positive != "1":
+		fmt.Fprintf(w, unnamed+"--positive names the first only with a word such as 0, no or false. If "+
+			"%.40q is the other class, make label %s a category\n", s.Positive, label.Name)
 	case digits && slices.IsSortedFunc(label.Categories, byNumber):
 	case !slices.IsSorted(label.Categories):
 		fmt.Fprintf(w, unnamed+"those of label %s are not sorted. List them in the order of the "+

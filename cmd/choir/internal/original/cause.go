@@ -21,7 +21,7 @@ func (c *comparison) cause(differing []int) string {
 // otherOutputs finds answers that are of another kind than the model's.
 func (c *comparison) otherOutputs() string {
 	if c.label.Kind == data.Numeric {
-		return ""
+		return c.lostLink()
 	}
 	unsure := func(p float64) bool { return p > 0 && p < 1 }
 	if !slices.ContainsFunc(slices.Concat(c.want...), unsure) {
@@ -44,6 +44,20 @@ func (c *comparison) otherOutputs() string {
 			"so that it ends in its logit or in a sigmoid"
 	}
 	return ""
+}
+
+// lostLink finds a model that answers about the logarithm of the original's numbers.
+func (c *comparison) lostLink() string {
+	var asItIs, asPower float64
+	for i, want := range c.want {
+		asItIs += math.Abs(c.got[i][0] - want[0])
+		asPower += math.Abs(math.Exp(c.got[i][0]) - want[0])
+	}
+	if !(asPower < asItIs/4) {
+		return ""
+	}
+	return "the graph gives the logarithm of the answers, as skl2onnx does for a Poisson or gamma loss; " +
+		"append an Exp node, or distil a student with --teacher-outputs"
 }
 
 // input is a column that the model reads as one value.

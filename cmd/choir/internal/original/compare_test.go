@@ -152,10 +152,21 @@ func TestCodesThatAreNoPlacesAreDoubted(t *testing.T) {
 	} {
 		s := load(t, "xgboost-two", boolean)
 		s.schema.Columns[3].Categories = strings.Fields(names)
-		all := Doubts(s.model(t), s.Rows, nil)
+		all := Doubts(s.model(t), s.Rows, Reading{ByPlace: []string{"x3"}})
 		isOfCodes := func(text string) bool { return strings.HasPrefix(text, "column x3: unless") }
 		if slices.ContainsFunc(all, isOfCodes) != doubted || len(all) > 1 {
 			t.Errorf("%s: %q", names, all)
 		}
+	}
+}
+
+func TestAListOfIDsHasItsOwnCure(t *testing.T) {
+	id := input{Column: &data.Column{Kind: data.ID, Categories: []string{"7", "9"}}}
+	if how := id.misread(); !strings.Contains(how, "2 for 9") || strings.Contains(how, "--codes") {
+		t.Errorf("ids 7 and 9: %q", how)
+	}
+	id.Categories = []string{"1", "2"}
+	if how := id.misread(); how != "" {
+		t.Errorf("ids that are their places: %q", how)
 	}
 }

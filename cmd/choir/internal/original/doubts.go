@@ -5,26 +5,75 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"choir.example/model"
 	"choir.example/model/data"
 )
 
-// Doubts names the columns that a foreign model may have known by other numbers than it gets. Only
-// the original's answers can tell.
-func Doubts(m *model.Model, rows []data.Row, codes []string) (all []string) {
-	for _, in := range inputsOf(m.Schema, codes) {
-		lacks := func(row data.Row) bool { return math.IsNaN(row[in.at]) }
+// Reading says how a foreign model gets the columns of a schema.
+type Reading struct {
+	Codes     []string // the columns whose categories it gets as their numbers
+	ByPlace   []string // those of which it gets the place in the schema's list
+	InOrder   bool     // whether it gets the columns in the schema's order, and not by their names
+	Converted bool     // whether a converter has written its file
+}
+
+// Doubts names the columns that a foreign model may have known otherwise than it gets them. Only the
+// original's answers can tell.
+func Doubts(m *model.Model, rows []data.Row, r Reading) (all []string) {
+	var names, words, gaps []string
+	for _, in := range inputsOf(m.Schema, r.Codes) {
+		names = append(names, in.Name)
+		byPlace := slices.Contains(r.ByPlace, in.Name)
 		switch how := in.misread(); {
-		case how != "":
+		case how != "" && (byPlace || in.Hashed):
 			all = append(all, "column "+in.Name+": "+how)
-		case in.Kind == data.Category && m.Schema.Inputs() == data.InputsRaw &&
-			slices.ContainsFunc(rows, lacks):
+		case byPlace && !in.spellsNumbers():
+			words = append(words, in.Name)
+		}
+		at := slices.IndexFunc(rows, func(row data.Row) bool { return math.IsNaN(row[in.at]) })
+		switch inputs := m.Schema.Inputs(); {
+		case at < 0:
+		case inputs == data.InputsRawNaN && r.Converted:
+			gaps = append(gaps, in.Name)
+		case inputs == data.InputsRaw && in.Kind == data.Category && !in.keepsGap(m, rows[at]):
 			all = append(all, "column "+in.Name+": where it is missing, the model gets the most "+
 				"frequent category; if it has learnt from the gaps, give them a category of their own")
 		}
 	}
+	of := func(columns []string, doubt string) {
+		if columns != nil {
+			all = append(all, Columns(columns)+": "+doubt)
+		}
+	}
+	if r.InOrder && len(names) > 1 {
+		of(names, "the file does not name them, so the model gets them in this order")
+	}
+	of(words, "the file does not name the categories, so the model gets their places in the "+
+		"schema's list")
+	of(gaps, "some values are missing, and converters may lose what trees have learnt from gaps")
 	return all
+}
+
+// Columns begins a warning about one or more columns.
+func Columns(names []string) string {
+	const most = 20
+	switch {
+	case len(names) == 1:
+		return "column " + names[0]
+	case len(names) > most:
+		return fmt.Sprintf("%s and %d more", Columns(names[:most]), len(names)-most)
+	}
+	return "columns " + strings.Join(names, ", ")
+}
+
+// keepsGap reports whether a category that the row lacks has an input of its own.
+func (in input) keepsGap(m *model.Model, row data.Row) bool {
+	x, _ := m.Statistics.Matrix([]data.Row{row})
+	at := slices.IndexFunc(m.Schema.FeatureColumns(),
+		func(c data.Column) bool { return c.Name == in.Name })
+	return int(x[at]) == len(in.Categories)
 }
 
 // Codes names the columns whose categories are numbers other than their places.
@@ -43,20 +92,27 @@ func (in input) misread() string {
 		return "the graph gets choir's hash of each id; if the model has learnt from the ids " +
 			"themselves, take hashed out of the schema"
 	}
-	moved := -1
-	for place, name := range in.Categories {
-		number, err := strconv.ParseFloat(name, 64)
-		if err != nil {
-			return ""
-		}
-		if number != float64(place) {
-			moved = place
-		}
+	first, cure := 0, "name the column in --codes, or for a network give it kind numeric or id"
+	if in.Kind == data.ID { // 0 is a missing id
+		first, cure = 1, "give the column min and max in place of its list"
 	}
-	if moved < 0 || in.coded {
+	if in.coded || !in.spellsNumbers() {
 		return ""
 	}
-	return fmt.Sprintf("unless the file lists these numbers, the model gets the place of each "+
-		"category, such as %d for %.40s; if it has learnt from the numbers, name the column in "+
-		"--codes, or for a network give it kind numeric or id", moved, in.Categories[moved])
+	for place, name := range slices.Backward(in.Categories) {
+		number, _ := strconv.ParseFloat(name, 64)
+		if number != float64(first+place) {
+			return fmt.Sprintf("unless the file lists these numbers, the model gets the place of each "+
+				"category, such as %d for %.40s; if it has learnt from the numbers, %s", first+place, name,
+				cure)
+		}
+	}
+	return ""
+}
+
+func (in input) spellsNumbers() bool {
+	return !slices.ContainsFunc(in.Categories, func(name string) bool {
+		_, err := strconv.ParseFloat(name, 64)
+		return err != nil
+	})
 }
