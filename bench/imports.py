@@ -212,7 +212,8 @@ def written_schema(c: Case) -> dict[str, Any]:
     category = {"kind": "category", "categories": stores}
     kinds: dict[str, Any] = {"city": {"kind": "category", "categories": cities},
                              "store": category if c.encodes_store else c.pick(category, number)}
-    label = {"boolean": {"kind": "boolean"}, "category": {"kind": "category", "categories": CLASSES}, "numeric": number}
+    label: dict[str, Any] = {"boolean": {"kind": "boolean"}, "numeric": number,
+                             "category": {"kind": "category", "categories": CLASSES}}
     columns = [{"name": name, **kinds.get(name, number)} for name in order]
     return {"name": "m", "unit": "row", "label": "y", "columns": [*columns, {"name": "y", **label[c.kind]}]}
 

@@ -75,8 +75,8 @@ func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 
 // Limits that keep memory in proportion to the file.
 const (
-	// The categories of all splits. Each can become four of a forest's 2^24 nodes, and takes only a bit
-	// of the file. By default a split has at most 32, and more than twice as many bytes.
+	// The categories of all splits. Each can become four of a forest's 2^24 nodes, and takes only a
+	// bit of the file. By default a split has at most 32, and more than twice as many bytes.
 	mostMembers = 1 << 22
 	freeMembers = 1 << 18 // in a file of any size
 

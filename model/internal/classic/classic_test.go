@@ -232,7 +232,8 @@ func TestInputsHaveTheNamesThatSkl2onnxGivesToColumns(t *testing.T) {
 	r := reader{columns: []Column{{Name: "Unit Price"}, {Name: "1st größe (€)"}, {Name: "a b"},
 		{Name: "a-b"}, {Name: "c d"}, {Name: "c_d"}}}
 	places := r.placesByName()
-	for name, want := range map[string]int{"Unit_Price": 0, "_1st_größe____": 1, "a_b": -1, "c_d": 5} {
+	wanted := map[string]int{"Unit_Price": 0, "_1st_größe____": 1, "a_b": -1, "c_d": 5}
+	for name, want := range wanted {
 		if at, ok := places[name]; ok != (want >= 0) || ok && at != want {
 			t.Errorf("%s is column %d (%v), want %d", name, at, ok, want)
 		}

@@ -73,9 +73,9 @@ func (r *reader) labelEncoder(n *onnxfile.Node, x value) (value, error) {
 
 // lookUp returns the feature that has the value of a category's key, or other. The keys are texts
 // or numbers, as f is. The feature is strict if a missing category has no key.
-func (r *reader) lookUp(f feature, texts []string, keys []float64, values []float32, other float32) (
-	out feature, err error,
-) {
+func (r *reader) lookUp(
+	f feature, texts []string, keys []float64, values []float32, other float32,
+) (_ feature, err error) {
 	c := r.columns[f.at]
 	if c.Categories == nil {
 		return f, fmt.Errorf("it encodes the values of column %s one by one; make it a category", c.Name)
@@ -181,8 +181,8 @@ func (f feature) isFlag() bool {
 	return f.table != nil && f.steps == nil && !other(f.gap) && !slices.ContainsFunc(f.table, other)
 }
 
-// where reads an imputer of words, which replaces the word that stands for a gap. In choir's rows an
-// empty field is a gap as well.
+// where reads an imputer of words, which replaces the word that stands for a gap. In choir's rows
+// an empty field is a gap as well.
 func (r *reader) where(n *onnxfile.Node, x value) (value, error) {
 	refusal := errors.New("only the gaps of one column of strings can be replaced; " + cure)
 	if len(n.Inputs) != 3 {

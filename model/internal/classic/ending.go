@@ -132,8 +132,9 @@ func (x value) link(numbers bool) (string, error) {
 			pairShares: forest.Logit, secondScore: "", fmt.Sprintf(meanCalibrated, 1): ""}
 	}
 	link, ok := links[x.form]
+	classes := strings.Contains(x.form, "Concat") || x.form == softmax || x.form == shares
 	switch {
-	case !ok && numbers && !strings.Contains(x.form, "Concat") && x.form != softmax && x.form != shares:
+	case !ok && numbers && !classes:
 		return "", fmt.Errorf("the graph answers %.200s for its scores z, and only z, its exponential "+
 			"and its sigmoid are supported; distil a student from its answers with --teacher-outputs",
 			x.form)

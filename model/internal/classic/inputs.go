@@ -95,7 +95,8 @@ func (r *reader) widthOf(in onnxfile.Value) int {
 // input returns the columns from at on, as an input reads them.
 func (r *reader) input(in onnxfile.Value, at int, byName bool) (value, error) {
 	v, end := value{rank: 2}, at+r.widthOf(in)
-	if len(in.Shape) > 2 || end > len(r.columns) || byName && r.columns[end-1].Name != r.columns[at].Name {
+	if len(in.Shape) > 2 || end > len(r.columns) ||
+		byName && r.columns[end-1].Name != r.columns[at].Name {
 		return v, fmt.Errorf("its shape %v does not fit the schema's columns", in.Shape)
 	}
 	if len(in.Shape) == 1 {

@@ -45,7 +45,7 @@ variants are measured on the other half.
 
 To let nodes train the student further, release it: choir model push DIR/student.safetensors
 
-Example: choir model compress cnn.onnx --schema images.yaml --validation val.csv --public all.csv --out small`
+Example: choir model compress cnn.onnx --schema images.yaml --validation val.csv --answers val.npy --public all.csv --out small`
 }
 
 // Run makes, measures and shows the variants.

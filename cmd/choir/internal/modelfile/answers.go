@@ -75,25 +75,30 @@ func compared(m *model.Model, rows int) int {
 func (s Source) answered(m *model.Model, rows table) (original.Answered, error) {
 	answers, err := s.answers(m.Schema, rows)
 	n := compared(m, len(answers))
-	return original.Answered{File: s.Validation, Codes: s.Codes, Rows: spread(rows.rows, n),
-		Lines: spread(rows.lines, n), Answers: spread(answers, n)}, err
+	return original.Answered{File: s.Validation, Codes: rows.reading.Codes,
+		Rows: spread(rows.rows, n), Lines: spread(rows.lines, n), Answers: spread(answers, n)}, err
 }
 
-// withCodes returns the model with that reading of its codes which gives the original's answers. If
-// none does, it returns m, whose comparison then names the error.
+// withCodes returns the model with that reading of its codes which gives the original's answers,
+// and the columns that it reads so. If none does, it returns the closest, whose comparison then
+// names the error that remains.
 func (s Source) withCodes(
 	t *cli.Terminal, path string, from model.ONNXSource, m *model.Model, rows table,
-) *model.Model {
+) (_ *model.Model, codes []string) {
 	const mostMixed = 4 // further columns are always tried as codes
 	columns := original.Codes(m.Schema)
 	if len(columns) == 0 || m.Schema.LabelColumn().Kind == data.ID {
-		return m
+		return m, nil
 	}
 	answered, err := s.answered(m, rows)
-	if err != nil || original.Compare(m, answered) == nil {
-		return m
+	if err != nil {
+		return m, nil
 	}
+	fewest := original.Differing(m, answered)
 	for places := range 1<<min(len(columns), mostMixed) - 1 { // a bit for each that is read as before
+		if fewest == 0 {
+			break
+		}
 		from.Codes = nil
 		for i, name := range columns {
 			if places>>i&1 == 0 {
@@ -102,15 +107,17 @@ func (s Source) withCodes(
 		}
 		other, err := readONNX(path, from)
 		if err != nil {
-			return m
+			break
 		}
-		if original.Compare(other, answered) == nil {
-			fmt.Fprintf(t.Err, "note: the answers show that the model knows %s by the numbers, as with "+
-				"--codes\n", strings.Join(from.Codes, " and "))
-			return other
+		if n := original.Differing(other, answered); n < fewest {
+			m, codes, fewest = other, from.Codes, n
 		}
 	}
-	return m
+	if codes != nil {
+		fmt.Fprintf(t.Err, "note: the answers show that the model knows %s by the numbers, as with "+
+			"--codes\n", strings.Join(codes, " and "))
+	}
+	return m, codes
 }
 
 // answerColumns returns the columns that --answers names; none if it names a file.

@@ -38,8 +38,8 @@ func warnOfChance(w io.Writer, m *model.Model, rows []data.Row) error {
 	}
 	fmt.Fprintf(w, "warning: the model is no better than chance on %d validation rows: %s is %.3f, "+
 		"and guessing gets %.3f\n", len(rows), t.Figures()[at].Title, float64(value)/1e6, chance)
-	fmt.Fprintln(w, "hint: an imported model gets raw values, and pixels from 0 to 255; its file must "+
-		"hold any normalisation. Check the order of columns, categories and classes")
+	fmt.Fprintln(w, "hint: an imported model gets raw values, and pixels from 0 to 255; its file "+
+		"must hold any normalisation. Check the order of columns, categories and classes")
 	return nil
 }
 

@@ -90,7 +90,7 @@ func warnOfScaling(w io.Writer, path string, s *data.Schema) {
 		}
 	}
 	if numbers != nil {
-		fmt.Fprintf(w, "warning: %s: a scaler before trees rounds otherwise in ONNX, so a value right at "+
-			"a threshold may go the other way; trees need no scaler\n", original.Columns(numbers))
+		fmt.Fprintf(w, "warning: %s: a scaler before trees rounds otherwise in ONNX, so a value right "+
+			"at a threshold may go the other way; trees need no scaler\n", original.Columns(numbers))
 	}
 }

@@ -73,7 +73,7 @@ func (s Source) Load(t *cli.Terminal, path string) (m *model.Model, _ []data.Row
 type table struct {
 	rows  []data.Row
 	lines []int // of each row
-	// how an imported model reads them, if no answers tell
+	// how an imported model reads them; with answers, only its codes
 	reading original.Reading
 }
 
@@ -97,8 +97,9 @@ func (s Source) imported(t *cli.Terminal, path string) (*model.Model, table, err
 	}
 	from := model.ONNXSource{Schema: schema, Rows: rows.rows, Positive: s.Positive, Codes: s.Codes}
 	m, err := readONNX(path, from)
+	rows.reading.Codes = s.Codes
 	if err == nil && s.Answers != "" && s.Codes == nil {
-		m = s.withCodes(t, path, from, m, rows)
+		m, rows.reading.Codes = s.withCodes(t, path, from, m, rows)
 	}
 	if err == nil && s.Answers == "" {
 		rows.reading = reading(path, from, m)

@@ -56,7 +56,7 @@ func (c *comparison) lostLink() string {
 	if !(asPower < asItIs/4) {
 		return ""
 	}
-	return "the graph gives the logarithm of the answers, as skl2onnx does for a Poisson or gamma loss; " +
+	return "the graph gives the logarithm of the answers, as skl2onnx does for a Poisson loss; " +
 		"append an Exp node, or distil a student with --teacher-outputs"
 }
 

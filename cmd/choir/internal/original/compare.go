@@ -44,28 +44,41 @@ type comparison struct {
 // hint the likely cause. The model must be native, and there must be rows. For a recommender see
 // CompareItems.
 func Compare(m *model.Model, a Answered) error {
-	c := &comparison{Answered: a, label: m.Schema.LabelColumn()}
+	c, differing, err := compared(m, a)
+	if err != nil || len(differing) == 0 {
+		return err
+	}
+	return cli.WithHint(c.report(differing), c.cause(differing))
+}
+
+// Differing counts the rows that the model answers otherwise; all if it cannot be compared.
+func Differing(m *model.Model, a Answered) int {
+	_, differing, err := compared(m, a)
+	if err != nil {
+		return len(a.Rows)
+	}
+	return len(differing)
+}
+
+func compared(m *model.Model, a Answered) (c *comparison, differing []int, _ error) {
+	c = &comparison{Answered: a, label: m.Schema.LabelColumn()}
 	release, err := predictor.New(m)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	c.scorer = scoring.Scorer{Model: m, Release: release}
 	if err := c.readWanted(); err != nil {
-		return err
+		return nil, nil, err
 	}
 	if c.got, err = c.serve(a.Rows); err != nil {
-		return err
+		return nil, nil, err
 	}
-	var differing []int
 	for i := range a.Rows {
 		if !c.same(c.got[i], c.want[i]) {
 			differing = append(differing, i)
 		}
 	}
-	if len(differing) == 0 {
-		return nil
-	}
-	return cli.WithHint(c.report(differing), c.cause(differing))
+	return c, differing, nil
 }
 
 // serve returns the model's answers.

@@ -19,8 +19,8 @@ type Reading struct {
 	Converted bool     // whether a converter has written its file
 }
 
-// Doubts names the columns that a foreign model may have known otherwise than it gets them. Only the
-// original's answers can tell.
+// Doubts names the columns that a foreign model may have known otherwise than it gets them. Only
+// the original's answers can tell.
 func Doubts(m *model.Model, rows []data.Row, r Reading) (all []string) {
 	var names, words, gaps []string
 	for _, in := range inputsOf(m.Schema, r.Codes) {
