@@ -227,7 +227,7 @@ def write_files(choir: str, c: Case) -> None:
     label = {"boolean": c.y == 1, "category": np.array(CLASSES)[c.y.astype(int) % 3], "numeric": c.y}[c.kind]
     rows = c.rows.astype({"store": c.pick("Int64", "float64")}).assign(y=label)
     rows.to_csv("all.csv", index=False)
-    rows[TRAINED:].drop(columns="y").to_csv("asked.csv", index=False)
+    rows[TRAINED:].to_csv("asked.csv", index=False)  # with the label, since a row of only gaps is no row
     rows[TRAINED:TRAINED + VALIDATED].to_csv("validation.csv", index=False)
     np.save("answers.npy", c.answers[:VALIDATED])
     if c.rng.random() < 0.5:
