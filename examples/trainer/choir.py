@@ -316,9 +316,9 @@ def _need_wheel(what):
 
 def _needs_flower(model):
     """Reports whether only Flower's own classes can talk to a model."""
-    client = sys.modules.get("flwr.client")
-    if client is None or hasattr(model, "numpy_client"):
+    if "flwr" not in sys.modules or hasattr(model, "numpy_client"):
         return False
+    from flwr import client  # Flower loads its parts only when a script names them
     if isinstance(model, client.Client) or hasattr(model, "train") and hasattr(model, "query"):
         return True
     if hasattr(model, "fit") or not callable(model):
@@ -347,6 +347,10 @@ class _Tensors:
     def untrained(self):
         """Returns the names of the tensors that are frozen without a pattern in the job."""
         return []
+
+    def unused(self):
+        """Returns the names of the tensors that no answer depends on."""
+        return set()
 
     def save(self, path, example):
         tensors = self.tensors()
@@ -387,11 +391,14 @@ class _Tensors:
     def verify_frozen(self, file):
         """Raises if a tensor that is never sent differs from that of the job's first file."""
         if file.frozen and file.frozen != self._verified:
-            tensors = self.tensors()
+            tensors, unused = self.tensors(), self.unused()
             for name, digest in file.frozen.items():
+                if name in unused:
+                    continue
                 if name not in tensors or hashlib.sha256(_stored(tensors[name])[2]).hexdigest() != digest:
                     raise ValueError(f"frozen tensor {name} is not that of the job's file; "
-                                     "load it from there, and do not train it. If only requires_grad "
+                                     "load it from there, and do not train it. If it starts at random, "
+                                     "set a seed before the model is made. If only requires_grad "
                                      "froze it, choir.serve(net, freeze=False) lets it travel")
             self._verified = file.frozen
 
@@ -597,6 +604,13 @@ class _Peft(_Torch):
         # the base's buffers are frozen, too: an adapter's file has no place for them
         return [self._names[name] for name, t in self.model.state_dict(keep_vars=True).items()
                 if not t.requires_grad and name not in self._adapter]
+
+    def unused(self):
+        # peft trains a copy of each of modules_to_save, and keeps the original: a new head's is random
+        return {f"{path}.original_module.{name}" for path, m in self.model.named_modules()
+                if "original_module" in m._modules
+                and self.model.active_adapter in m._modules.get("modules_to_save", ())
+                for name in m.original_module.state_dict()}
 
     def describe(self, example):
         if example is not None:

@@ -5,12 +5,14 @@ from __future__ import annotations
 import hashlib
 import re
 import sys
+import time
 from pathlib import Path
 from typing import Any, Callable
 
 from flwr import common
 from flwr.client import Client
 from flwr.common import Array, ArrayRecord, ConfigRecord, Context, Message, RecordDict, serde
+from flwr.common.constant import SUPERLINK_NODE_ID
 from flwr.proto.recorddict_pb2 import RecordDict as StoredRecords
 
 from . import _NO_START, Rows, Task, _arrays, _arrays_in, _File, _Flower, _listed, _Tensors
@@ -134,7 +136,10 @@ class AppAsClient(Client):
     """A ClientApp that was made from a client_fn. Messages pass through its mods."""
 
     def __init__(self, app: Any, context: Context) -> None:
-        from flwr.common import recorddict_compat
+        try:
+            from flwr.compat.common import recorddict_compat
+        except ImportError:  # before Flower 1.32
+            from flwr.common import recorddict_compat
 
         self.records = recorddict_compat
         self.ask = lambda kind, content: ask(app, context, kind, content)
@@ -153,7 +158,11 @@ class AppAsClient(Client):
 
 
 def ask(app: Any, context: Context, kind: str, content: RecordDict) -> RecordDict:
-    reply = app(Message(content, dst_node_id=context.node_id, message_type=kind), context)
+    # Without metadata, a Message asks Flower's own runtime for the run and the sender.
+    metadata = common.Metadata(
+        run_id=context.run_id, message_id="", src_node_id=SUPERLINK_NODE_ID, dst_node_id=context.node_id,
+        reply_to_message_id="", group_id="", created_at=time.time(), ttl=common.DEFAULT_TTL, message_type=kind)
+    reply = app(Message(content, metadata=metadata), context)
     if reply.has_error():
         raise ValueError(f"{kind}: {reply.error.reason}")
     return reply.content

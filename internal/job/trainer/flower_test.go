@@ -20,6 +20,8 @@ import (
 // Each of these clients adds to its i-th array i, the step of pyproject.toml, and the number of its
 // node's trainings before. There are twelve arrays, so that the order of their names is another.
 const flowers = `
+import os
+os.environ["FLWR_TELEMETRY_ENABLED"] = "0"
 import choir, numpy as np, flwr.common as c
 from flwr.client import Client, ClientApp, NumPyClient
 first = [np.zeros(1) for i in range(12)]
@@ -39,7 +41,11 @@ def told(config, context):
 def scalars(metrics):
     return {f"sum.{i}": v for i, v in enumerate(metrics["sum"])}
 
-app = ClientApp()
+def mod(msg, context, call):
+    assert (msg.metadata.run_id, msg.metadata.dst_node_id) == (context.run_id, context.node_id)
+    return call(msg, context)
+
+app = ClientApp(mods=[mod])
 @app.train()
 def train(msg, context):
     msg.content["config"]["proximal-mu"]
@@ -87,7 +93,7 @@ func TestTrainersOfFlower(t *testing.T) {
 		{"app, **save", true, 1},
 		{"app, start={f'{9 - i}th': a for i, a in enumerate(first)}", true, 1},
 		{"client_fn, **save", true, 1},
-		{"ClientApp(client_fn), start=lambda: first", true, 0},
+		{"ClientApp(client_fn, [mod]), start=lambda: first", true, 0},
 		{"ClientApp(lambda context: Raw(context))", true, 0},
 		{"Plain(own), **save", false, 1},
 		{"Plain(own).to_client(), **save", false, 1},
@@ -117,6 +123,30 @@ func TestTrainersOfFlower(t *testing.T) {
 				t.Errorf("%v, want %v", got, want)
 			}
 		})
+	}
+}
+
+// An app as Flower's quickstart writes it imports nothing from flwr.client or flwr.common.
+func TestTrainerOfFlowersQuickstart(t *testing.T) {
+	slow.Proof(t)
+	t.Parallel()
+	command, start := python.Packaged(t, t.TempDir(), "flwr", `
+import os
+os.environ["FLWR_TELEMETRY_ENABLED"] = "0"
+import choir, numpy
+from flwr.app import ArrayRecord, Context, Message, MetricRecord, RecordDict
+from flwr.clientapp import ClientApp
+app = ClientApp()
+@app.train()
+def train(msg: Message, context: Context):
+    arrays = ArrayRecord([a + 1 for a in msg.content["arrays"].to_numpy_ndarrays()])
+    metrics = MetricRecord({"num-examples": 4})
+    return Message(content=RecordDict({"arrays": arrays, "metrics": metrics}), reply_to=msg)
+choir.serve(app, start=ArrayRecord([numpy.array([1., 2])]))`)
+	p, m := opened(t, Config{Command: command}, model.Architecture{Model: start})
+	_, got, err := trained(t.Context(), p, m, "", fedavg.LocalConfig{Epochs: 1})
+	if err != nil || !slices.Equal(got, []float32{2, 3}) {
+		t.Errorf("%v, %v", got, err)
 	}
 }
 
