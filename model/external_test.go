@@ -76,7 +76,7 @@ func TestBadExternalModels(t *testing.T) {
 // layers do.
 func TestONNXOfTrainer(t *testing.T) {
 	slow.Proof(t)
-	_, start := python.Trainer(t, t.TempDir(), python.ForGraphs(), `
+	_, start := python.Trainer(t, t.TempDir(), "torch,onnx", `
 import choir, torch
 from torch.nn import *
 choir.serve(Sequential(Conv2d(3, 4, 3, padding=1), ReLU(), MaxPool2d(2), Conv2d(4, 5, 2), Flatten(),

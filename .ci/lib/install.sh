@@ -13,7 +13,7 @@ install_program() {
   systemd) have systemd-analyze || apt_install systemd ;;
   buildah | curl | openssl | python3) have "$1" || apt_install "$1" ;;
   npm) have npm node || apt_install nodejs npm ;;
-  pytorch) have_pytorch || apt_install python3-numpy python3-torch ;;
+  python-*) install_environment "${1#python-}" ;;
   qemu) have qemu-aarch64 qemu-arm || apt_install qemu-user ;;
   llvm) have llvm-mc || apt_install llvm ;;
   cortex-m)
@@ -29,8 +29,6 @@ have() {
   local program
   for program; do command -v "$program" || return 1; done
 }
-
-have_pytorch() { /usr/bin/python3 -c 'import numpy, torch' || python3 -c 'import numpy, torch'; }
 
 # apt_install PACKAGE... waits if another stage is installing.
 apt_install() {
@@ -52,8 +50,5 @@ install_linters() {
   have micromamba &&
     micromamba create -q -y -p "$dir" --override-channels -c conda-forge ruff=$ruff mypy=$mypy &&
     return
-  need python3 || return 1
-  python3 -m venv --clear "$dir" ||
-    { apt_install python3-venv && /usr/bin/python3 -m venv --clear "$dir"; } || return 1
-  "$dir/bin/pip" install -q "ruff==$ruff" "mypy==$mypy"
+  make_venv "$dir" && "$dir/bin/pip" install -q "ruff==$ruff" "mypy==$mypy"
 }

@@ -77,7 +77,7 @@ save("gradientless", net.requires_grad_(False))`)
 func TestGraphsAreMarked(t *testing.T) {
 	slow.Proof(t)
 	t.Parallel()
-	_, start := python.Trainer(t, t.TempDir(), python.ForGraphs(), variants+`
+	_, start := python.Trainer(t, t.TempDir(), "torch,onnx", variants+`
 save("example", Net(), x)
 save("guessed", Net())
 save("branching", Branching(), x)

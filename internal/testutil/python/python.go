@@ -10,11 +10,16 @@ import (
 	"testing"
 )
 
-// chosen is the variable that names the only Python to use. .ci/python sets it.
-const chosen = "CHOIR_PYTHON"
+// .ci/run sets these variables.
+const (
+	chosen   = "CHOIR_PYTHON"          // names the only Python to use
+	required = "CHOIR_PYTHON_REQUIRED" // makes a missing package a failure
+)
 
 // With returns a Python that has some packages, named with commas, or skips the test. It prefers
-// the system's, for which Debian installs packages.
+// the system's, for which Debian installs packages. "json" stands for the standard library.
+//
+// The stage python of .ci/run finds its tests by a call of With, Trainer or Packaged in their body.
 func With(t testing.TB, names string) string {
 	t.Helper()
 	const has = "import importlib.util as u, sys; " +
@@ -28,16 +33,11 @@ func With(t testing.TB, names string) string {
 			return python
 		}
 	}
-	t.Skipf("there is no python3 with %s here; .ci/python makes one", names)
-	return ""
-}
-
-// ForGraphs returns the packages with which PyTorch saves an ONNX graph. Debian's needs no other.
-func ForGraphs() string {
-	if os.Getenv(chosen) != "" {
-		return "torch,onnx"
+	if os.Getenv(required) != "" {
+		t.Fatalf("none of %q has %s; see python_tests in .ci/lib/python.sh", pythons, names)
 	}
-	return "torch"
+	t.Skipf("there is no python3 with %s here; .ci/run python makes one", names)
+	return ""
 }
 
 // Example returns a file of examples/trainer.
