@@ -9,6 +9,7 @@ import (
 
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
+	"choir.example/internal/job/gate"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/meanratio"
 	"choir.example/model/task"
@@ -219,6 +220,10 @@ func evaluationStatus(judge task.Task, e state.Evaluation) *choirv1.EvaluationSu
 			out.Figures = append(out.Figures,
 				&choirv1.Figure{Key: f.Key, Title: f.Title, Millionths: value, Lower: f.Lower})
 		}
+	}
+	if e.Distance > 0 {
+		out.Figures = append(out.Figures,
+			&choirv1.Figure{Key: gate.Key, Title: gate.Title, Millionths: gate.Agreement(e.Distance)})
 	}
 	if e.MeanRatio > 0 {
 		out.Figures = append(out.Figures,

@@ -92,7 +92,7 @@ func (c rolloutsService) Push(stream choirv1.Rollouts_PushServer) error {
 	}
 	var tooLarge error
 	file, _, err := blobs.Receive(func() (*choirv1.BlobChunk, error) {
-		m, err := stream.Recv()
+		m, err := rpc.NextOfModel(stream, req)
 		if err == nil && m.GetModel() == nil {
 			err = status.Error(codes.InvalidArgument, "push: a message without a part of the model")
 		}

@@ -59,7 +59,7 @@ func checkMakeable(s *choirv1.JobSpec) error {
 	case !jobspec.Publishes(s) && (s.PrunePercent > 0 || len(s.Student) > 0):
 		return fieldError(s, "publish", " is %s, and prune and student are for a release",
 			jobspec.PublishNone)
-	case !jobspec.Publishes(s) || len(j.Declared.Variants(s)) == 1:
+	case !jobspec.Publishes(s) || len(j.Declared.Variants(s)) == 1 || jobspec.RefusesStudent(s):
 		return nil
 	case s.StudentRows < 1 && jobspec.SynthesisesRows(s):
 		return fieldError(s, "student_rows",

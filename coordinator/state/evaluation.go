@@ -6,6 +6,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/gate"
 	"choir.example/internal/metrics/reported"
 	"choir.example/internal/protocol"
 	"choir.example/model"
@@ -27,6 +28,8 @@ type Evaluation struct {
 	Reported map[string]int64 `json:",omitempty"`
 	// mean answer over mean label in millionths, or 0. It decides nothing.
 	MeanRatio uint32 `json:",omitempty"`
+	// of a variant's answers from float32's in millionths, or 0; see gate.Distance
+	Distance uint32 `json:",omitempty"`
 }
 
 // counts returns the sums as a task reads them.
@@ -91,6 +94,7 @@ func (t *transition) readEvaluation(
 	e = Evaluation{
 		Nodes: int64(s.Nodes), Examples: s.Examples, Correct: s.Correct, Loss: s.Loss,
 		Positives: s.Positives, Negatives: s.Negatives, Sums: s.Sums, MeanRatio: s.MeanRatioPpm,
+		Distance: s.DistancePpm,
 	}
 	m := e.counts()
 	switch err := judge.Check(&m, most); {
@@ -98,6 +102,9 @@ func (t *transition) readEvaluation(
 		return e, fmt.Errorf("%w: evaluation: %w", ErrFormat, err)
 	case !slices.Equal(m.Sums, encoding.EvaluationIn(t.Speaks(), judge, m).Sums):
 		return e, fmt.Errorf("%w: evaluation: windows that do not fit %d examples", ErrFormat, m.Examples)
+	case !gate.Valid(e.Distance) || e.Distance > 0 && e.Examples == 0:
+		return e, fmt.Errorf("%w: evaluation: a distance of %d millionths on %d examples", ErrFormat,
+			e.Distance, e.Examples)
 	case s.AucMillionths != 0 || len(s.Figures) > 0:
 		return e, fmt.Errorf("%w: evaluation with an AUC; it follows from the histograms", ErrFormat)
 	}

@@ -236,6 +236,9 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 
 	"choir.v1.JobSpec.personalise": protocol.V4,
 
+	"choir.v1.JobSpec.gate_answers":       protocol.V4,
+	"choir.v1.EvaluationSum.distance_ppm": protocol.V4,
+
 	"choir.v1.Command.move_coordinator": protocol.V4,
 	"choir.v1.MoveCoordinator.name":     protocol.V4,
 	"choir.v1.MoveCoordinator.address":  protocol.V4,
@@ -256,6 +259,9 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 // stops at a log entry with unknown fields. So nobody may propose the command before all
 // coordinators speak that version.
 func Needs(c *choirv1.Command) uint32 {
+	if jobspec.RefusesStudent(c.GetSubmitJob().GetSpec()) { // nodes of any version can do without
+		return max(needs(c.ProtoReflect()), protocol.V4)
+	}
 	return max(needs(c.ProtoReflect()), SpecNeeds(c.GetSubmitJob().GetSpec()),
 		decisionNeeds(c.GetDecide()))
 }

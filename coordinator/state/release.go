@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/job/gate"
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -220,13 +221,17 @@ func (t *transition) applyGate(
 	if err != nil {
 		return Variant{}, err
 	}
-	gate, err := Gate(spec, v.Name)
+	ppm, err := Gate(spec, v.Name)
 	if err != nil {
 		return Variant{}, err
 	}
 	w := Variant{Name: v.Name, Blob: blob, Bytes: v.Bytes, Published: true, Evaluation: own}
 	judge, reference, variant := j.task(), float.counts(), own.counts()
-	if judge.Within(&reference, &variant, gate) {
+	if judge.Within(&reference, &variant, ppm) {
+		if spec.GateAnswers {
+			w.Reason = gate.Miss(judge, v.Name, &reference, &variant, own.Distance, ppm)
+			w.Published = w.Reason == ""
+		}
 		return w, nil
 	}
 	w.Published = false
@@ -239,18 +244,19 @@ func (t *transition) applyGate(
 		w.Reason = fmt.Sprintf("evaluated on examples of one class: no %s to hold against the gate",
 			judge.Figures()[0].Title)
 	default:
-		w.Reason = t.outsideGate(judge.Figures()[0].Title, first, before, gate)
+		w.Reason = t.outsideGate(judge.Figures()[0].Title, first, before, ppm)
 	}
 	return w, nil
 }
 
 // outsideGate says why a variant is not published.
-func (t *transition) outsideGate(figure string, own, float, gate int64) string {
+func (t *transition) outsideGate(figure string, own, float, ppm int64) string {
 	if t.Speaks() < protocol.V2 {
-		return fmt.Sprintf("%s %d millionths against %d of float32, the gate is %d", figure, own, float, gate)
+		return fmt.Sprintf("%s %d millionths against %d of float32, the gate is %d", figure, own,
+			float, ppm)
 	}
 	return fmt.Sprintf("%s %s, and float32 has %s; the gate is %s", figure, decimal(own), decimal(float),
-		decimal(gate))
+		decimal(ppm))
 }
 
 // decimal writes millionths with four digits after the point, cut off.

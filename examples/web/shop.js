@@ -22,6 +22,8 @@ const replies = new Map([
   ["lost_or_stolen_card", "Call us now. We block your shop card and send a new one."],
 ]);
 const noReply = "We have no ready answer to that. Please write to us, and a person will reply.";
+// The model names one of its intents whatever it is asked. Below this probability it is guessing.
+const sure = 0.9;
 
 /** @param {string} id */
 const element = (id) => /** @type {HTMLElement} */ (document.getElementById(id));
@@ -78,7 +80,9 @@ function answer(questions) {
   element("ask").onsubmit = (event) => {
     event.preventDefault();
     const text = typed("question");
-    element("reply").textContent = text && (replies.get(questions.predict({ text }).label) ?? noReply);
+    if (!text) return void element("reply").replaceChildren();
+    const { label, probabilities = [] } = questions.predict({ text });
+    element("reply").textContent = (Math.max(...probabilities) >= sure && replies.get(label)) || noReply;
   };
 }
 

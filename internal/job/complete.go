@@ -8,6 +8,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/capability"
 	"choir.example/internal/family"
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/mechanism"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -22,7 +23,7 @@ type Basis struct {
 	Lines map[string]int
 	// choose the defaults of protocol 2, which older nodes can train
 	Earlier bool
-	// leave personal models off unless the job asks for them, as before protocol 4
+	// leave personal models and gate_answers off unless the job asks for them, as before protocol 4
 	SharedOnly bool
 }
 
@@ -46,6 +47,10 @@ func (d Description) Complete(b Basis) Description {
 		d.Rounds = min(d.Rounds, most)
 	}
 	d.completeCohort(b)
+	if d.GateAnswers == nil && b.Schema != nil && !b.Earlier && !b.SharedOnly &&
+		d.Publish != jobspec.PublishNone {
+		d.GateAnswers = new(true)
+	}
 	return d
 }
 

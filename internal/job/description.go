@@ -105,8 +105,11 @@ type Description struct {
 	Prune       setting.Percent `yaml:"prune"`
 	GatePruned  float64         `yaml:"gate_pruned"`  // as gate_int8, for pruned-int8
 	GateStudent float64         `yaml:"gate_student"` // as gate_int8, for the students
+	// whether the gates also bound a variant's cross entropy and its distance from float32's answers;
+	// see docs/reference/gates.md. Default: true; an update keeps the job's value
+	GateAnswers *bool `yaml:"gate_answers"`
 	// architecture of the student, a smaller network that is distilled from the model. It learns from
-	// synthetic rows; for texts, histories and images it needs public rows
+	// synthetic rows; for texts, histories and images it needs public rows. {name: none} leaves it out
 	Student model.Architecture `yaml:"student"`
 	// width of the student if the key student is absent; 0 means half of the model's
 	StudentHidden uint32 `yaml:"student_hidden"`

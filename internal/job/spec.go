@@ -57,6 +57,8 @@ func (d *Description) bindings(s *choirv1.JobSpec) []binding {
 		percent(&d.Prune, &s.PrunePercent),
 		gate("gate_pruned", &d.GatePruned, &s.GatePrunedPpm),
 		gate("gate_student", &d.GateStudent, &s.GateStudentPpm),
+		converted(&d.GateAnswers, &s.GateAnswers,
+			func(on *bool) (bool, error) { return on != nil && *on, nil }, readSwitch),
 		student(&d.Student, &s.Student),
 		same(&d.StudentHidden, &s.StudentHidden),
 		same(&d.StudentRows, &s.StudentRows),

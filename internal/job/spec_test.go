@@ -29,6 +29,7 @@ var otherValues = map[string]any{
 	"window":       "30d",
 	"duration":     new(time.Minute),
 	"personalise":  new(true),
+	"gate_answers": new(true),
 }
 
 // change gives a key another value. In a section it changes every key.

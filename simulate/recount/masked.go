@@ -195,7 +195,8 @@ func reviewing(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]byte
 	}
 	for _, payload := range payloads {
 		if p, err := fedavg.DecodePayload(payload); err == nil && len(p.Scalars) > 0 {
-			job.Review = review.LayoutOf(job.Schema, len(p.Scalars))
+			job.Review = review.LayoutOf(job.Schema,
+				len(p.Scalars)-job.Distances(len(r.Candidates)).Len())
 		}
 	}
 	return job

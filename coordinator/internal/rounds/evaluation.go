@@ -11,6 +11,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/gate"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/review"
 	"choir.example/internal/job/stopping"
@@ -64,7 +65,9 @@ func (rs *Rounds) evaluatePublic(
 	if err != nil {
 		return err
 	}
-	for _, v := range vs {
+	n, distances := len(p.variants()), p.Distances(len(vs))
+	var full *gate.Listener
+	for i, v := range vs {
 		m, err := rs.LoadModel(ctx, state.Digest(v.Blob))
 		if err != nil {
 			return err
@@ -72,11 +75,17 @@ func (rs *Rounds) evaluatePublic(
 		if m.Schema == nil {
 			return &abandonError{fmt.Sprintf("variant %s has no schema", v.Name)}
 		}
-		e, err := measure(m)
+		heard := gate.Listen(m, m.Predictor())
+		e, err := measure(m, heard)
 		if err != nil {
 			return &abandonError{err.Error()}
 		}
 		v.Evaluation = evaluationSum(0, encoding.EvaluationIn(rs.Replica.State().Speaks(), p.Task, e))
+		if i%n == 0 {
+			full = heard
+		} else if i < distances.Candidates() {
+			v.Evaluation.DistancePpm = gate.Between(full, heard).Millionths()
+		}
 		if v.Evaluation.MeanRatioPpm, err = rs.meanRatio(ctx, p, m); err != nil {
 			return err
 		}
@@ -85,7 +94,6 @@ func (rs *Rounds) evaluatePublic(
 		func(v *choirv1.Variant) bool { return bytes.Equal(v.Blob, j.Served[:]) }); i >= 0 {
 		cmd.Served = vs[i].Evaluation
 	}
-	n := len(p.variants())
 	last, best := vs[:n], vs[n:len(vs)/n*n] // without the served model at the end
 	cmd.Validation, cmd.Round, cmd.Variants = p.spec.Validation, j.Trained, last
 	if len(best) > 0 && p.better(best[0], last[0]) {
@@ -116,18 +124,18 @@ func (rs *Rounds) meanRatio(ctx context.Context, p *ParsedJob, m *model.Model) (
 	return uint32(min(max(math.Round(ratio*1e6), 1), math.MaxUint32)), nil
 }
 
-// measurer returns the function that evaluates a job's candidates: on its public validation set, or
-// else on synthetic rows.
+// measurer returns the function that evaluates a candidate by a predictor of it: on the job's
+// public validation set, or else on synthetic rows.
 func (rs *Rounds) measurer(
 	ctx context.Context, j *state.Job, p *ParsedJob,
-) (func(*model.Model) (model.Evaluation, error), error) {
+) (func(*model.Model, task.Predictor) (model.Evaluation, error), error) {
 	if p.Declared.Synthetic {
 		float, err := rs.LoadModel(ctx, j.Model)
 		if err != nil {
 			return nil, err
 		}
 		x, y := syntheticExamples(float, seeds.Derive("choir/gates/v1", p.spec.Seed, j.Name, j.Trained))
-		return func(m *model.Model) (model.Evaluation, error) {
+		return func(m *model.Model, predictor task.Predictor) (model.Evaluation, error) {
 			t, err := task.OfModel(m)
 			if err != nil {
 				return model.Evaluation{}, err
@@ -138,7 +146,7 @@ func (rs *Rounds) measurer(
 					return model.Evaluation{}, err
 				}
 			}
-			return task.Evaluate(t, m.Predictor(), m.Network.Outputs(), x, y), nil
+			return task.Evaluate(t, predictor, m.Network.Outputs(), x, y), nil
 		}, nil
 	}
 	schema, err := data.ParseSchema(p.spec.Schema)
@@ -149,16 +157,21 @@ func (rs *Rounds) measurer(
 	if err != nil {
 		return nil, err
 	}
-	return func(m *model.Model) (e model.Evaluation, _ error) {
+	return func(m *model.Model, predictor task.Predictor) (e model.Evaluation, _ error) {
 		owned := data.NewHoldings(schema, rows)
 		if m.Schema.Digest() == p.Schema.Digest() {
-			return task.EvaluateRows(m, rows, owned)
+			t, err := task.OfModel(m)
+			if err != nil {
+				return e, err
+			}
+			return task.EvaluateByBatch(t, predictor, m.Network.Outputs(), m.Statistics, rows,
+				owned.Before(rows)...), nil
 		}
 		own, err := rs.LoadModel(ctx, j.Model) // m is the served model, from before an update
 		if err != nil {
 			return e, err
 		}
-		loss, err := review.NewLossAs(m, m.Predictor(), own.Statistics)
+		loss, err := review.NewLossAs(m, predictor, own.Statistics)
 		if err == nil {
 			loss.Evaluate(nil, rows, owned.Before(rows), &e)
 		}

@@ -57,7 +57,7 @@ func (p *ParsedJob) checkSupported(cfg *Config) error {
 		return errors.New("validation: nodes of a private job evaluate nothing, and nobody can " +
 			"make up texts, histories or images; name a file of public rows as validation, " +
 			"or set publish: none")
-	case len(p.spec.Student) > 0 && len(p.spec.Public) == 0 && !jobspec.SynthesisesRows(p.spec):
+	case jobspec.NamesStudent(p.spec) && len(p.spec.Public) == 0 && !jobspec.SynthesisesRows(p.spec):
 		return errors.New("student: it learns from rows, and nobody can make up texts, histories " +
 			"or images; name a file of rows as public, or leave student out")
 	case len(p.spec.Public) > 0 && !p.Strategy.Needs().Public && !p.Trusts() &&

@@ -2,10 +2,12 @@ package rounds
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/job/gate"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -14,7 +16,7 @@ import (
 
 // trainForRelease takes a job with a schema through its statistics round and one training round.
 // It returns the open evaluation round.
-func (l *testLeader) trainForRelease() *state.Round {
+func (l *testLeader) trainForRelease(changes ...func(*choirv1.JobSpec)) *state.Round {
 	schema, err := data.ParseSchema([]byte(`{"name":"toy","unit":"row","label":"y","columns":[
 		{"name":"x","kind":"numeric","min":0,"max":1},{"name":"y","kind":"boolean","required":true}]}`))
 	l.must(err)
@@ -22,6 +24,9 @@ func (l *testLeader) trainForRelease() *state.Round {
 	spec.Examples, spec.Publish, spec.Schema = nil, "", schema.Encode()
 	spec.StudentRows, spec.StudentEpochs, spec.StudentTemperature = 16, 1, 1
 	spec.GateInt8Ppm, spec.GateStudentPpm = 10_000, 10_000
+	for _, change := range changes {
+		change(spec)
+	}
 	l.arrive("a b")
 	l.submit(spec)
 
@@ -101,4 +106,64 @@ func TestEvaluationOfTooFewNodesIsWithheld(t *testing.T) {
 			t.Errorf("the log has %d examples, and publishes %v", e.Examples, l.released())
 		}
 	})
+}
+
+// answers is a predictor whose outputs are its inputs.
+type answers struct{}
+
+func (answers) Predict(x, outputs []float32) { copy(outputs, x) }
+
+// All variants order the rows alike. The answers of int8 have shrunk, and the student has four
+// times the cross entropy.
+func TestGatesJudgeAnswersIfTheJobSaysSo(t *testing.T) {
+	for name, c := range map[string]struct {
+		judges bool
+		older  string // nodes that send no scalars
+		want   string
+	}{
+		"new job":       {true, "", "float32 student-int8"},
+		"an older node": {true, "b", "float32 int8 student-int8"}, // a's distances would be public
+		"older nodes":   {true, "a b", "float32 int8 student-int8"},
+		"stored job":    {false, "", "float32 int8 student student-int8"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLeader(t, "a b", func(t *testing.T, l *testLeader) {
+				r := l.trainForRelease(func(spec *choirv1.JobSpec) { spec.GateAnswers = c.judges })
+				m, err := l.LoadModel(t.Context(), l.job().Model)
+				l.must(err)
+				hear := func(logits ...float32) *gate.Listener {
+					heard := gate.Listen(m, answers{})
+					heard.Predict(slices.Repeat(logits, 5), make([]float32, 10))
+					return heard
+				}
+				u, full := l.update(r, 2, 0), hear(-4, -1)
+				for i := range u.Evaluations {
+					u.Evaluations[i] = evaluation(true)
+				}
+				u.Evaluations[2].Loss *= 4
+				if c.judges {
+					same := gate.Between(full, full)
+					own := gate.Scalars([]gate.Distance{gate.Between(full, hear(-4, -2)), same, same})
+					copy(u.Scalars[len(u.Scalars)-len(own):], own)
+				}
+				for _, node := range []string{"a", "b"} {
+					sent := *u
+					if strings.Contains(c.older, node) {
+						sent.Scalars = nil
+					}
+					l.send(r, node, &sent)
+				}
+				l.logged("AcceptBatch AcceptBatch " + closing + " PublishRelease")
+				if got := strings.Join(l.released(), " "); got != c.want {
+					t.Errorf("published %s, want %s", got, c.want)
+				}
+				release, _ := l.Replica.State().Release("toy", 1)
+				int8 := release.Variants[1]
+				if known := c.judges && c.older == ""; known != (int8.Evaluation.Distance > 0) ||
+					known != strings.HasPrefix(int8.Reason, "agreement 0.") {
+					t.Errorf("int8 has the distance %d: %q", int8.Evaluation.Distance, int8.Reason)
+				}
+			})
+		})
+	}
 }

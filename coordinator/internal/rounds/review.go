@@ -49,7 +49,8 @@ func (rs *Rounds) reviewOf(
 	if err != nil {
 		return nil, err
 	}
-	read, err := p.in(r).Review.Read(sum.Scalars, sum.Count, p.Declared.LeastEvaluated)
+	layout := p.in(r).Review
+	read, err := layout.Read(sum.Scalars[:layout.Len()], sum.Count, p.Declared.LeastEvaluated)
 	if err != nil {
 		return nil, &abandonError{err.Error()}
 	}
@@ -57,4 +58,24 @@ func (rs *Rounds) reviewOf(
 		read.HideNodes()
 	}
 	return read.Message(), nil
+}
+
+// addDistances adds to a round's published evaluations the distances that came with its review.
+func (rs *Rounds) addDistances(
+	j *state.Job, r *state.Round, sum *fedavg.Sum, to []*choirv1.EvaluationSum,
+) error {
+	if len(r.Reviewed) == 0 {
+		return nil
+	}
+	p, err := rs.ParsedJob(j)
+	if err != nil {
+		return err
+	}
+	scalars := sum.Scalars[p.in(r).Review.Len():]
+	for i, distance := range p.Distances(len(r.Candidates)).Read(scalars, p.Declared.LeastEvaluated) {
+		if to[i].Examples > 0 {
+			to[i].DistancePpm = distance
+		}
+	}
+	return nil
 }

@@ -123,6 +123,9 @@ func (rs *Rounds) close(
 		}
 		cmd.Evaluations = append(cmd.Evaluations, e)
 	}
+	if err := rs.addDistances(j, r, sum, cmd.Evaluations); err != nil {
+		return err
+	}
 	if len(cmd.Evaluations) > 0 && cmd.Evaluations[0].Nodes > 0 {
 		cmd.Sets = all.sets
 	}

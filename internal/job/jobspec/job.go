@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/capability"
 	"choir.example/internal/family"
 	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/gate"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/job/query"
 	"choir.example/internal/job/review"
@@ -30,7 +31,8 @@ type Job struct {
 	// Query is nil unless the job is a query. That has no algorithm, task or protection.
 	Query *query.Plan
 
-	steps []int32 // see At
+	steps    []int32 // see At
+	compared int     // variants of a release, if the gates compare their answers; otherwise 0
 }
 
 // Builder makes an algorithm from a specification. It is Algorithm, or a function of an experiment
@@ -65,6 +67,9 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 		return j, err
 	}
 	j.Protection = protect.Of(j.Privacy)
+	if spec.GateAnswers && gate.Compares(j.Schema) {
+		j.compared = len(j.Declared.Variants(spec))
+	}
 	if err := cmp.Or(j.checkParts(spec), j.Declared.CheckCohort(spec)); err != nil {
 		return j, fmt.Errorf("job %s: %w", spec.Name, err)
 	}
@@ -82,7 +87,7 @@ func (j Job) checkParts(spec *choirv1.JobSpec) error {
 		capability.Setting("rounds", spec.Rounds > 0, capability.Learning).Or("serve the release as it is"),
 		capability.Setting("canary", spec.CanaryPercent > 0, capability.SingleReports),
 		capability.Setting("prune", spec.PrunePercent > 0, capability.Compression),
-		capability.Setting("student", len(spec.Student) > 0 && !onlyTeaches(j.Declared.Family),
+		capability.Setting("student", NamesStudent(spec) && !onlyTeaches(j.Declared.Family),
 			capability.Compression),
 		capability.Setting("validation", len(spec.Validation) > 0, capability.Native),
 		capability.Setting("public", len(spec.Public) > 0 && !spec.Imported, capability.Native))...)
@@ -101,6 +106,26 @@ func (j Job) At(steps []int32) Job {
 func (j Job) Reviewing(models int, served bool) Job {
 	j.Review = review.Layout{Schema: j.Schema, Models: models, Served: served}
 	return j
+}
+
+// Distances describes how a round with a review compares the answers of so many candidates.
+func (j Job) Distances(candidates int) gate.Layout {
+	if j.compared < 2 {
+		return gate.Layout{}
+	}
+	return gate.Layout{Models: candidates / j.compared, Variants: j.compared,
+		Outputs: j.Network.Outputs()}
+}
+
+// reviewScalars are those of an evaluation round: the review, and then the distances.
+type reviewScalars struct {
+	review    review.Layout
+	distances gate.Layout
+}
+
+func (r reviewScalars) Check(scalars []int64, updates int64) error {
+	n := min(r.review.Len(), len(scalars))
+	return cmp.Or(r.review.Check(scalars[:n], updates), r.distances.Check(scalars[n:], updates))
 }
 
 // In returns the job for the round of a task.
@@ -162,7 +187,8 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 	shape := fedavg.Shape{WeightCap: j.WeightCap, Evaluations: candidates, Task: j.Task,
 		Coded: j.Adaptive, Reported: j.Reports()}
 	if j.Review.Models > 0 {
-		shape.Scalars, shape.Review = j.Review.Len(), j.Review
+		distances := j.Distances(candidates)
+		shape.Scalars, shape.Review = j.Review.Len()+distances.Len(), reviewScalars{j.Review, distances}
 	}
 	return shape
 }

@@ -27,7 +27,7 @@ func (d Declared) Variants(spec *choirv1.JobSpec) []string {
 	} else if !onlyTeaches(d.Family) {
 		return names
 	}
-	if SynthesisesRows(spec) || len(spec.Public) > 0 {
+	if !RefusesStudent(spec) && (SynthesisesRows(spec) || len(spec.Public) > 0) {
 		names = append(names, model.VariantStudent, model.VariantStudentInt8)
 	}
 	return names
@@ -36,13 +36,27 @@ func (d Declared) Variants(spec *choirv1.JobSpec) []string {
 // Variants is Declared.Variants for a specification that has not been read.
 func Variants(spec *choirv1.JobSpec) []string { return Declare(spec).Variants(spec) }
 
+// NoStudent is the name of a student's architecture that leaves the student out.
+const NoStudent = "none"
+
+// RefusesStudent reports whether a job asks for releases without a student.
+func RefusesStudent(spec *choirv1.JobSpec) bool {
+	return string(spec.GetStudent()) == `{"name":"`+NoStudent+`"}`
+}
+
+// NamesStudent reports whether a job names the architecture of a student.
+func NamesStudent(spec *choirv1.JobSpec) bool {
+	return len(spec.GetStudent()) > 0 && !RefusesStudent(spec)
+}
+
 // onlyTeaches reports whether a family has a student, though no weights to round: imported forests.
 func onlyTeaches(family capability.Part) bool { return family.Inputs == data.InputsRawNaN }
 
 // TeachesOnPublic reports whether a job's student learns from its public rows. Beside synthetic
 // rows it does so only in a job of no rounds, where they serve nothing else.
 func TeachesOnPublic(spec *choirv1.JobSpec) bool {
-	return len(spec.Public) > 0 && Publishes(spec) && (spec.Rounds == 0 || !SynthesisesRows(spec))
+	return len(spec.Public) > 0 && Publishes(spec) && !RefusesStudent(spec) &&
+		(spec.Rounds == 0 || !SynthesisesRows(spec))
 }
 
 // SynthesisesRows reports whether coordinators can generate synthetic rows for a student. They
@@ -129,7 +143,7 @@ func (j Job) buildStudent(spec *choirv1.JobSpec, a model.Architecture) (s model.
 // StudentNeeds returns the oldest protocol version whose nodes can run a job's named student.
 func StudentNeeds(spec *choirv1.JobSpec) uint32 {
 	var a model.Architecture
-	if len(spec.GetStudent()) > 0 {
+	if NamesStudent(spec) {
 		a, _ = decodeStudent(spec.Student) // a malformed one is refused elsewhere
 	}
 	return a.Protocol()

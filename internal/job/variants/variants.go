@@ -87,7 +87,7 @@ func (c *Maker) distillation() (cfg compress.DistilConfig, err error) {
 	cfg = compress.DistilConfig{
 		Hidden: int(spec.StudentHidden), Rows: int(spec.StudentRows), Epochs: int(spec.StudentEpochs),
 		Batch: job.Batch, Rate: spec.StudentRate, Temperature: spec.StudentTemperature,
-		Seed: seeds.Derive("choir/student/v1", spec.Seed, spec.Name, spec.Rounds), Progress: c.Progress,
+		Seed: studentSeed(spec), Progress: c.Progress,
 	}
 	if cfg.Hidden == 0 {
 		cfg.Hidden = max(1, width(job.Network)/2)
@@ -112,6 +112,16 @@ func (c *Maker) distillation() (cfg compress.DistilConfig, err error) {
 	}
 	cfg.Student, err = job.Student(spec)
 	return cfg, err
+}
+
+// studentSeed ignores the name of a job without rounds, so that a push makes the student that choir
+// model compress has shown.
+func studentSeed(spec *choirv1.JobSpec) uint64 {
+	name := spec.Name
+	if spec.Rounds == 0 {
+		name = ""
+	}
+	return seeds.Derive("choir/student/v1", spec.Seed, name, spec.Rounds)
 }
 
 // The student of an imported model trains with Adam, whatever its job does: the job's settings are

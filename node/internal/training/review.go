@@ -20,6 +20,8 @@ type reviewer struct {
 	own    review.Own
 	unit   *data.Statistics // of the first candidate
 	judged [][]float32      // each model's losses in the judging window, if they will be compared
+
+	comparer comparer
 }
 
 // checkReviewed refuses a review that no leader asks for.

@@ -111,13 +111,21 @@ func (w *Trainer) measure(
 	if s.Schema == nil {
 		return w.runner.evaluateOwn(ctx)
 	}
+	return w.ask(ctx, t, s, m, nil)
+}
+
+// ask evaluates the model that the runner has on the validation part. If c is not nil, it gets the
+// model's answers.
+func (w *Trainer) ask(
+	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model, c *comparer,
+) (e model.Evaluation, err error) {
 	measured, err := task.OfModel(&model.Model{Network: m.Network, Schema: s.Schema,
 		Statistics: m.Statistics})
 	if err != nil {
 		return e, err
 	}
 	p := &task.Asking{Ask: w.runner.predictor(ctx)}
-	e, err = w.rows.Evaluate(m.Statistics, measured, p, m.Network.Outputs())
+	e, err = w.rows.Evaluate(m.Statistics, measured, c.listen(m, p), m.Network.Outputs())
 	if t.Protocol < protocol.V2 {
 		e.Sums = nil // an older coordinator cannot read them
 	}
@@ -201,6 +209,9 @@ func (w *Trainer) evaluate(
 		return nil, fmt.Errorf("%d candidates to evaluate, want 1 to %d", n, fedavg.MaxParts)
 	}
 	u, r := &fedavg.Update{}, &reviewer{}
+	if len(t.Reviewed) > 0 {
+		r.comparer.layout = s.Distances(len(t.Candidates))
+	}
 	for i := range t.Candidates {
 		w.takeBack() // one model at a time
 		memory.Release(4 * s.Network.Size())
@@ -217,6 +228,7 @@ func (w *Trainer) evaluate(
 	w.takeBack()
 	var err error
 	u.Scalars, err = w.finishReview(ctx, s, r)
+	u.Scalars = append(u.Scalars, r.comparer.scalars...)
 	return u, err
 }
 
@@ -236,6 +248,9 @@ func (w *Trainer) candidate(
 		return e, fmt.Errorf("model %x has no schema", id)
 	case i == 0:
 		r.unit = m.Statistics
+	}
+	if i < r.comparer.layout.Candidates() {
+		return w.compare(ctx, t, s, m, slices.Contains(t.Reviewed, uint32(i)), r)
 	}
 	if slices.Contains(t.Reviewed, uint32(i)) {
 		return w.review(ctx, t, s, m, r)

@@ -3518,7 +3518,9 @@ type JobSpec struct {
 	Imported    bool `protobuf:"varint,75,opt,name=imported,proto3" json:"imported,omitempty"`
 	Personalise bool `protobuf:"varint,100,opt,name=personalise,proto3" json:"personalise,omitempty"` // nodes adapt its releases to their own rows
 	// JSON of a question about rows. The job is then a query: one statistics round, and no model.
-	Query         []byte `protobuf:"bytes,130,opt,name=query,proto3" json:"query,omitempty"`
+	Query []byte `protobuf:"bytes,130,opt,name=query,proto3" json:"query,omitempty"`
+	// the gates also judge a variant's cross entropy, and its distance from float32's answers
+	GateAnswers   bool `protobuf:"varint,140,opt,name=gate_answers,json=gateAnswers,proto3" json:"gate_answers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3964,6 +3966,13 @@ func (x *JobSpec) GetQuery() []byte {
 		return x.Query
 	}
 	return nil
+}
+
+func (x *JobSpec) GetGateAnswers() bool {
+	if x != nil {
+		return x.GateAnswers
+	}
+	return false
 }
 
 // Examples describes training data that are tensors instead of rows of a schema.
@@ -5364,7 +5373,10 @@ type EvaluationSum struct {
 	Reported []*Figure `protobuf:"bytes,11,rep,name=reported,proto3" json:"reported,omitempty"`
 	// of a private job on its public set: mean answer over mean label; 0 if unknown.
 	// It decides nothing.
-	MeanRatioPpm  uint32 `protobuf:"varint,110,opt,name=mean_ratio_ppm,json=meanRatioPpm,proto3" json:"mean_ratio_ppm,omitempty"`
+	MeanRatioPpm uint32 `protobuf:"varint,110,opt,name=mean_ratio_ppm,json=meanRatioPpm,proto3" json:"mean_ratio_ppm,omitempty"`
+	// of a variant, if the job has gate_answers: 1 less its agreement with float32, from 1 to 10^6;
+	// 0 if unknown. See internal/job/gate.
+	DistancePpm   uint32 `protobuf:"varint,140,opt,name=distance_ppm,json=distancePpm,proto3" json:"distance_ppm,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5479,6 +5491,13 @@ func (x *EvaluationSum) GetReported() []*Figure {
 func (x *EvaluationSum) GetMeanRatioPpm() uint32 {
 	if x != nil {
 		return x.MeanRatioPpm
+	}
+	return 0
+}
+
+func (x *EvaluationSum) GetDistancePpm() uint32 {
+	if x != nil {
+		return x.DistancePpm
 	}
 	return 0
 }
@@ -7983,6 +8002,8 @@ type PushRequest struct {
 	//
 	//	*PushRequest_Job
 	//	*PushRequest_Model
+	//	*PushRequest_Validation
+	//	*PushRequest_Public
 	Body          isPushRequest_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8043,6 +8064,24 @@ func (x *PushRequest) GetModel() *BlobChunk {
 	return nil
 }
 
+func (x *PushRequest) GetValidation() []byte {
+	if x != nil {
+		if x, ok := x.Body.(*PushRequest_Validation); ok {
+			return x.Validation
+		}
+	}
+	return nil
+}
+
+func (x *PushRequest) GetPublic() []byte {
+	if x != nil {
+		if x, ok := x.Body.(*PushRequest_Public); ok {
+			return x.Public
+		}
+	}
+	return nil
+}
+
 type isPushRequest_Body interface {
 	isPushRequest_Body()
 }
@@ -8055,9 +8094,22 @@ type PushRequest_Model struct {
 	Model *BlobChunk `protobuf:"bytes,2,opt,name=model,proto3,oneof"` // a float32 model file with its schema and statistics
 }
 
+type PushRequest_Validation struct {
+	// From protocol 4 on: the next bytes of a set that the first message has no room for.
+	Validation []byte `protobuf:"bytes,3,opt,name=validation,proto3,oneof"`
+}
+
+type PushRequest_Public struct {
+	Public []byte `protobuf:"bytes,4,opt,name=public,proto3,oneof"`
+}
+
 func (*PushRequest_Job) isPushRequest_Body() {}
 
 func (*PushRequest_Model) isPushRequest_Body() {}
+
+func (*PushRequest_Validation) isPushRequest_Body() {}
+
+func (*PushRequest_Public) isPushRequest_Body() {}
 
 type PromoteRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -17921,7 +17973,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
 	"\arequest\x18\x02 \x01(\v2\x19.choir.v1.ExchangeRequestR\arequest\"\f\n" +
 	"\n" +
-	"RelayReply\"\xe4\x0e\n" +
+	"RelayReply\"\x88\x0f\n" +
 	"\aJobSpec\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05model\x18\x02 \x01(\tR\x05model\x12\x16\n" +
@@ -17992,7 +18044,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"minGainPpm\x12\x1a\n" +
 	"\bimported\x18K \x01(\bR\bimported\x12 \n" +
 	"\vpersonalise\x18d \x01(\bR\vpersonalise\x12\x15\n" +
-	"\x05query\x18\x82\x01 \x01(\fR\x05query\"L\n" +
+	"\x05query\x18\x82\x01 \x01(\fR\x05query\x12\"\n" +
+	"\fgate_answers\x18\x8c\x01 \x01(\bR\vgateAnswers\"L\n" +
 	"\bExamples\x12\x14\n" +
 	"\x05input\x18\x01 \x03(\rR\x05input\x12\x18\n" +
 	"\aoutputs\x18\x02 \x01(\rR\aoutputs\x12\x10\n" +
@@ -18103,7 +18156,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"evaluation\x18\x06 \x01(\v2\x17.choir.v1.EvaluationSumR\n" +
 	"evaluation\x12\x17\n" +
-	"\amade_up\x18\a \x01(\bR\x06madeUp\"\x80\x03\n" +
+	"\amade_up\x18\a \x01(\bR\x06madeUp\"\xa4\x03\n" +
 	"\rEvaluationSum\x12\x14\n" +
 	"\x05nodes\x18\x01 \x01(\x04R\x05nodes\x12\x1a\n" +
 	"\bexamples\x18\x02 \x01(\x03R\bexamples\x12\x18\n" +
@@ -18117,7 +18170,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\afigures\x18\n" +
 	" \x03(\v2\x10.choir.v1.FigureR\afigures\x12,\n" +
 	"\breported\x18\v \x03(\v2\x10.choir.v1.FigureR\breported\x12$\n" +
-	"\x0emean_ratio_ppm\x18n \x01(\rR\fmeanRatioPpm\"f\n" +
+	"\x0emean_ratio_ppm\x18n \x01(\rR\fmeanRatioPpm\x12\"\n" +
+	"\fdistance_ppm\x18\x8c\x01 \x01(\rR\vdistancePpm\"f\n" +
 	"\x06Figure\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x1e\n" +
@@ -18299,10 +18353,14 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x14DeleteReleaseRequest\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\"\x14\n" +
-	"\x12DeleteReleaseReply\"r\n" +
+	"\x12DeleteReleaseReply\"\xae\x01\n" +
 	"\vPushRequest\x12.\n" +
 	"\x03job\x18\x01 \x01(\v2\x1a.choir.v1.SubmitJobRequestH\x00R\x03job\x12+\n" +
-	"\x05model\x18\x02 \x01(\v2\x13.choir.v1.BlobChunkH\x00R\x05modelB\x06\n" +
+	"\x05model\x18\x02 \x01(\v2\x13.choir.v1.BlobChunkH\x00R\x05model\x12 \n" +
+	"\n" +
+	"validation\x18\x03 \x01(\fH\x00R\n" +
+	"validation\x12\x18\n" +
+	"\x06public\x18\x04 \x01(\fH\x00R\x06publicB\x06\n" +
 	"\x04body\"<\n" +
 	"\x0ePromoteRequest\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x14\n" +
@@ -19859,6 +19917,8 @@ func file_choir_v1_choir_proto_init() {
 	file_choir_v1_choir_proto_msgTypes[107].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
+		(*PushRequest_Validation)(nil),
+		(*PushRequest_Public)(nil),
 	}
 	file_choir_v1_choir_proto_msgTypes[142].OneofWrappers = []any{
 		(*Command_Genesis)(nil),

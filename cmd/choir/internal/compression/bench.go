@@ -1,10 +1,11 @@
 package compression
 
 import (
+	"fmt"
 	"slices"
-	"time"
 
 	"choir.example/cmd/choir/internal/quality"
+	"choir.example/internal/job/gate"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -26,24 +27,21 @@ type bench struct {
 type answers struct {
 	judge task.Task
 	sums  model.Evaluation
-	each  []float64 // for each row the class or the number
+	heard *gate.Listener
+	best  []int // for each row, see listener
 }
 
-// listener is a predictor that notes the answers of another.
+// listener is a predictor that notes the place of each row's highest output.
 type listener struct {
 	task.Predictor
-	m    *model.Model
-	each []float64
+	outputs int
+	best    []int
 }
 
 func (l *listener) Predict(x, outputs []float32) {
 	l.Predictor.Predict(x, outputs)
-	for row := range slices.Chunk(outputs, l.m.Network.Outputs()) {
-		answer := float64(answerOf(l.m.Schema, row))
-		if numeric(l.m.Schema) {
-			answer = l.m.Statistics.Value(row[0])
-		}
-		l.each = append(l.each, answer)
+	for row := range slices.Chunk(outputs, l.outputs) {
+		l.best = append(l.best, slices.Index(row, slices.Max(row)))
 	}
 }
 
@@ -73,12 +71,13 @@ func (b *bench) ask(m *model.Model, p task.Predictor) (*answers, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &listener{Predictor: p, m: m}
+	heard := gate.Listen(m, p)
+	l := &listener{Predictor: heard, outputs: m.Network.Outputs()}
 	if b.owned == nil {
 		b.owned = data.NewHoldings(m.Schema, b.rows).Before(b.rows)
 	}
 	sums := task.EvaluateByBatch(judge, l, m.Network.Outputs(), m.Statistics, b.rows, b.owned...)
-	return &answers{judge, sums, l.each}, nil
+	return &answers{judge, sums, heard, l.best}, nil
 }
 
 // measureRecorded takes outputs for the rows as the teacher's. like has the shape of a teacher.
@@ -92,20 +91,19 @@ func (b *bench) measureRecorded(like *model.Model, outputs []float32) (v variant
 }
 
 // measure measures a variant that may lose so many millionths against the teacher.
-func (b *bench) measure(m *model.Model, gate int64) (v variant, err error) {
-	p := m.Predictor()
-	a, err := b.ask(m, p)
+func (b *bench) measure(m *model.Model, ppm int64) (v variant, err error) {
+	a, err := b.ask(m, m.Predictor())
 	if err != nil {
 		return v, err
 	}
 	if b.teacher == nil {
 		b.teacher = a
 	}
-	v = variant{Name: m.Variant, Parameters: m.Network.Size(), Gate: float64(gate) / 1e6,
-		Agreement: agreement(m.Schema, b.teacher.each, a.each), Latency: b.latency(m, p).Seconds()}
+	v = variant{Name: m.Variant, Parameters: m.Network.Size(), Gate: float64(ppm) / 1e6,
+		Agreement: a.agreement(m.Schema, b.teacher)}
 	if b.labelled {
-		v.Metrics, v.Passes = qualityOf(a.judge, &a.sums),
-			new(a.judge.Within(&b.teacher.sums, &a.sums, gate))
+		v.Metrics, v.Reason = qualityOf(a.judge, &a.sums), a.miss(m.Variant, b.teacher, ppm)
+		v.Passes = new(v.Reason == "")
 	}
 	if b.further != nil {
 		sums, err := task.EvaluateRows(m, b.further, data.NewHoldings(m.Schema, b.further))
@@ -127,43 +125,31 @@ func qualityOf(judge task.Task, sums *model.Evaluation) quality.Quality {
 	return q
 }
 
-// agreement is the share of equal classes, or for numbers the share of the teacher's variance that
-// the other answers explain, at least 0.
-func agreement(s *data.Schema, teacher, other []float64) float64 {
-	var equal, mean, variance, errors float64
-	for _, t := range teacher {
-		mean += t / float64(len(teacher))
+// agreement is R² of the answers, as the gates have it. For a recommender it is the share of rows
+// with the same best item.
+func (a *answers) agreement(s *data.Schema, teacher *answers) float64 {
+	if gate.Compares(s) {
+		return 1 - gate.Between(teacher.heard, a.heard).Share()
 	}
-	for i, t := range teacher {
-		if other[i] == t {
+	equal := 0.0
+	for i, item := range teacher.best {
+		if a.best[i] == item {
 			equal++
 		}
-		off := other[i] - t
-		variance, errors = variance+(t-mean)*(t-mean), errors+off*off
 	}
-	if !numeric(s) || !(errors > 0 && variance > 0) {
-		return equal / float64(len(teacher))
-	}
-	return max(1-errors/variance, 0)
+	return equal / float64(len(teacher.best))
 }
 
-// Latency is timed on up to timedRows rows, but after the fewest for no longer than timing.
-const (
-	timedRows, fewestTimed = 201, 5
-	timing                 = time.Second
-)
-
-// latency returns the median time of a prediction for one row of features.
-func (b *bench) latency(m *model.Model, p *model.Predictor) time.Duration {
-	x, outputs := make([]float32, m.Schema.Features()), make([]float32, m.Network.Outputs())
-	var times []time.Duration
-	first := time.Now()
-	for i := 0; i < fewestTimed || i < timedRows && time.Since(first) < timing; i++ {
-		m.Statistics.Features(b.rows[i%len(b.rows)], x)
-		begun := time.Now()
-		p.Predict(x, outputs)
-		times = append(times, time.Since(begun))
+// miss says which figure is outside a gate of so many millionths, or returns "".
+func (a *answers) miss(name string, teacher *answers, ppm int64) string {
+	if a.judge.Within(&teacher.sums, &a.sums, ppm) {
+		distance := gate.Between(teacher.heard, a.heard).Millionths()
+		return gate.Miss(a.judge, name, &teacher.sums, &a.sums, distance, ppm)
 	}
-	slices.Sort(times)
-	return times[len(times)/2]
+	own, before := qualityOf(a.judge, &a.sums).First(), qualityOf(a.judge, &teacher.sums).First()
+	if first := a.judge.Figures()[0]; own.GetKey() != first.Key {
+		return fmt.Sprintf("the rows give no %s", first.Title)
+	}
+	return fmt.Sprintf("%s %s against %s; the gate is %v", own.Title, quality.Text(own),
+		quality.Text(before), float64(ppm)/1e6)
 }

@@ -32,8 +32,10 @@ type Command struct {
 // Help is the text of --help.
 func (Command) Help() string {
 	return `Makes int8, pruned-int8, student and student-int8 as coordinators do, and holds them to the usual
-gates. It shows each variant's size, metric, agreement with the model, and median time for one row
-on this machine. Agreement is the share of equal answers; for a numeric label it is R².
+gates; see docs/reference/gates.md. It shows each variant's size, metric, agreement with the model,
+and the median time of a whole prediction on this machine. Agreement is R² of the probabilities or
+values: 1 for the same answers, 0 for a constant. For a recommender it is the share of rows with the
+same best item.
 
 A student learns from --public rows, which need no labels, and for tables from synthetic rows too.
 Without --public, a student of images or texts learns from half of the validation rows, and all

@@ -9,6 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/compress"
 )
@@ -61,8 +62,8 @@ func (f *StudentFlags) ForPush(p *jobfile.Pushed, imported bool) error {
 		}
 		return nil
 	case f.Student == none && compress.Synthesises(p.Model.Schema):
-		return cli.Usage("--student none is for images and texts; coordinators always make the "+
-			"student of a table", "leave --student out; nodes serve a student only if they ask for it")
+		p.Student.Name = jobspec.NoStudent // others have none without public rows
+		return nil
 	}
 	p.Public, p.WantsStudent = f.Public, (imported || f.Student != "") && f.Student != none
 	return f.into(p)

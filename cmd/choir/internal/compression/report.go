@@ -24,8 +24,10 @@ type variant struct {
 	Metrics    quality.Quality `json:"metrics"`
 	Agreement  float64         `json:"agreement"`
 	Latency    float64         `json:"latency_seconds,omitempty"`
-	Gate       float64         `json:"gate"`   // how much of the first metric it may lose
-	Passes     *bool           `json:"passes"` // null if the teacher's rows have no labels
+	Gate       float64         `json:"gate"`             // how much of the first metric it may lose
+	Passes     *bool           `json:"passes"`           // null if the teacher's rows have no labels
+	Reason     string          `json:"reason,omitempty"` // the figure that has missed the gate
+	Cure       string          `json:"cure,omitempty"`
 	File       string          `json:"file,omitempty"`
 }
 
@@ -40,7 +42,10 @@ func (r *report) print(w io.Writer) error {
 	for i, v := range r.Variants {
 		size, latency, gate := "", "", ""
 		if v.Bytes > 0 {
-			size, latency = format.Bytes(v.Bytes), fmt.Sprintf("%.1f µs", v.Latency*1e6)
+			size = format.Bytes(v.Bytes)
+		}
+		if v.Latency > 0 {
+			latency = fmt.Sprintf("%.1f µs", v.Latency*1e6)
 		}
 		if i > 0 {
 			gate = v.verdict()
@@ -54,6 +59,11 @@ func (r *report) print(w io.Writer) error {
 	}
 	_, err := fmt.Fprintf(w, "\ncompared on %s; no student has learnt from them\n",
 		format.Count(r.Rows, "row"))
+	for _, v := range r.Variants[1:] {
+		if v.Cure != "" && err == nil {
+			_, err = fmt.Fprintf(w, "%s fails: %s\n  %s\n", v.Name, v.Reason, v.Cure)
+		}
+	}
 	return err
 }
 
@@ -64,7 +74,7 @@ func (v variant) verdict() string {
 	case *v.Passes:
 		return "passes"
 	}
-	return fmt.Sprintf("fails (%v)", v.Gate)
+	return "fails"
 }
 
 func ratio(a, b float64) string {

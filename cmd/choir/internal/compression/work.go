@@ -9,6 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/coordinator/state"
+	"choir.example/internal/job/gate"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/variants"
 	"choir.example/model"
@@ -140,15 +141,48 @@ func (w *work) run(
 		if err != nil {
 			return nil, err
 		}
+		if v.Reason != "" && name != model.VariantFloat32 {
+			if v.Cure, err = w.cure(ctx, name); err != nil {
+				return nil, err
+			}
+		}
 		r.Variants = append(r.Variants, v)
 	}
 	return r, ctx.Err()
 }
 
+// cure says what to do about a variant that has missed its gate. For a pruned one it tries half the
+// share, until one passes.
+func (w *work) cure(ctx context.Context, name string) (string, error) {
+	if full := w.bench.teacher; !full.judge.Within(&full.sums, &full.sums, 0) {
+		return "give validation rows of both classes", nil
+	}
+	if name != model.VariantPrunedInt8 {
+		return gate.Cure(name, true), nil
+	}
+	spec, asked := w.maker.Spec, w.maker.Spec.PrunePercent
+	defer func() { spec.PrunePercent = asked }()
+	for spec.PrunePercent > 1 && ctx.Err() == nil {
+		spec.PrunePercent /= 2
+		m, err := w.maker.Make(ctx, name)
+		if err != nil {
+			return "", err
+		}
+		a, err := w.bench.ask(m, m.Predictor())
+		if err != nil {
+			return "", err
+		}
+		if a.miss(name, w.bench.teacher, spec.GatePrunedPpm) == "" {
+			return fmt.Sprintf("it passes with --prune %d%%", spec.PrunePercent), nil
+		}
+	}
+	return "no smaller share passes; leave it out with --prune 0%", nil
+}
+
 func (w *work) describe(
 	m *model.Model, keep func(*model.Model, []byte) (string, error),
 ) (v variant, err error) {
-	gate, err := state.Gate(w.maker.Spec, m.Variant)
+	ppm, err := state.Gate(w.maker.Spec, m.Variant)
 	if err != nil {
 		return v, err
 	}
@@ -156,10 +190,14 @@ func (w *work) describe(
 	if err != nil {
 		return v, err
 	}
-	if v, err = w.bench.measure(m, gate); err != nil {
+	if v, err = w.bench.measure(m, ppm); err != nil {
 		return v, err
 	}
-	v.Bytes = len(file)
+	took, err := latency(file, m.Schema, w.bench.rows)
+	if err != nil {
+		return v, err
+	}
+	v.Bytes, v.Latency = len(file), took.Seconds()
 	v.File, err = keep(m, file)
 	return v, err
 }

@@ -88,12 +88,13 @@ func TestWhenAnExternalJobHasVariants(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%q: %v", c.keys, err)
 		}
+		notes := strings.Replace(talk.String(), fmt.Sprintf(metricAlone, c.to.protocol), "", 1)
 		variants, needs := 4, uint32(protocol.V3)
 		if c.note != "" {
 			variants, needs = 1, protocol.V2
 		}
 		if got := jobspec.Variants(s.Spec); len(got) != variants || s.Spec.Protocol != needs ||
-			!strings.Contains(talk.String(), c.note) || (talk.Len() == 0) != (c.note == "") {
+			!strings.Contains(notes, c.note) || (notes == "") != (c.note == "") {
 			t.Errorf("%q to %+v: %v in protocol %d; %s", c.keys, c.to, got, s.Spec.Protocol, &talk)
 		}
 	}

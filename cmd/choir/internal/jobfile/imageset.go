@@ -31,7 +31,7 @@ func readImageSet(
 		return nil, err
 	case rows == 0:
 		return nil, fmt.Errorf("%s has no rows", path)
-	case plain.text.Len() <= room:
+	case plain.text.Len() <= min(room, roomForSets(nil)):
 		return plain.text.Bytes(), nil
 	}
 	set, err := compress(plain.text.Bytes(), path, room)

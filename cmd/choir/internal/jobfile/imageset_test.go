@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"choir.example/internal/imagefile"
+	"choir.example/model"
 	"choir.example/model/data"
 )
 
@@ -52,5 +53,30 @@ func TestImageSetsFitTheirRoom(t *testing.T) {
 	}
 	if _, err := (&fewLines{most: 9}).Write([]byte(text)); err == nil {
 		t.Error("10 rows count as 9")
+	}
+}
+
+// Noise does not shrink, so these images are more than the first message of a push holds.
+func TestAPushKeepsThePixelsOfManyImages(t *testing.T) {
+	s := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{224, 224, 3},
+		Columns: []data.Column{{Name: "cat", Kind: data.Boolean}}}
+	s.Complete()
+	pixels, text := make([]byte, 224*224*3), []byte("image,cat\n")
+	_, _ = rand.NewChaCha8([32]byte{}).Read(pixels)
+	line := imagefile.Text(pixels, imagefile.SizeOf(s.Image)) + ",yes\n"
+	text = append(text, strings.Repeat(line, 22)...)
+	path := filepath.Join(t.TempDir(), "pets.csv")
+	if err := os.WriteFile(path, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	p := &Pushed{Model: &model.Model{Schema: s}}
+	set, err := readSet(path, s, "", data.CSV{}, p.room())
+	rows, got := rowsOfSet(s, set), make([]byte, len(pixels))
+	if err != nil || len(rows) != 22 || len(set) <= roomForSets(nil) {
+		t.Fatalf("%d rows in %d bytes, %v", len(rows), len(set), err)
+	}
+	imagefile.Unpack(rows[21][:len(rows[21])-1], got, 1)
+	if !bytes.Equal(got, pixels) {
+		t.Error("the pixels differ")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/job"
 	"choir.example/internal/mechanism"
 	"choir.example/internal/protocol"
+	"choir.example/internal/rpc"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -34,6 +35,17 @@ type Pushed struct {
 	// without such a file, the student may take some of the validation rows
 	WantsStudent bool
 	Talk         io.Writer // gets notes about the student's rows
+
+	earlier bool // the coordinators have not agreed on protocol 4; see FitGates
+}
+
+// room returns the largest size of the push's sets in bytes. Images travel beside the job, where
+// as many as coordinators take fit without a loss.
+func (p *Pushed) room() int {
+	if p.Model.Schema.ImageInput() != "" && !p.earlier {
+		return rpc.MaxPushedSets
+	}
+	return roomForSets(p.Model.Schema.Encode())
 }
 
 // Job returns a job of no rounds that releases the model, and the model's file. The same push
@@ -45,6 +57,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	j, network := job.Defaults(), p.Model.Network.Spec()
 	j.Model, j.Rounds, j.Canary, j.Prune = p.Name, 0, p.Canary, p.Prune
 	j.Student, j.StudentEpochs = p.Student, cmp.Or(p.StudentEpochs, j.StudentEpochs)
+	j.GateAnswers = new(!p.earlier)
 	j.Architecture = model.Architecture{Layers: network.Layers, Loss: network.Loss}
 	if inputs := p.Model.Schema.Inputs(); inputs != data.InputsStandard {
 		j.Inputs = inputs
@@ -59,8 +72,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 		masks = fmt.Sprintf(" masked %d %d", m.HideAmong, m.Colluders)
 	}
 	if p.Validation != "" {
-		req.Validation, err = readSet(p.Validation, p.Model.Schema, p.Format, p.How,
-			roomForSets(p.Model.Schema.Encode()))
+		req.Validation, err = readSet(p.Validation, p.Model.Schema, p.Format, p.How, p.room())
 		if err != nil {
 			return nil, nil, err
 		}

@@ -75,6 +75,9 @@ func (s *Submission) Fit(ctx context.Context, to Federation, talk io.Writer) err
 	if err := s.fitPersonal(ctx, to, talk); err != nil {
 		return err
 	}
+	if err := s.fitGates(ctx, to, talk); err != nil {
+		return err
+	}
 	if version > 0 { // not one that is published meanwhile
 		s.Spec.Start.Version = version
 	}

@@ -90,7 +90,7 @@ func (p *Pushed) readPublic(req *choirv1.SubmitJobRequest) (err error) {
 		return nil
 	}
 	s, same := p.Model.Schema, SameFile(p.Public, p.Validation)
-	room := roomForSets(s.Encode())
+	room := p.room()
 	if same || p.Public == "" && p.Validation != "" {
 		return p.divide(req, room, same)
 	} else if p.Public == "" {

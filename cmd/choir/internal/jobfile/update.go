@@ -31,6 +31,9 @@ func (s *Submission) FitUpdate(
 	if err := s.keepClipping(present); err != nil {
 		return err
 	}
+	if s.file.GateAnswers == nil {
+		s.file.GateAnswers = new(present.GateAnswers)
+	}
 	s.imported = s.imported && present.Imported || s.Spec.Start != nil && present.Imported
 	fewest := -1
 	for version := uint32(protocol.Current); version >= protocol.V2; version-- {

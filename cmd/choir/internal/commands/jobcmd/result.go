@@ -6,6 +6,7 @@ import (
 
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/job/gate"
 	"choir.example/internal/job/stopping"
 	"choir.example/internal/meanratio"
 	choirv1 "choir.example/proto/choir/v1"
@@ -95,4 +96,18 @@ func (v *jobView) bestRound() (round uint64, best *choirv1.Figure) {
 		made = r.Round
 	}
 	return round, best
+}
+
+// withheldText says why each variant has missed its gate, and what to do about it.
+func (v *jobView) withheldText() (lines []string) {
+	if !view.AnyPublished(v.Variants) {
+		return nil
+	}
+	for _, x := range v.Variants {
+		if !x.Published {
+			lines = append(lines, fmt.Sprintf("%s is withheld: %s", x.Name, x.Reason),
+				"  "+gate.Cure(x.Name, strings.HasPrefix(v.Name, "push-")))
+		}
+	}
+	return lines
 }

@@ -70,7 +70,7 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		if v.Epsilon > 0 {
 			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, v.spentText())
 		}
-		for _, line := range v.qualityText() {
+		for _, line := range append(v.qualityText(), v.withheldText()...) {
 			fmt.Fprintf(t.Out, "%s: %s\n", v.Name, line)
 		}
 	}

@@ -96,6 +96,9 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := p.FitZone(ctx, f); err != nil {
 		return client.Explain(err)
 	}
+	if err := p.FitGates(ctx, f); err != nil {
+		return client.Explain(err)
+	}
 	req, file, err := p.Job()
 	if cure := rowsfile.Hint(err); cure != "" {
 		return cli.WithHint(err, cure)

@@ -9,6 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/job/gate"
 	"choir.example/privacy/audit"
 )
 
@@ -64,10 +65,16 @@ func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 		title = strings.ToUpper(r.Variants[0].Metrics.First().Title)
 	}
 	tab := cli.NewTable("VARIANT", "BYTES", title, "PUBLISHED", "DIGEST", "NODES", "ROWS")
+	var agreements []string
 	for _, x := range r.Variants {
 		published := "yes"
 		if !x.Published {
 			published = "no: " + x.Reason
+		}
+		for _, f := range x.Metrics.Figures {
+			if f.Key == gate.Key {
+				agreements = append(agreements, x.Name+" "+quality.Text(f))
+			}
 		}
 		var nodes any = int64(x.Metrics.Nodes)
 		if x.Metrics.Nodes == 0 { // a coordinator has measured it
@@ -78,6 +85,9 @@ func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 	}
 	if err := tab.Print(t.Out, "no variants"); err != nil || len(r.Variants) == 0 {
 		return err
+	}
+	if agreements != nil {
+		fmt.Fprintf(t.Out, "%s: %s\n", gate.Title, strings.Join(agreements, ", "))
 	}
 	if r.Variants[0].Synthetic {
 		_, err = fmt.Fprintln(t.Out, view.SyntheticNote)

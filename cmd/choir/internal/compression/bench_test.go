@@ -1,0 +1,56 @@
+package compression
+
+import (
+	"math"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+// Few buy, so no answer reaches a half. Shrunken logits keep the order of the rows, and so the AUC.
+func TestGatesSeeProbabilities(t *testing.T) {
+	s, err := data.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
+		{"name":"x","kind":"numeric","min":0,"max":1},{"name":"y","kind":"boolean"}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, rng := bench{labelled: true}, rand.New(rand.NewPCG(1, 2))
+	for range 2000 {
+		x := rng.Float64()
+		y := math.Floor(rng.Float64() + model.Probability(float32(4*x-5)))
+		b.rows = append(b.rows, data.Row{x, y})
+	}
+	m := &model.Model{Schema: s}
+	if m.Statistics, err = data.NewStatistics(s, data.Collect(s, b.rows)); err != nil {
+		t.Fatal(err)
+	}
+	if m.Network, err = model.MLP(1).Compile(); err != nil {
+		t.Fatal(err)
+	}
+	ask := func(slope float64) *answers {
+		var outputs []float32
+		for _, row := range b.rows {
+			outputs = append(outputs, float32(slope*row[0]-5))
+		}
+		a, err := b.ask(m, &replay{outputs})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return a
+	}
+	full := ask(4)
+	for _, c := range []struct {
+		slope, least, most float64
+		want               string
+	}{{4.01, .999, .99999, ""}, {3.6, .5, .9, "agreement 0."}, {0, 0, 0, "AUC 0.5000 against"}} {
+		a := ask(c.slope)
+		agreement, why := a.agreement(s, full), a.miss(model.VariantPrunedInt8, full, 5000)
+		if agreement < c.least || agreement > c.most || !strings.HasPrefix(why, c.want) ||
+			c.want == "" && why != "" {
+			t.Errorf("slope %v: agreement %v, %q", c.slope, agreement, why)
+		}
+	}
+}

@@ -1,0 +1,110 @@
+package compression
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"choir.example/internal/imagefile"
+	"choir.example/model/data"
+	"choir.example/model/predict"
+)
+
+// Latency is timed on up to timedRows rows, but after the fewest for no longer than timing.
+const (
+	timedRows, fewestTimed = 201, 5
+	timing                 = time.Second
+)
+
+// latency returns the median time of a whole prediction for one row: from its values, through the
+// features and the model of a file, to the answer. It is 0 if the model answers none of the rows.
+func latency(file []byte, s *data.Schema, rows []data.Row) (time.Duration, error) {
+	release, err := predict.Load(file)
+	if err != nil {
+		return 0, err
+	}
+	var times []time.Duration
+	first := time.Now()
+	for i := 0; i < fewestTimed || i < timedRows && time.Since(first) < timing; i++ {
+		values := request(s, rows[i%len(rows)])
+		begun := time.Now()
+		if _, err := release.Predict(values, predict.Options{}); err == nil {
+			times = append(times, time.Since(begun))
+		}
+	}
+	if len(times) == 0 {
+		return 0, nil
+	}
+	slices.Sort(times)
+	return times[len(times)/2], nil
+}
+
+// request returns the values that a caller sends for a row. A row keeps only hashes of texts and of
+// some ids, so these are replaced by others that take as long.
+func request(s *data.Schema, row data.Row) map[string]any {
+	values := map[string]any{}
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		from, to := s.Place(c.Name)
+		if c.Name != s.Label && c.Part == "" && c.Kind != data.Key && !math.IsNaN(row[from]) {
+			values[c.Name] = valueOf(s, c, row[from:to])
+		}
+	}
+	return values
+}
+
+func valueOf(s *data.Schema, c *data.Column, own []float64) any {
+	x := own[0]
+	switch c.Kind {
+	case data.Boolean:
+		return x != 0
+	case data.Category:
+		return c.Categories[int(x)]
+	case data.ID:
+		return idOf(c, x)
+	case data.Time:
+		return time.Unix(int64(x), 0).UTC().Format(time.RFC3339)
+	case data.Image:
+		return imagefile.PackedText(own, imagefile.SizeOf(s.Image))
+	case data.Text:
+		return textOf(c, len(usedIDs(own)))
+	case data.Sequence:
+		items, ids := c, []string{}
+		at := slices.IndexFunc(s.Columns, func(o data.Column) bool { return o.Name == c.Of })
+		if at >= 0 {
+			items = &s.Columns[at]
+		}
+		for _, id := range usedIDs(own) {
+			ids = append(ids, idOf(items, id))
+		}
+		return ids
+	}
+	return x
+}
+
+func usedIDs(ids []float64) []float64 {
+	return slices.DeleteFunc(slices.Clone(ids), func(id float64) bool { return id == 0 })
+}
+
+func idOf(c *data.Column, id float64) string {
+	if id >= 1 && int(id) <= len(c.Categories) {
+		return c.Categories[int(id)-1]
+	}
+	return strconv.Itoa(int(id))
+}
+
+// textOf returns a text that gives about so many ids.
+func textOf(c *data.Column, ids int) string {
+	const letters = 4 // of a word
+	each := c.Words
+	for n := 3; n <= c.Characters; n++ {
+		each += letters + 3 - n
+	}
+	var words []string
+	for i := range max(ids/max(each, 1), 1) {
+		words = append(words, "wo"+string(rune('a'+i/26%26))+string(rune('a'+i%26)))
+	}
+	return strings.Join(words, " ")
+}

@@ -1,0 +1,101 @@
+// Package gate decides whether a variant of a model, such as its int8 form, may be released. A
+// variant has one gate, a share such as .002, from which three limits follow:
+//
+//   - the label's metric may be worse by the gate, see task.Task.Within;
+//   - the cross entropy may rise by five times the gate, as a share;
+//   - the agreement with the full model's answers may lack five times the gate, and for a student
+//     ten times.
+//
+// The metric alone sees only the order of the rows or the first class, and nodes serve
+// probabilities. docs/reference/gates.md has the reasons for the factors.
+//
+// Coordinators replay these decisions from their logs. So for given sums, the results of Miss must
+// never change.
+package gate
+
+import (
+	"fmt"
+	"math/big"
+
+	"choir.example/model"
+	"choir.example/model/task"
+)
+
+const (
+	whole = 1_000_000 // gates and distances are in millionths
+
+	lossFactor = 5
+	// int8 and pruned variants are copies of the model. A student learns by itself, so its errors come
+	// on top of the model's.
+	copyFactor, studentFactor = 5, 10
+
+	nat = 1 << 20 // in the unit of model.Evaluation.Loss
+	// leastLoss is the smallest cross entropy that a rise is a share of, in millionths of a nat. A
+	// model that hardly errs can double its own without answering otherwise.
+	leastLoss = 50_000
+	// chance is what the sum over all rows may rise beyond the gate, in nat. If a variant's
+	// probabilities are the true ones, its sum exceeds any other model's by 3 with a chance of at most
+	// e^-3, or 5 %, on any number of rows: Markov's inequality for the likelihood ratio.
+	chance = 3
+)
+
+// The key and title of the figure that is 1 less the distance.
+const (
+	Key   = "agreement"
+	Title = "agreement with float32"
+)
+
+// Miss says which limit on its answers the named variant misses, or returns "". It does not judge
+// the label's metric. distance is that of Distance.Millionths; 0 is not judged.
+func Miss(
+	judge task.Task, name string, full, variant *model.Evaluation, distance uint32, gate int64,
+) string {
+	if gate >= whole {
+		return ""
+	}
+	factor := int64(copyFactor)
+	if name == model.VariantStudent || name == model.VariantStudentInt8 {
+		factor = studentFactor
+	}
+	if most := max(factor*gate, 1); int64(distance) > most {
+		return fmt.Sprintf("agreement %s; the gate wants %s", decimal(whole-int64(distance)),
+			decimal(whole-most))
+	}
+	if !hasCrossEntropy(judge) || full.Examples == 0 || variant.Examples == 0 {
+		return ""
+	}
+	own, before := meanLoss(variant), meanLoss(full)
+	most := big.NewRat(leastLoss, whole)
+	if before.Cmp(most) > 0 {
+		most.Set(before)
+	}
+	most.Mul(most, big.NewRat(lossFactor*gate, whole))
+	most.Add(most.Add(most, before), big.NewRat(chance, variant.Examples))
+	if own.Cmp(most) <= 0 {
+		return ""
+	}
+	return fmt.Sprintf("cross entropy %s against %s; the gate allows %s", own.FloatString(4),
+		before.FloatString(4), most.FloatString(4))
+}
+
+// hasCrossEntropy is false for a numeric label, whose loss is the metric already.
+func hasCrossEntropy(judge task.Task) bool {
+	figures := judge.Figures()
+	return figures[len(figures)-1].Key == "loss"
+}
+
+func meanLoss(e *model.Evaluation) *big.Rat {
+	mean := big.NewRat(e.Loss, e.Examples)
+	return mean.Quo(mean, big.NewRat(nat, 1))
+}
+
+// decimal writes millionths with four digits after the point, cut off.
+func decimal(millionths int64) string {
+	return fmt.Sprintf("%d.%04d", millionths/whole, millionths%whole/100)
+}
+
+// Valid reports whether a number can be a distance.
+func Valid(distance uint32) bool { return distance <= whole }
+
+// Agreement returns the agreement of a known distance, in millionths.
+func Agreement(distance uint32) int64 { return whole - int64(distance) }

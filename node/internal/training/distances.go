@@ -1,0 +1,60 @@
+package training
+
+import (
+	"context"
+
+	"choir.example/internal/job/gate"
+	"choir.example/model"
+	"choir.example/model/task"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// comparer measures how far the answers of variants are from those of their full models. It hears
+// the candidates in their order.
+type comparer struct {
+	layout      gate.Layout
+	full, heard *gate.Listener  // full is nil before each full model
+	distances   []gate.Distance // from full, so far
+	scalars     []int64
+}
+
+// listen returns a predictor whose answers c hears. c may be nil.
+func (c *comparer) listen(m *model.Model, p task.Predictor) task.Predictor {
+	if c == nil {
+		return p
+	}
+	c.heard = gate.Listen(m, p)
+	return c.heard
+}
+
+// next ends a candidate.
+func (c *comparer) next() {
+	if c.full == nil {
+		c.full = c.heard
+		return
+	}
+	c.distances = append(c.distances, gate.Between(c.full, c.heard))
+	if len(c.distances) == c.layout.Variants-1 {
+		c.scalars = append(c.scalars, gate.Scalars(c.distances)...)
+		c.full, c.distances = nil, nil
+	}
+}
+
+// compare is measure that also compares the model's answers. A reviewed model is asked twice,
+// because a review reads other rows, in another order.
+func (w *Trainer) compare(
+	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model, reviewed bool, r *reviewer,
+) (e model.Evaluation, err error) {
+	if reviewed {
+		_, err = w.review(ctx, t, s, m, r)
+	} else {
+		err = w.handOver(t, s, m)
+	}
+	if err != nil {
+		return e, err
+	}
+	if e, err = w.ask(ctx, t, s, m, &r.comparer); err == nil {
+		r.comparer.next()
+	}
+	return e, err
+}
