@@ -5,8 +5,10 @@ package model
 import (
 	"errors"
 
+	"choir.example/internal/protocol"
 	"choir.example/model/internal/external"
 	"choir.example/model/internal/importer"
+	"choir.example/model/internal/nn"
 	"choir.example/model/internal/onnx"
 	"choir.example/model/internal/onnxfile"
 )
@@ -37,6 +39,10 @@ func (m trainerFormat) importGraph(g *onnxfile.Graph) (*Network, []float32, erro
 	r, err := importer.Import(g, in)
 	if err != nil {
 		return nil, nil, err
+	}
+	if nn.Protocol(r.Spec.Layers) > protocol.V3 { // a trainer's job may have nodes of that version
+		return nil, nil, errors.New("its graph has reductions, masks or other formulas, " +
+			"which only a pushed model may have")
 	}
 	n, err := m.compile(r.Spec.Layers)
 	if err == nil {

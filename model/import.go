@@ -28,7 +28,7 @@ type ONNXSource struct {
 	// or 1, or else the second class.
 	Positive string
 	// Codes names the columns of categories that the model knows by their numbers, such as store 205,
-	// and not by their places in the schema's list. It is for trees and linear models.
+	// and not by their places in the schema's list.
 	Codes []string
 	// Dir is the file's folder, for external data; nil forbids them. Use the FS of an os.Root, so
 	// that links cannot lead out of the folder.

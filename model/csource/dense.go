@@ -4,8 +4,11 @@ import "slices"
 
 // dense adds a dense layer. It stores no weights for inputs that are always zero.
 func (p *program) dense(l layer) vector {
-	x, w := l.in[0], l.tensors[0]
-	used := make([]byte, x.len)
+	x, w, positions := l.in[0], l.tensors[0], l.outputs/l.Units
+	if positions > 1 {
+		x.zero = nil
+	}
+	used := make([]byte, l.channels(0))
 	for i := range used {
 		if !x.isZero(i) {
 			used[i] = 1
@@ -13,16 +16,21 @@ func (p *program) dense(l layer) vector {
 	}
 	y, inputs, bias := p.vector(l.outputs), p.bytes(packed(used)), p.floats(l.tensors[1].Floats)
 	if w.Weights == nil {
-		kept := keep(w.Floats, func(at int) bool { return !x.isZero(at / y.len) })
-		p.do("$dense(%s, %d, %s, %d, %s, %s, %s);", y.name, y.len, x.name, x.len, inputs,
-			p.floats(kept), bias)
+		kept := keep(w.Floats, func(at int) bool { return !x.isZero(at / l.Units) })
+		p.atEach(positions, y, x, func(y, x vector) {
+			p.do("$dense(%s, %d, %s, %d, %s, %s, %s);", y.name, y.len, x.name, x.len, inputs,
+				p.floats(kept), bias)
+		})
 		return y
 	}
-	weights, mask := p.sparse(keep(w.Weights, func(at int) bool { return !x.isZero(at % x.len) }))
-	p.stack += x.len
-	p.do("int8_t %s_rounded[%d];", y.name, x.len)
-	p.do("$dense_int8(%[1]s, %[2]d, %[3]s, %[4]d, %[5]s, %[1]s_rounded, %[6]s, %[7]s, %[8]s, %[9]s);",
-		y.name, y.len, x.name, x.len, inputs, weights, mask, p.floats(w.Scales), bias)
+	weights, mask := p.sparse(keep(w.Weights, func(at int) bool { return !x.isZero(at % len(used)) }))
+	p.stack += len(used)
+	rounded := y.name + "_rounded"
+	p.do("int8_t %s[%d];", rounded, len(used))
+	p.atEach(positions, y, x, func(y, x vector) {
+		p.do("$dense_int8(%s, %d, %s, %d, %s, %s, %s, %s, %s, %s);",
+			y.name, y.len, x.name, x.len, inputs, rounded, weights, mask, p.floats(w.Scales), bias)
+	})
 	return y
 }
 

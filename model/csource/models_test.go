@@ -131,7 +131,19 @@ func allLayers() model.Architecture {
 		{Name: "sum", Kind: "add", From: []string{"h", "norm", "scaled"}},
 		{Name: "product", Kind: "multiply", From: []string{"sum", "h"}},
 		{Name: "part", Kind: "channels", Spans: [][]int{{0, 1}, {3, 5}}}}
-	ends := []string{"part"}
+	layers = append(layers, []model.LayerSpec{
+		{Name: "grid", Kind: "gather", From: []string{"scaled"}, Shape: []int{2, 2, 3},
+			Runs: [][]int{{0, 3, 2}, {5, 6, -1}, {1, 3, 0}}},
+		{Kind: "dense", Units: 3}, {Kind: "layernorm"}, {Name: "each", Kind: "scale"},
+		{Name: "gated", Kind: "multiply", From: []string{"each", "part"}},
+		{Name: "pairs", Kind: "dot", From: []string{"gated", "grid"}},
+		{Kind: "concat", From: []string{"pairs", "grid"}}, {Kind: "channels", Spans: [][]int{{1, 4}}},
+		{Kind: "sum"}, {Name: "sums", Kind: "flatten"},
+		{Name: "chosen", Kind: "where", From: []string{"h", "norm", "scaled"}}}...)
+	for _, name := range strings.Fields("erf exp sqrt reciprocal log") {
+		layers = append(layers, model.LayerSpec{Name: name, Kind: "activation", Activation: name})
+	}
+	ends := []string{"part", "sums", "log"}
 	for _, name := range strings.Fields("relu relu6 sigmoid hardsigmoid tanh hardswish silu gelu " +
 		"leaky-relu log-sigmoid") {
 		ends = append(ends, name)

@@ -1,16 +1,18 @@
 package csource
 
 import (
-	"slices"
+	"fmt"
 	"strings"
 
 	"choir.example/model"
+	"choir.example/model/internal/nn"
 )
 
 // layer is a layer with all that its C text needs.
 type layer struct {
 	model.LayerSpec
 	in      []vector
+	shapes  [][]int // of the inputs
 	outputs int
 	// in order; a float32 model has only Floats, in the order of memory
 	tensors []model.Int8Tensor
@@ -24,6 +26,10 @@ var layerKinds = map[string]func(p *program, l layer) vector{
 	"channels":   (*program).selection,
 	"concat":     (*program).concat,
 	"dense":      (*program).dense,
+	"dot":        (*program).dot,
+	"gather":     (*program).gather,
+	"sum":        (*program).sum,
+	"where":      (*program).where,
 	"dropout":    unchanged,
 	"embedding":  (*program).embedding,
 	"flatten":    unchanged,
@@ -33,18 +39,32 @@ var layerKinds = map[string]func(p *program, l layer) vector{
 	"select":     (*program).selection,
 }
 
-// anyShape lists the kinds that may read several axes.
-var anyShape = []string{"activation", "add", "dropout", "flatten"}
+// channels returns the length of the last axis of input i.
+func (l layer) channels(i int) int { return l.shapes[i][len(l.shapes[i])-1] }
+
+// atEach calls add once, inside a loop over the positions of x if it has several. add gets the
+// parts of y and x at one position.
+func (p *program) atEach(positions int, y, x vector, add func(y, x vector)) {
+	if positions == 1 {
+		add(y, x)
+		return
+	}
+	part := func(v vector) vector {
+		return vector{name: fmt.Sprintf("%s + at * %d", v.name, v.len/positions), len: v.len / positions}
+	}
+	p.do("for (long at = 0; at < %d; at++)", positions)
+	add(part(y), part(x))
+}
 
 // network adds the layers of a neural network.
 func (p *program) network(m *model.Model, x vector) (y vector, _ error) {
-	values, axes, tensors := map[string]vector{"input": x}, map[string]int{}, tensorsOf(m)
+	values, tensors := map[string]vector{"input": x}, tensorsOf(m)
+	shapes := map[string][]int{"input": m.Network.Spec().Input}
 	for i, info := range m.Network.Layers() {
 		l := layer{LayerSpec: m.Network.Spec().Layers[i], outputs: 1}
 		add, ok := layerKinds[l.Kind]
 		for _, from := range info.From {
-			l.in = append(l.in, values[from])
-			ok = ok && (axes[from] <= 1 || slices.Contains(anyShape, l.Kind))
+			l.in, l.shapes = append(l.in, values[from]), append(l.shapes, shapes[from])
 		}
 		if !ok {
 			return y, unsupported("layer %s of kind %s has no C form here", info.Name, l.Kind)
@@ -63,7 +83,7 @@ func (p *program) network(m *model.Model, x vector) (y vector, _ error) {
 				strings.ReplaceAll(l.Activation, "-", "_"))
 			y.zero = nil
 		}
-		values[info.Name], axes[info.Name] = y, len(info.Output)
+		values[info.Name], shapes[info.Name] = y, info.Output
 	}
 	return y, nil
 }
@@ -90,16 +110,24 @@ func (p *program) appendTo(y *vector, x vector, from, to int) {
 
 func (p *program) concat(l layer) vector {
 	y := p.vector(l.outputs)
-	for _, x := range l.in {
-		p.appendTo(&y, x, 0, x.len)
+	positions := l.in[0].len / l.channels(0)
+	if len(l.in) == 1 {
+		positions = 1
+	}
+	for at := range positions {
+		for _, x := range l.in {
+			p.appendTo(&y, x, at*(x.len/positions), (at+1)*(x.len/positions))
+		}
 	}
 	return y
 }
 
 func (p *program) selection(l layer) vector {
 	y := p.vector(l.outputs)
-	for _, span := range l.Spans {
-		p.appendTo(&y, l.in[0], span[0], span[1])
+	for at := 0; at < l.in[0].len; at += l.channels(0) {
+		for _, span := range l.Spans {
+			p.appendTo(&y, l.in[0], at+span[0], at+span[1])
+		}
 	}
 	return y
 }
@@ -108,7 +136,9 @@ func (p *program) elementwise(l layer, routine string) vector {
 	y := p.vector(l.outputs)
 	p.do("$copy(%s, %s, %d);", y.name, l.in[0].name, y.len)
 	for _, x := range l.in[1:] {
-		p.do("$%s(%s, %s, %d);", routine, y.name, x.name, y.len)
+		p.atEach(y.len/x.len, y, y, func(y, _ vector) { // x may have a factor for each channel
+			p.do("$%s(%s, %s, %d);", routine, y.name, x.name, y.len)
+		})
 	}
 	return y
 }
@@ -116,8 +146,38 @@ func (p *program) elementwise(l layer, routine string) vector {
 // affine adds a layer that has a factor and a bias for each value.
 func (p *program) affine(l layer, routine string) vector {
 	y := p.vector(l.outputs)
-	p.do("$%s(%s, %s, %d, %s, %s);", routine, y.name, l.in[0].name, y.len,
-		p.floats(l.tensors[0].Floats), p.floats(l.tensors[1].Floats))
+	p.atEach(y.len/l.channels(0), y, l.in[0], func(y, x vector) {
+		p.do("$%s(%s, %s, %d, %s, %s);", routine, y.name, x.name, y.len,
+			p.floats(l.tensors[0].Floats), p.floats(l.tensors[1].Floats))
+	})
+	return y
+}
+
+func (p *program) gather(l layer) vector {
+	y := p.vector(l.outputs)
+	p.do("for (long i = 0; i < %d; i++) %s[i] = %s[%s[i]];", y.len, y.name, l.in[0].name,
+		indices(p, nn.PlacesOf(l.Runs)))
+	return y
+}
+
+func (p *program) sum(l layer) vector {
+	y := p.zeros(l.outputs)
+	p.do("for (long i = 0; i < %d; i++) %s[i / %d] += %s[i];", l.in[0].len, y.name, l.channels(0),
+		l.in[0].name)
+	return y
+}
+
+func (p *program) dot(l layer) vector {
+	y := p.vector(l.outputs)
+	p.do("$dots(%s, %d, %s, %d, %s, %d, %d);", y.name, y.len, l.in[0].name, l.shapes[0][1],
+		l.in[1].name, l.shapes[1][1], l.channels(0))
+	return y
+}
+
+func (p *program) where(l layer) vector {
+	y := p.vector(l.outputs)
+	p.do("for (long i = 0; i < %d; i++) %s[i] = %s[i] > 0 ? %s[i] : %s[i];", y.len, y.name,
+		l.in[0].name, l.in[1].name, l.in[2].name)
 	return y
 }
 

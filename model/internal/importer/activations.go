@@ -2,6 +2,7 @@ package importer
 
 import (
 	"math"
+	"slices"
 	"strings"
 
 	"choir.example/model/internal/nn"
@@ -29,62 +30,97 @@ func (b *builder) activated(x value, name string) (value, error) {
 // near reports whether an attribute is a number, but for the rounding to float32 or to six digits.
 func near(have float32, want float64) bool { return math.Abs(float64(have)/want-1) < 3e-6 }
 
-func hardSigmoid(c *call) (value, error) {
+func hardSigmoid(f *formula, c *call, x value) value {
 	if alpha, beta := c.Float("alpha", .2), c.Float("beta", .5); !near(alpha, 1./6) || beta != .5 {
-		return value{}, unsupported("alpha %g with beta %g, rather than 1/6 with 0.5,", alpha, beta)
+		x = f.affine(x, 6*alpha, 6*beta-3)
 	}
-	return activate("hardsigmoid")(c)
+	return f.apply("hardsigmoid", x)
 }
 
-func leakyReLU(c *call) (value, error) {
+func leakyReLU(f *formula, c *call, x value) value {
 	if alpha := c.Float("alpha", .01); !near(alpha, nn.LeakySlope) {
-		return value{}, unsupported("the slope %g, rather than %g,", alpha, nn.LeakySlope)
+		return f.where(x, x, f.affine(x, alpha, 0))
 	}
-	return activate("leaky-relu")(c)
+	return f.apply("leaky-relu", x)
 }
 
-func clip(c *call) (value, error) {
-	bounds := []float32{c.Float("min", -math.MaxFloat32), c.Float("max", math.MaxFloat32)}
+func gelu(f *formula, c *call, x value) value {
+	if c.Text("approximate", "none") == "none" {
+		return f.apply("gelu", x)
+	}
+	const root = math.Sqrt2 / math.SqrtPi
+	inner := f.mul(x, f.affine(f.mul(x, x), .044715*root, root))
+	return f.mul(x, f.affine(f.apply("tanh", inner), .5, .5))
+}
+
+func clip(f *formula, c *call) value {
+	bounds := []value{scalar(c.Float("min", -math.MaxFloat32)),
+		scalar(c.Float("max", math.MaxFloat32))}
 	for i, v := range c.args[1:] {
-		if v.known && len(v.floats) != 1 {
-			return value{}, unsupported("a bound that is no constant float")
-		} else if v.known {
-			bounds[i] = v.floats[0]
+		if v.known {
+			bounds[i] = f.asFloats(v)
+		}
+		if len(bounds[i].floats) != 1 {
+			return f.fail(unsupported("a bound that is no constant"))
 		}
 	}
+	x, low, high := c.args[0], bounds[0].floats[0], bounds[1].floats[0]
 	switch {
-	case bounds[0] == 0 && bounds[1] == 6:
-		return activate("relu6")(c)
-	case bounds[0] == 0 && bounds[1] >= math.MaxFloat32:
-		return activate("relu")(c)
+	case low == 0 && high == 6:
+		return f.apply("relu6", x).like(x)
+	case low == 0:
+		x = f.apply("relu", x)
+	case low > -math.MaxFloat32:
+		x = f.max(x, scalar(low))
 	}
-	return value{}, unsupported("clipping to %v, rather than from 0 to 6 or from 0 up,", bounds)
+	if high < math.MaxFloat32 {
+		x = f.min(x, scalar(high))
+	}
+	return x.like(c.args[0])
 }
 
-// softmax adds a layer that choir does not have. finish removes it, or network refuses it.
-func softmax(c *call) (value, error) {
-	x, err := c.numbers(0)
-	if err != nil {
-		return value{}, err
-	}
+// softmax over all values of a row adds a layer that choir does not have. finish removes it, or
+// composes it of others.
+func softmax(f *formula, c *call, x value) value {
 	old, absent := c.graph.Opsets[""] < 13, int64(-1) // the old one spans all axes from its own on
 	if old {
 		absent = 1
 	}
 	axis, err := axisOf(c.Int("axis", absent), len(x.shape))
 	if err != nil {
-		return value{}, err
+		return f.fail(err)
 	}
-	if axis == x.rows || old && axis < x.rows {
-		return value{}, errAcrossRows
+	axes := []int{axis}
+	if old {
+		axes = upTo(len(x.shape))[axis:]
+	}
+	if slices.Contains(axes, x.rows) {
+		return f.fail(errAcrossRows)
 	}
 	if x.shape[axis] != len(x.places) {
-		return value{}, unsupported("a softmax over a part of the outputs")
+		return f.softmax(x, axes, c.Op == "LogSoftmax")
 	}
-	if x, err = c.whole(x); err != nil {
-		return value{}, err
+	x = f.own(x)
+	if f.err != nil {
+		return x
 	}
-	return x.on(nn.LayerSpec{Kind: strings.ToLower(c.Op)}), nil
+	return x.on(nn.LayerSpec{Kind: strings.ToLower(c.Op)})
+}
+
+// composeSoftmaxes replaces the layers of softmax that last depends on.
+func (b *builder) composeSoftmaxes(last *layer) error {
+	layers, _ := below(last)
+	f := &formula{builder: b}
+	for _, l := range layers {
+		if l.isSoftmax() {
+			x := f.do(func() (value, error) { return b.viewOf(l.from[0], []int{size(l.shape)}, noAxis) })
+			y := f.softmax(x, []int{0}, l.Kind == "logsoftmax")
+			if f.err == nil {
+				*l = *y.layer.arranged(y.places, l.shape)
+			}
+		}
+	}
+	return f.err
 }
 
 func (l *layer) isSoftmax() bool { return l.Kind == "softmax" || l.Kind == "logsoftmax" }

@@ -129,8 +129,19 @@ func TestPyTorchExportsAgreeWithOnnxruntime(t *testing.T) {
 
 func TestOperatorsAgreeWithOnnxruntime(t *testing.T) {
 	agree(t, "testdata/operators", "channels_last", "other_floats", "old_opset", "arithmetic",
-		"one_probability", "sequence")
+		"one_probability", "sequence", "functions", "comparisons", "reductions")
 }
+
+var shops = []string{"wide_deep", "deep_fm", "dlrm", "factorisation", "towers",
+	"history", "experts"}
+
+func TestShopModelsAgreeWithPyTorch(t *testing.T) {
+	for _, name := range shops {
+		agree(t, "testdata/shops", name+"-legacy", name+"-dynamo")
+	}
+}
+
+func TestFullSizeShops(t *testing.T) { agree(t, fullSize(t, "shops.py"), exports(shops...)...) }
 
 // fullSize runs a script of testdata, which exports the models that are not yet in the directory
 // that it returns. With -models alone, they must all be there.

@@ -12,12 +12,32 @@ func arithmetic(c *call) (value, error) {
 	if a.layer == nil && b.layer == nil {
 		return fold(c)
 	}
-	if !a.float || !b.float {
-		return value{}, unsupported("arithmetic on ids or other integers")
+	if a.float != b.float {
+		return value{}, damaged("it mixes integers and floats")
 	}
-	if c.Op == "Div" && b.layer != nil {
-		return value{}, unsupported("dividing by a computed value")
+	if c.Op == "Div" && !a.float {
+		return value{}, unsupported("dividing ids or other integers")
 	}
+	f := &formula{builder: c.builder}
+	x, y := f.asFloats(a), f.asFloats(b)
+	if f.err != nil {
+		return value{}, f.err
+	}
+	if c.Op != "Div" || b.layer == nil {
+		if v, err := c.directly(x, y); err == nil {
+			v.layer.Frozen = v.layer.Frozen || v.layer.Kind == "scale" && !a.float
+			return v.like(a), nil
+		}
+	}
+	combine := map[string]func(a, b value) value{"Add": f.add, "Sub": f.sub,
+		"Mul": f.mul, "Div": f.div}
+	v := combine[c.Op](x, y).like(a)
+	return v, f.err
+}
+
+// directly is arithmetic in which one value has the shape of the result, and the other is a
+// constant, is laid out alike, or has a factor for each channel.
+func (c *call) directly(a, b value) (value, error) {
 	shape, rows, err := common(a, b)
 	if err != nil {
 		return value{}, err

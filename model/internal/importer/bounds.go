@@ -1,67 +1,103 @@
 package importer
 
 import (
-	"errors"
 	"math"
+	"slices"
 )
-
-// No layer turns a probability back into its logit, and a second sigmoid would serve .013 as .503.
-var errProbabilities = errors.New("the graph's outputs are probabilities already, but it does " +
-	"not end in one sigmoid or softmax; export it with its logits, or with the probability of true " +
-	"alone; if it combines several probabilities, distil a student with --teacher-outputs")
 
 // interval holds all outputs of a layer.
 type interval struct{ low, high float64 }
 
-// staysInUnit reports whether a layer's outputs lie from 0 to 1 for any input. It follows products,
-// sums and choices of sigmoids by interval arithmetic. The layers must not be fused yet.
-func staysInUnit(last *layer) bool {
-	const rounding = 1e-6
+var (
+	anyNumber   = interval{math.Inf(-1), math.Inf(1)}
+	notNegative = interval{0, math.Inf(1)}
+)
+
+// rounding is how far float32 may take a probability beyond 0 or 1.
+const rounding = 1e-6
+
+func (i interval) isInUnit() bool { return i.low >= -rounding && i.high <= 1+rounding }
+
+// rangeOf returns where a layer's outputs lie for any input. It follows products, sums and choices
+// of sigmoids by interval arithmetic. The layers must not be fused yet.
+func rangeOf(last *layer) interval {
 	layers, _ := below(last)
-	known := map[*layer]interval{} // the others are unbounded
+	known, out := map[*layer]interval{}, anyNumber
 	for _, l := range layers {
-		if in, ok := l.bounds(known); ok {
-			known[l] = in
+		in := make([]interval, len(l.from))
+		for i, from := range l.from {
+			in[i] = known[from]
+			if from.Kind == "" {
+				in[i] = anyNumber
+			}
 		}
+		out = l.bounds(in)
+		if l.within != nil {
+			out = interval{min(max(out.low, l.within.low), l.within.high),
+				max(min(out.high, l.within.high), l.within.low)}
+		}
+		if math.IsNaN(out.low) || math.IsNaN(out.high) {
+			out = anyNumber
+		}
+		known[l] = out
 	}
-	in, ok := known[last]
-	return ok && in.low >= -rounding && in.high <= 1+rounding
+	return out
 }
 
-func (l *layer) bounds(known map[*layer]interval) (out interval, ok bool) {
-	if l.Activation == "sigmoid" || l.Activation == "hardsigmoid" {
-		return interval{0, 1}, true
-	}
-	var in []interval
-	for _, from := range l.from {
-		one, ok := known[from]
-		if !ok || l.Activation != "" {
-			return out, false
-		}
-		in = append(in, one)
-	}
-	out = interval{math.Inf(1), math.Inf(-1)}
-	include := func(xs ...float64) {
-		for _, x := range xs {
-			out = interval{min(out.low, x), max(out.high, x)}
-		}
-	}
+func (l *layer) bounds(in []interval) interval {
+	var ends []float64
 	switch a, b := in[0], in[len(in)-1]; l.Kind {
-	case "flatten", "select", "concat":
+	case "activation":
+		return a.activated(l.Activation)
+	case "where":
+		ends = []float64{in[1].low, in[1].high, b.low, b.high}
+	case "flatten", "select", "channels", "shuffle", "gather", "concat", "globalpool":
 		for _, one := range in {
-			include(one.low, one.high)
+			ends = append(ends, one.low, one.high)
 		}
 	case "add":
-		include(a.low+b.low, a.high+b.high)
+		ends = []float64{a.low + b.low, a.high + b.high}
+	case "sum":
+		n := float64(l.from[0].channels())
+		ends = []float64{a.low * n, a.high * n}
 	case "multiply":
-		include(a.low*b.low, a.low*b.high, a.high*b.low, a.high*b.high)
+		ends = []float64{productOf(a.low, b.low), productOf(a.low, b.high),
+			productOf(a.high, b.low), productOf(a.high, b.high)}
 	case "scale":
 		for k, factor := range l.tensors[0] {
-			shift := float64(l.tensors[1][k])
-			include(a.low*float64(factor)+shift, a.high*float64(factor)+shift)
+			factor, shift := float64(factor), float64(l.tensors[1][k])
+			ends = append(ends, productOf(a.low, factor)+shift, productOf(a.high, factor)+shift)
 		}
 	default:
-		return out, false
+		return anyNumber
 	}
-	return out, true
+	return interval{slices.Min(ends), slices.Max(ends)}
+}
+
+// productOf multiplies bounds. Infinite ones stand for finite values, so 0 times one is 0.
+func productOf(a, b float64) float64 {
+	if a == 0 || b == 0 {
+		return 0
+	}
+	return float64(a * b)
+}
+
+func (i interval) activated(name string) interval {
+	rising := map[string]func(float64) float64{"exp": math.Exp, "tanh": math.Tanh, "erf": math.Erf,
+		"relu":        func(x float64) float64 { return max(x, 0) },
+		"relu6":       func(x float64) float64 { return min(max(x, 0), 6) },
+		"sqrt":        func(x float64) float64 { return math.Sqrt(max(x, 0)) },
+		"log":         func(x float64) float64 { return math.Log(max(x, 0)) },
+		"log-sigmoid": func(x float64) float64 { return -math.Log1p(math.Exp(-x)) }}
+	switch f := rising[name]; {
+	case f != nil:
+		return interval{f(i.low), f(i.high)}
+	case name == "sigmoid" || name == "hardsigmoid":
+		return interval{0, 1}
+	case name == "reciprocal" && i.low > 0:
+		return interval{1 / i.high, 1 / i.low}
+	case name == "reciprocal" && i.low == 0:
+		return notNegative
+	}
+	return anyNumber
 }

@@ -6,7 +6,36 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-func cast(c *call) (value, error) { return c.converted(c.args[0], onnxfile.Type(c.Int("to", 0))) }
+func cast(c *call) (value, error) {
+	v, to := c.args[0], onnxfile.Type(c.Int("to", 0))
+	switch {
+	case to != onnxfile.Bool:
+		return c.converted(v, to)
+	case v.layer == nil:
+		return c.booleans(v)
+	case v.layer.mask:
+		v.float = false
+		return v, nil
+	}
+	f := &formula{builder: c.builder}
+	v = f.mask(f.abs(v), 1, 0)
+	return v, f.err
+}
+
+// booleans returns whether the elements of a constant differ from zero.
+func (b *builder) booleans(v value) (value, error) {
+	if err := b.spendLike(v, v.shape); err != nil {
+		return value{}, err
+	}
+	out := value{known: true, shape: v.shape, rows: v.rows}
+	for _, x := range v.floats {
+		out.ints = append(out.ints, 1-int64(compute("Equal", x, 0)))
+	}
+	for _, n := range v.ints {
+		out.ints = append(out.ints, 1-compute("Equal", n, 0))
+	}
+	return out, nil
+}
 
 func castLike(c *call) (value, error) {
 	if !c.args[1].float { // values do not say which integers they are

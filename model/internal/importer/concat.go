@@ -11,7 +11,14 @@ func concat(c *call) (value, error) {
 	if err != nil {
 		return value{}, err
 	}
-	return c.joined(c.args, axis)
+	f := &formula{builder: c.builder}
+	if slices.ContainsFunc(c.args, func(v value) bool { return v.layer != nil }) {
+		for i, v := range c.args {
+			c.args[i] = f.computed(v).like(v)
+		}
+	}
+	v := f.do(func() (value, error) { return c.joined(c.args, axis) })
+	return v, f.err
 }
 
 // joined concatenates values along an axis.
@@ -21,8 +28,6 @@ func (c *call) joined(parts []value, axis int) (v value, err error) {
 	shape[axis] = 0
 	for _, p := range parts {
 		switch {
-		case (p.layer == nil) != (v.layer == nil):
-			return value{}, unsupported("joining constants and computed values")
 		case p.rows != v.rows || axis == v.rows:
 			return value{}, errAcrossRows
 		case p.float != v.float || len(p.shape) != len(shape) ||

@@ -2,6 +2,7 @@ package importer
 
 import (
 	"slices"
+	"strings"
 
 	"choir.example/model/internal/onnxfile"
 )
@@ -94,16 +95,13 @@ func (c *call) together() ([]value, error) {
 	return all, err
 }
 
-// fold computes Add, Sub, Mul, Div or Equal of constants.
+// fold computes an operator of two constants.
 func fold(c *call) (value, error) {
 	all, err := c.together()
 	if err != nil {
 		return value{}, err
 	}
 	a, b := all[0], all[1]
-	if a.float && c.Op == "Equal" {
-		return value{}, unsupported("comparing floats")
-	}
 	a.floats, a.ints = slices.Clone(a.floats), slices.Clone(a.ints)
 	for i, y := range b.floats {
 		a.floats[i] = compute(c.Op, a.floats[i], y)
@@ -113,8 +111,13 @@ func fold(c *call) (value, error) {
 			return value{}, err
 		}
 	}
+	if a.float && slices.Contains(comparisons, c.Op) {
+		return c.booleans(a)
+	}
 	return a, nil
 }
+
+var comparisons = []string{"Equal", "Greater", "GreaterOrEqual", "Less", "LessOrEqual"}
 
 func compute[T float32 | int64](op string, x, y T) T {
 	switch {
@@ -126,7 +129,12 @@ func compute[T float32 | int64](op string, x, y T) T {
 		return x * y
 	case op == "Div":
 		return x / y
-	case x == y:
+	case op == "Max" || op == "Or":
+		return max(x, y)
+	case op == "Min" || op == "And":
+		return min(x, y)
+	case x == y && (strings.HasSuffix(op, "Equal") || op == "Not"), // Not compares with 0
+		x > y && strings.HasPrefix(op, "Greater"), x < y && strings.HasPrefix(op, "Less"):
 		return 1
 	}
 	return 0

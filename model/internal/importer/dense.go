@@ -33,8 +33,18 @@ func gemm(c *call) (value, error) {
 }
 
 func matMul(c *call) (value, error) {
-	if c.args[0].layer == nil {
+	a, b := c.args[0], c.args[1]
+	switch {
+	case a.layer == nil && b.layer == nil:
 		return c.productOfZeros()
+	case b.layer == nil && len(b.shape) == 1: // weights of one output
+		c.args[1].shape = []int{b.shape[0], 1}
+		y, err := matMul(c)
+		return y.without([]int{len(y.shape) - 1}), err
+	case b.layer != nil || len(b.shape) > 2:
+		f := &formula{builder: c.builder}
+		y := f.matrixProduct(a, b).like(a)
+		return y, f.err
 	}
 	x, w, err := c.product()
 	if err != nil {
@@ -94,7 +104,7 @@ func (c *call) dense(x, w value, bias []float32) (value, error) {
 	} else if len(x.layer.shape) == 1 && x.layer.Kind == "concat" && last > 0 && x.shape[0] > 1 {
 		return c.denseByStep(x, w, bias)
 	} else {
-		x, err = c.channelsAt(x, last)
+		x, err = c.asChannels(x, last)
 	}
 	if err != nil {
 		return value{}, err
@@ -127,23 +137,4 @@ func (c *call) denseByStep(x, w value, bias []float32) (value, error) {
 		}
 	}
 	return c.joined(steps, 0)
-}
-
-// embed looks up ids of the input in a constant table.
-func (c *call) embed(ids value) (value, error) {
-	table, err := c.weights(0, 2)
-	if err != nil {
-		return value{}, err
-	}
-	if ids.layer != c.input || len(c.in.Shape) != 1 || ids.float {
-		return value{}, unsupported("an embedding of anything but the ids in a table's columns")
-	}
-	spec := nn.LayerSpec{Name: c.module(), Kind: "embedding", Rows: []int{table.shape[0]},
-		Dim: table.shape[1]}
-	for _, place := range ids.places {
-		spec.Columns = append(spec.Columns, int(place))
-	}
-	l := newLayer(spec, []int{len(ids.places), spec.Dim}, c.input)
-	l.tensors = [][]float32{table.floats}
-	return c.viewOf(l, slices.Concat(ids.shape, []int{spec.Dim}), ids.rows)
 }

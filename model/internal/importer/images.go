@@ -72,7 +72,12 @@ func (c *call) window(x value, kernel []int64) (spec nn.LayerSpec, err error) {
 	case strings.HasPrefix(mode, "SAME"):
 		pads = make([]int64, 4)
 		for i, length := range x.shape[1:3] {
-			total := max(0, (length-1)/spec.Stride*spec.Stride+spec.Kernel-length)
+			total := (length-1)/spec.Stride*spec.Stride + spec.Kernel - length
+			if total < -2 || total < -1 && c.Op != "Conv" { // onnxruntime then shifts the windows
+				return spec, unsupported("%s with a stride far beyond the kernel, on which runtimes "+
+					"differ,", mode)
+			}
+			total = max(total, 0)
 			pads[i], pads[i+2] = int64(total/2), int64(total-total/2)
 		}
 	}
@@ -188,35 +193,13 @@ func globalAveragePool(c *call) (value, error) {
 	if rank < 3 {
 		return value{}, damaged("it reads the shape %v", c.args[0].shape)
 	}
-	return c.mean(upTo(rank)[2:])
+	f := &formula{builder: c.builder}
+	y := f.mean(c.args[0], upTo(rank)[2:])
+	return y, f.err
 }
 
-func reduceMean(c *call) (value, error) {
-	list, err := c.list(1, "axes")
-	if err != nil {
-		return value{}, err
-	}
-	rank := len(c.args[0].shape)
-	axes, err := axesOf(list, rank)
-	if err != nil {
-		return value{}, err
-	}
-	if axes == nil {
-		axes = upTo(rank)
-	}
-	y, err := c.mean(axes)
-	if err == nil && c.Int("keepdims", 1) == 0 {
-		y = y.without(axes)
-	}
-	return y, err
-}
-
-// mean averages the first input over axes, which must be all positions of an image or a sequence.
-func (c *call) mean(axes []int) (value, error) {
-	x, err := c.numbers(0)
-	if err != nil {
-		return value{}, err
-	}
+// pooled averages x over axes, which must be all positions of an image or a sequence.
+func (b *builder) pooled(x value, axes []int) (_ value, err error) {
 	if slices.Contains(axes, x.rows) {
 		return value{}, errAcrossRows
 	}
@@ -234,9 +217,9 @@ func (c *call) mean(axes []int) (value, error) {
 	if axis < 0 {
 		return value{}, unsupported("a mean that leaves more than the channels")
 	}
-	if x, err = c.channelsAt(x, axis); err != nil {
+	if x, err = b.channelsAt(x, axis); err != nil {
 		return value{}, err
 	}
 	l := newLayer(nn.LayerSpec{Kind: "globalpool"}, []int{size(shape)}, x.layer)
-	return c.viewOf(l, shape, x.rows)
+	return b.viewOf(l, shape, x.rows)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"choir.example/model/internal/classic"
+	"choir.example/model/internal/data"
 	"choir.example/model/internal/nn"
 	"choir.example/model/internal/onnxfile"
 )
@@ -26,27 +27,31 @@ type Column struct {
 	IDs        bool      // whether it holds ids
 	Categories []string  // of a category, whose feature is its index here
 	Numbers    []float32 // that the graph knows the categories by; nil if by their indices
+	Largest    int       // of its ids; 0 if unknown
+	Hashed     bool      // whether its ids are hashes that the graph cannot have learnt from
 }
 
 // Result is an imported model. Its outputs have one axis, and are logits or numbers.
 type Result struct {
 	Spec    nn.Spec // without a loss
 	Params  []float32
-	Classes []string // the graph's own labels, if it has any
-	Removed string   // "sigmoid", "softmax" or "logsoftmax" if the graph ended in it
-	// whether the outputs cannot leave 0 to 1, although no sigmoid or softmax was removed
-	Bounded bool
+	Classes []string           // the graph's own labels, if it has any
+	Removed string             // "sigmoid", "softmax" or "logsoftmax" if the graph ended in it
 	Gaps    map[string]float32 // as for data.WithGaps
+
+	ending *interval                // of a network's outputs
+	codes  map[string][]data.Spread // of the layers that give categories' codes
 }
 
 // A builder runs through a graph once, and computes with values instead of numbers.
 type builder struct {
-	graph  *onnxfile.Graph
-	in     Input
-	input  *layer
-	values map[string]value // by the graph's names
-	folded map[string]bool  // biases that the exporter made of BatchNorms; see convBias
-	batch  int64            // number of rows that the graph takes, or anyRows
+	graph    *onnxfile.Graph
+	in       Input
+	input    *layer
+	columnAt map[int32]*Column // by the place in a row
+	values   map[string]value  // by the graph's names
+	folded   map[string]bool   // biases that the exporter made of BatchNorms; see convBias
+	batch    int64             // number of rows that the graph takes, or anyRows
 	// Numbers that may still be computed: of constants, and places of layers' outputs.
 	constantRoom, placeRoom int
 }
@@ -63,28 +68,13 @@ func Import(g *onnxfile.Graph, in Input) (Result, error) {
 	if classic.Reads(g) {
 		return importClassic(g, in)
 	}
-	for _, c := range in.Columns {
-		if c.Numbers != nil {
-			return Result{}, fmt.Errorf("a network cannot take the codes of column %s as a category; "+
-				"give it kind numeric, or kind id for an embedding", c.Name)
-		}
-	}
 	output, err := chooseOutput(g)
 	if err != nil {
 		return Result{}, err
 	}
-	nodes := neededFor(g, output)
-	if err := checkOperators(g, nodes); err != nil {
-		return Result{}, err
-	}
 	b := newBuilder(g, in)
-	if err := b.bindInputs(); err != nil {
+	if err := b.runAll(neededFor(g, output)); err != nil {
 		return Result{}, err
-	}
-	for _, n := range nodes {
-		if err := b.run(n); err != nil {
-			return Result{}, fmt.Errorf("%s node %.80q: %w", n.Op, nodeName(n), err)
-		}
 	}
 	return b.finish(b.values[output])
 }
@@ -186,9 +176,15 @@ func (b *builder) finish(out value) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	bounded := removed == "" && staysInUnit(last)
+	if err := b.composeSoftmaxes(last); err != nil {
+		return Result{}, err
+	}
+	ending := rangeOf(last)
+	if removed == "" && !b.in.Numbers && ending.isInUnit() {
+		last.freezeConstants(map[*layer]bool{})
+	}
 	r, err := b.network(last)
-	r.Removed, r.Bounded = removed, bounded
+	r.Removed, r.ending = removed, &ending
 	return r, err
 }
 
@@ -196,10 +192,3 @@ func (b *builder) finish(out value) (Result, error) {
 func damaged(format string, args ...any) error {
 	return fmt.Errorf("the graph is not valid: "+format+"; export the model again", args...)
 }
-
-// unsupported is the error for a valid use of an operator that no layer can express.
-func unsupported(format string, args ...any) error {
-	return fmt.Errorf(format+" is not supported; "+cure, args...)
-}
-
-const cure = "change the model, or distil a student from its answers with --teacher-outputs"

@@ -90,11 +90,22 @@ func TestOneErrorNamesAllUnsupportedOperators(t *testing.T) {
 	s := newSketch(4, 4, 1)
 	x := s.op("Conv", "x", ones(1, 1, 1, 1), set{"dilations": []int64{2, 2}, "group": 1.})
 	s.op("Cos", x) // nothing reads it
-	x = s.op("Where", s.op("Erf", s.op("Erf", x)), x, s.op("Relu", x, set{"slope\x1b": 1}))
+	x = s.op("Where", s.op("Sin", s.op("Sin", x)), x, s.op("Relu", x, set{"slope\x1b": 1}))
+	x = s.op("Sum", x, s.op("Pow", "x", filledWith(.3)), s.op("ReduceSum", "x"))
 	s.op("Relu", x)
 	s.Nodes[len(s.Nodes)-1].Domain = "com.example"
-	s.refused(t, `unsupported operators: Conv with dilations 2 (1), Conv with group (1), Erf (2), `+
-		`Relu with slope\x1b (1), Where (1), com.example.Relu (1); change the model`)
+	s.refused(t, `unsupported operators: Conv with dilations 2 (1), Conv with group (1), `+
+		`Relu with slope\x1b (1), Sin (2), com.example.Relu (1); `+
+		`Pow node "v6": the exponent 0.3 is not supported; `+
+		`ReduceSum node "v7": an operation across rows is not supported; change the model`)
+}
+
+func TestAttentionIsRefusedByItsName(t *testing.T) {
+	s := newSketch(3, 2)
+	scores := s.op("MatMul", "x", s.op("Transpose", "x", set{"perm": []int64{0, 2, 1}}))
+	s.op("MatMul", s.op("Softmax", s.op("Div", scores, s.op("Mod", ones(), ones()))), "x")
+	s.refused(t, "unsupported operators: Mod (1), attention (1); choir imports no attention, so "+
+		"distil a student from the model's answers with --teacher-outputs")
 }
 
 func TestWhatNoLayerExpressesIsRefused(t *testing.T) {
@@ -103,20 +114,19 @@ func TestWhatNoLayerExpressesIsRefused(t *testing.T) {
 		s.op("LSTM", append([]any{x, ones(1, 4, 4), ones(1, 4, 1)}, more...)...)
 	}
 	for want, build := range map[string]func(s *sketch){
-		"Gemm with transA 1":    func(s *sketch) { s.op("Gemm", "x", ones(4, 4), set{"transA": 1}) },
-		"in place of weights":   func(s *sketch) { s.op("MatMul", "x", "x") },
+		"Gemm with transA 1":  func(s *sketch) { s.op("Gemm", "x", ones(4, 4), set{"transA": 1}) },
+		"in place of weights": func(s *sketch) { s.op("Gemm", "x", "x") },
+		"infinite constant":   func(s *sketch) { s.op("Max", "x", filledWith(float32(math.Inf(1)))) },
+		"last bit": func(s *sketch) {
+			s.op("Less", s.op("Div", "x", filledWith(3)), ones())
+		},
+		"the equation":          func(s *sketch) { s.op("Einsum", "x", set{"equation": "ii->i"}) },
 		"multiplies the shapes": func(s *sketch) { s.op("MatMul", "x", ones(3, 4)) },
 		"not finite":            func(s *sketch) { s.op("Div", "x", filledWith(0, 4)) },
-		"dividing by":           func(s *sketch) { s.op("Div", ones(4), "x") },
-		"alpha 0.2":             func(s *sketch) { s.op("HardSigmoid", "x") },
-		"slope 0.2":             func(s *sketch) { s.op("LeakyRelu", "x", set{"alpha": .2}) },
-		"approximate tanh":      func(s *sketch) { s.op("Gelu", "x", set{"approximate": "tanh"}) },
-		"clipping to":           func(s *sketch) { s.op("Clip", "x", filledWith(0), ones()) },
 		"model.eval()":          func(s *sketch) { s.op("Dropout", "x", ones(), listOf(1)) },
 		"across rows":           func(s *sketch) { s.op("ReduceMean", "x") },
 		"mixes rows":            func(s *sketch) { s.op("Reshape", "x", listOf(-1, 2)) },
 		"number of rows":        func(s *sketch) { s.op("Cast", s.op("Shape", "x"), set{"to": 1}) },
-		"not the last step":     func(s *sketch) { s.op("MatMul", s.op("Softmax", "x"), ones(4, 1)) },
 		"rounding to integers":  func(s *sketch) { s.op("Cast", "x", set{"to": 7}) },
 		"initial state":         func(s *sketch) { lstm(s, "", "", ones(1, 1, 1)) },
 		"length for each":       func(s *sketch) { lstm(s, "", listOf(1)) },
@@ -142,10 +152,12 @@ func TestWindowsThatChoirLacksAreRefused(t *testing.T) {
 		"kernel_shape [1 3]": {"Conv", ones(1, 2, 1, 3)},
 		"strides [1 2]":      {"Conv", ones(1, 2, 1, 1), set{"strides": []int64{1, 2}}},
 		"pads [0 0 1 1]":     {"Conv", ones(1, 2, 2, 2), set{"auto_pad": "SAME_UPPER"}},
-		"do not fit":         {"Conv", ones(2, 1, 1, 1)},
-		"has 3 values":       {"Conv", ones(2, 2, 1, 1), ones(3)},
-		"ceil_mode":          {"MaxPool", set{"kernel_shape": three, "strides": two, "ceil_mode": 1}},
-		"count_include_pad":  {"AveragePool", set{"kernel_shape": three, "pads": []int64{1, 1, 1, 1}}},
+		"runtimes differ": {"AveragePool",
+			set{"kernel_shape": []int64{1, 1}, "strides": []int64{4, 4}, "auto_pad": "SAME_UPPER"}},
+		"do not fit":        {"Conv", ones(2, 1, 1, 1)},
+		"has 3 values":      {"Conv", ones(2, 2, 1, 1), ones(3)},
+		"ceil_mode":         {"MaxPool", set{"kernel_shape": three, "strides": two, "ceil_mode": 1}},
+		"count_include_pad": {"AveragePool", set{"kernel_shape": three, "pads": []int64{1, 1, 1, 1}}},
 	} {
 		s := newSketch(4, 4, 2)
 		s.op(args[0].(string), append([]any{"x"}, args[1:]...)...)
@@ -304,7 +316,7 @@ func outline(t *testing.T, name string) string {
 // FuzzImport changes a file, and then attributes, constants and wires of its graph: a changed file
 // alone seldom gets past the reader.
 func FuzzImport(f *testing.F) {
-	paths, _ := filepath.Glob("testdata/[no]*/*.onnx")
+	paths, _ := filepath.Glob("testdata/[nos]*/*.onnx")
 	var inputs []Input
 	for i, path := range paths {
 		_, want := readGraph(f, path)

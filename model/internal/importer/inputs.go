@@ -17,8 +17,12 @@ func (b *builder) bindInputs() error {
 	}
 	inputs, width := b.graph.Inputs, size(b.in.Shape)
 	byName := map[string]Column{}
-	for _, c := range b.in.Columns {
+	b.columnAt = map[int32]*Column{}
+	for i, c := range b.in.Columns {
 		byName[c.Name] = c
+		for k := range c.Width {
+			b.columnAt[int32(c.At+k)] = &b.in.Columns[i]
+		}
 	}
 	named := !slices.ContainsFunc(inputs, func(v onnxfile.Value) bool {
 		return byName[v.Name].Width == 0
@@ -85,6 +89,13 @@ func (b *builder) bind(in onnxfile.Value, c Column) error {
 	}
 	for i := range v.places {
 		v.places[i] += int32(c.At)
+		if c := b.columnAt[v.places[i]]; c != nil && c.Hashed {
+			return fmt.Errorf("column %s is hashed, so the graph would get other ids than it has "+
+				"learnt from; take hashed out of the schema, and give the column the model's own ids", c.Name)
+		}
+	}
+	if v, err = b.withCodes(v); err != nil {
+		return err
 	}
 	v.float = in.Type.IsFloat()
 	if channelsFirst {
@@ -134,18 +145,4 @@ func (b *builder) shapeOf(declared []int, width int) (shape []int, channelsFirst
 		return append([]int{}, declared...), false
 	}
 	return nil, false
-}
-
-// holdsIntegers reports whether a value is a view of ids and categories of the input.
-func (b *builder) holdsIntegers(v value) bool {
-	if v.layer != b.input || spend(&b.placeRoom, size(b.in.Shape)+len(v.places)) != nil {
-		return false
-	}
-	integer := make([]bool, size(b.in.Shape))
-	for _, c := range b.in.Columns {
-		for i := range c.Width {
-			integer[c.At+i] = c.IDs || c.Categories != nil
-		}
-	}
-	return !slices.ContainsFunc(v.places, func(place int32) bool { return !integer[place] })
 }

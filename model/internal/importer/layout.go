@@ -12,6 +12,12 @@ type layer struct {
 	from    []*layer
 	shape   []int       // of its output, channels last
 	tensors [][]float32 // its own, in the order of the flat parameters
+
+	places   []int32   // that a gather layer lists
+	asGather *layer    // for a concat of selections: one layer that does the same
+	codes    []*Column // whose codes it gives
+	within   *interval // what its outputs cannot leave, if a formula knows that
+	mask     bool      // whether it gives booleans
 }
 
 func newLayer(spec nn.LayerSpec, shape []int, from ...*layer) *layer {
@@ -32,8 +38,30 @@ func (l *layer) flat() *layer {
 	return newLayer(nn.LayerSpec{Kind: "flatten"}, []int{size(l.shape)}, l)
 }
 
-// lay returns a layer of a shape whose output has the values at these places of l's. Layers can
-// flatten, and they can choose and reorder channels. They cannot transpose.
+// gathered returns a gather layer of a shape that lists these places of l's output.
+func (l *layer) gathered(places []int32, shape []int) *layer {
+	g := newLayer(nn.LayerSpec{Kind: "gather", Runs: nn.RunsOf(places), Shape: shape}, shape, l)
+	g.places = places
+	return g
+}
+
+// arranged is gathered, but adds no layer that would only copy.
+func (l *layer) arranged(places []int32, shape []int) *layer {
+	inOrder := len(places) == size(l.shape)
+	for i, place := range places {
+		inOrder = inOrder && int(place) == i
+	}
+	switch {
+	case inOrder && slices.Equal(shape, l.shape):
+		return l
+	case inOrder && len(shape) == 1:
+		return l.flat()
+	}
+	return l.gathered(places, shape)
+}
+
+// lay is arranged with the layers that all protocols for imports have, where they suffice: these
+// flatten, and choose and reorder channels. It does not transpose.
 func (b *builder) lay(l *layer, places []int32, shape []int) (*layer, error) {
 	if err := spend(&b.placeRoom, len(places)); err != nil {
 		return nil, err
@@ -77,6 +105,9 @@ func (l *layer) pick(channels []int32) (*layer, error) {
 	for first, i := 0, 1; i <= len(channels); i++ {
 		if i == len(channels) || channels[i] <= channels[i-1] {
 			if runs, first = append(runs, l.rising(channels[first:i])), i; len(runs) > maxRuns {
+				if len(l.shape) == 1 {
+					return l.gathered(channels, []int{len(channels)}), nil
+				}
 				return nil, unsupported("this order of %d values", len(channels))
 			}
 		}
@@ -84,7 +115,11 @@ func (l *layer) pick(channels []int32) (*layer, error) {
 	if len(runs) == 1 {
 		return runs[0], nil
 	}
-	return newLayer(nn.LayerSpec{Kind: "concat"}, l.withChannels(len(channels)), runs...), nil
+	all := newLayer(nn.LayerSpec{Kind: "concat"}, l.withChannels(len(channels)), runs...)
+	if len(l.shape) == 1 {
+		all.asGather = l.gathered(channels, all.shape)
+	}
+	return all, nil
 }
 
 // rising is pick for channels in rising order.
@@ -180,6 +215,22 @@ func (b *builder) channelsAt(v value, axis int) (value, error) {
 	}
 	laid.float = v.float
 	return b.moved(laid, last, axis)
+}
+
+// asChannels is channelsAt, and transposes where it must.
+func (b *builder) asChannels(v value, axis int) (value, error) {
+	if laid, err := b.channelsAt(v, axis); err == nil {
+		return laid, nil
+	}
+	last, n := len(v.shape)-1, v.shape[axis]
+	v, err := b.moved(v, axis, last)
+	if err == nil {
+		v, err = b.viewOf(v.layer.gathered(v.places, []int{len(v.places) / n, n}), v.shape, v.rows)
+	}
+	if err != nil {
+		return value{}, err
+	}
+	return b.moved(v, last, axis)
 }
 
 // on returns v, which is whole, as a view of a new layer of the same shape that reads v's.

@@ -5,23 +5,23 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/protocol"
+	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 )
 
 // network fuses and names the layers that the last one depends on, and checks the result.
 func (b *builder) network(last *layer) (Result, error) {
+	prepare(last)
 	layers := b.fuse(last)
-	if slices.ContainsFunc(layers, (*layer).isSoftmax) {
-		return Result{}, unsupported("a softmax that is not the last step of a classifier")
-	}
 	if len(layers) == 0 {
 		return Result{}, errors.New("the graph only passes its input on; export a trained model")
 	}
 	leaveOneToTrain(layers)
 	name(layers)
 	b.input.Name = "input"
-	r := Result{Spec: nn.Spec{Input: slices.Clone(b.in.Shape)}}
+	r := Result{Spec: nn.Spec{Input: slices.Clone(b.in.Shape)}, codes: map[string][]data.Spread{}}
 	var tensors [][]float32
 	before := b.input
 	for _, l := range layers {
@@ -32,6 +32,9 @@ func (b *builder) network(last *layer) (Result, error) {
 		}
 		r.Spec.Layers, before = append(r.Spec.Layers, l.LayerSpec), l
 		tensors = append(tensors, l.tensors...)
+		if l.codes != nil {
+			r.codes[l.Name] = spreadsOf(l.codes)
+		}
 	}
 	if err := checkLayers(r.Spec, layers); err != nil {
 		return Result{}, err
@@ -41,6 +44,42 @@ func (b *builder) network(last *layer) (Result, error) {
 			"export a model whose training has not diverged")
 	}
 	return r, nil
+}
+
+// prepare freezes the constants of formulas. If the network needs the protocol of gather layers
+// anyway, one of them replaces each concat of many selections.
+func prepare(last *layer) {
+	layers, _ := below(last)
+	specs, seen := make([]nn.LayerSpec, len(layers)), map[*layer]bool{}
+	for i, l := range layers {
+		specs[i] = l.LayerSpec
+		if slices.Contains([]string{"log", "sqrt", "reciprocal"}, l.Activation) {
+			l.freezeConstants(seen)
+		}
+	}
+	if nn.Protocol(specs) < protocol.V4 {
+		return
+	}
+	for _, l := range layers {
+		if l.asGather != nil {
+			*l = *l.asGather
+		}
+	}
+}
+
+// freezeConstants freezes the scales between l and the weights or sigmoids below it. Training must
+// not move the epsilon of a norm below zero, or the 1 of 1 - p.
+func (l *layer) freezeConstants(seen map[*layer]bool) {
+	if seen[l] || l.Activation == "sigmoid" || l.tensors != nil && l.Kind != "scale" {
+		return
+	}
+	seen[l] = true
+	if l.Kind == "scale" && l.from[0].Kind != "dense" && l.from[0].Kind != "conv" { // or it is a bias
+		l.Frozen = true
+	}
+	for _, from := range l.from {
+		from.freezeConstants(seen)
+	}
 }
 
 // leaveOneToTrain thaws the last frozen layer if no other has parameters, since nn needs one.

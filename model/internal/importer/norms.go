@@ -54,7 +54,7 @@ func layerNorm(c *call) (value, error) {
 	}
 	gain, errGain := c.vector(1, x.shape[axis])
 	bias, errBias := c.vector(2, x.shape[axis])
-	x, err = c.channelsAt(x, axis)
+	x, err = c.asChannels(x, axis)
 	if err := errors.Join(errGain, errBias, err); err != nil {
 		return value{}, err
 	}
@@ -68,7 +68,7 @@ func layerNorm(c *call) (value, error) {
 }
 
 // scaled returns x·factor + shift, for constants of a shape that broadcasts to that of x. The
-// layer is frozen if it normalises inputs.
+// layer is frozen if it normalises inputs, or scales a mask.
 func (c *call) scaled(x value, shape []int, factor, shift []float32) (value, error) {
 	x, err := c.whole(x)
 	if err != nil {
@@ -94,7 +94,8 @@ func (c *call) scaled(x value, shape []int, factor, shift []float32) (value, err
 	for channel, i := range own {
 		weight[channel], bias[channel] = factor[i], shift[i]
 	}
-	spec := nn.LayerSpec{Name: c.module(), Kind: "scale", Frozen: x.layer.isInput(maxRuns)}
+	spec := nn.LayerSpec{Name: c.module(), Kind: "scale",
+		Frozen: x.layer.mask || x.layer.isInput(maxRuns)}
 	return x.on(spec, weight, bias), nil
 }
 
@@ -115,10 +116,10 @@ func perChannel(x value, numbers []int32) []int32 {
 // isInput reports whether l's output is the input, after at most so many steps that only move or
 // scale it.
 func (l *layer) isInput(steps int) bool {
-	if l.Kind == "" {
+	if l.Kind == "" || l.codes != nil {
 		return true
 	}
-	moves := []string{"flatten", "select", "channels", "shuffle", "concat"}
+	moves := []string{"flatten", "select", "channels", "shuffle", "concat", "gather"}
 	if steps <= 0 || !(l.Frozen || slices.Contains(moves, l.Kind)) {
 		return false
 	}

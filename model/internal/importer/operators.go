@@ -3,8 +3,8 @@ package importer
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
-	"strings"
 
 	"choir.example/model/internal/onnxfile"
 )
@@ -65,6 +65,7 @@ var operators = map[string]operator{
 	"Gemm": {2, 3, attributes{"alpha": aFloat, "beta": aFloat, "transA": off, "transB": aFlag},
 		one(gemm)},
 	"MatMul": {2, 0, nil, one(matMul)},
+	"Einsum": {1, many, attributes{"equation": {kind: onnxfile.AString}}, composed(einsum)},
 	"Conv":   {2, 3, windowAttributes.with(attributes{"group": anInt}), one(conv)},
 
 	"MaxPool": {1, 0, windowAttributes.with(attributes{"ceil_mode": aFlag, "storage_order": aFlag}),
@@ -72,8 +73,14 @@ var operators = map[string]operator{
 	"AveragePool": {1, 0,
 		windowAttributes.with(attributes{"ceil_mode": aFlag, "count_include_pad": aFlag}), one(pool)},
 	"GlobalAveragePool": {1, 0, nil, one(globalAveragePool)},
-	"ReduceMean": {1, 2, attributes{"axes": ints, "keepdims": aFlag, "noop_with_empty_axes": off},
-		one(reduceMean)},
+
+	"ReduceMean":      reduction((*formula).mean),
+	"ReduceSum":       reduction((*formula).sum),
+	"ReduceSumSquare": reduction((*formula).sumOfSquares),
+	"ReduceL1":        reduction((*formula).sumOfSizes),
+	"ReduceL2":        reduction((*formula).length),
+	"ReduceMax":       reduction((*formula).largest),
+	"ReduceMin":       reduction((*formula).smallest),
 
 	"LSTM": {3, 8, recurrentAttributes.with(attributes{"input_forget": off}), recurrent},
 	"GRU":  {3, 6, recurrentAttributes.with(attributes{"linear_before_reset": aFlag}), recurrent},
@@ -88,13 +95,39 @@ var operators = map[string]operator{
 	"Sigmoid":     {1, 0, nil, one(activate("sigmoid"))},
 	"Tanh":        {1, 0, nil, one(activate("tanh"))},
 	"HardSwish":   {1, 0, nil, one(activate("hardswish"))},
-	"HardSigmoid": {1, 0, attributes{"alpha": aFloat, "beta": aFloat}, one(hardSigmoid)},
-	"LeakyRelu":   {1, 0, attributes{"alpha": aFloat}, one(leakyReLU)},
-	"Gelu": {1, 0, attributes{"approximate": only(onnxfile.AString, "none")},
-		one(activate("gelu"))},
-	"Clip":       {1, 3, attributes{"min": aFloat, "max": aFloat}, one(clip)},
-	"Softmax":    {1, 0, anAxis, one(softmax)},
-	"LogSoftmax": {1, 0, anAxis, one(softmax)},
+	"HardSigmoid": {1, 0, attributes{"alpha": aFloat, "beta": aFloat}, ofFloats(hardSigmoid)},
+	"LeakyRelu":   {1, 0, attributes{"alpha": aFloat}, ofFloats(leakyReLU)},
+	"PRelu":       {2, 0, nil, ofFloats(parametricReLU)},
+	"Elu":         {1, 0, attributes{"alpha": aFloat}, ofFloats(elu)},
+	"Selu":        {1, 0, attributes{"alpha": aFloat, "gamma": aFloat}, ofFloats(elu)},
+	"Softplus":    {1, 0, nil, ofFloats(softplus)},
+	"Gelu": {1, 0, attributes{"approximate": only(onnxfile.AString, "none", "tanh")},
+		ofFloats(gelu)},
+	"Clip":       {1, 3, attributes{"min": aFloat, "max": aFloat}, composed(clip)},
+	"Softmax":    {1, 0, anAxis, ofFloats(softmax)},
+	"LogSoftmax": {1, 0, anAxis, ofFloats(softmax)},
+
+	"Exp":        {1, 0, nil, function("exp", math.Exp)},
+	"Log":        {1, 0, nil, function("log", math.Log)},
+	"Sqrt":       {1, 0, nil, function("sqrt", math.Sqrt)},
+	"Erf":        {1, 0, nil, function("erf", math.Erf)},
+	"Reciprocal": {1, 0, nil, function("reciprocal", func(x float64) float64 { return 1 / x })},
+	"Neg":        {1, 0, nil, composed(negate)},
+	"Abs":        {1, 0, nil, composed(absolute)},
+	"Pow":        {2, 0, nil, ofFloats(power)},
+	"Sum":        {1, many, nil, ofMany((*formula).add)},
+	"Max":        {1, many, nil, ofMany((*formula).max)},
+	"Min":        {1, many, nil, ofMany((*formula).min)},
+
+	"Equal":          {2, 0, nil, composed(compare)},
+	"Greater":        {2, 0, nil, composed(compare)},
+	"GreaterOrEqual": {2, 0, nil, composed(compare)},
+	"Less":           {2, 0, nil, composed(compare)},
+	"LessOrEqual":    {2, 0, nil, composed(compare)},
+	"Not":            {1, 0, nil, composed(not)},
+	"And":            {2, 0, nil, ofMany((*formula).mul)},
+	"Or":             {2, 0, nil, ofMany((*formula).max)},
+	"Where":          {3, 0, nil, composed(choose)},
 
 	"Add": {2, 0, nil, one(arithmetic)},
 	"Sub": {2, 0, nil, one(arithmetic)},
@@ -113,6 +146,7 @@ var operators = map[string]operator{
 	"Expand":    {2, 0, nil, one(expand)},
 	"Concat":    {1, many, anAxis, one(concat)},
 	"Gather":    {2, 0, anAxis, one(gather)},
+	"GatherND":  {2, 0, attributes{"batch_dims": off}, one(gatherND)},
 	"Slice":     {3, 5, nil, one(slice)},
 	"Split":     {1, 2, attributes{"axis": anInt, "split": ints, "num_outputs": anInt}, split},
 
@@ -121,12 +155,7 @@ var operators = map[string]operator{
 
 	"Shape":           {1, 0, attributes{"start": anInt, "end": anInt}, one(shapeOf)},
 	"ConstantOfShape": {1, 0, attributes{"value": {kind: onnxfile.ATensor}}, one(constantOfShape)},
-	"Equal":           {2, 0, nil, one(fold)},
-	"Where":           {3, 0, nil, one(where)},
 }
-
-// constantsOnly are the operators that are computed while importing, but have no layer.
-var constantsOnly = []string{"ConstantOfShape", "Equal", "Where"}
 
 // The versions of the standard operators whose meaning is known here.
 const oldestOpset, newestOpset = 7, 25
@@ -139,42 +168,11 @@ func qualified(n *onnxfile.Node) string {
 	return n.Domain + "." + n.Op
 }
 
-// checkOperators returns one error for all unsupported operators and attributes.
-func checkOperators(g *onnxfile.Graph, nodes []*onnxfile.Node) error {
-	counts, computed := map[string]int{}, map[string]bool{}
-	for _, in := range g.Inputs {
-		computed[in.Name] = true
-	}
-	for _, n := range nodes {
-		inputs := n.Inputs
-		if n.Op == "CastLike" {
-			inputs = inputs[:min(1, len(inputs))]
-		}
-		constant := n.Op == "Shape" ||
-			!slices.ContainsFunc(inputs, func(name string) bool { return computed[name] })
-		for _, name := range n.Outputs {
-			computed[name] = !constant && name != ""
-		}
-		for _, what := range faults(n, constant, g.Opsets[""]) {
-			counts[what]++
-		}
-	}
-	if len(counts) == 0 {
-		return nil
-	}
-	const most = 250 // more than ONNX has
-	var list []string
-	for _, what := range slices.Sorted(maps.Keys(counts))[:min(len(counts), most)] {
-		list = append(list, fmt.Sprintf("%s (%d)", what, counts[what]))
-	}
-	return fmt.Errorf("unsupported operators: %s; %s", strings.Join(list, ", "), cure)
-}
-
 // faults lists what is unsupported about a node.
-func faults(n *onnxfile.Node, constant bool, opset int64) (list []string) {
+func faults(n *onnxfile.Node, opset int64) (list []string) {
 	op, known := operators[qualified(n)]
 	switch {
-	case !known || !constant && slices.Contains(constantsOnly, n.Op):
+	case !known:
 		return []string{printable(qualified(n))}
 	case n.Domain == "" && (opset > newestOpset || opset < oldestOpset && n.Op != "Identity"):
 		return []string{fmt.Sprintf("those of opset %d, not %d to %d", opset, oldestOpset, newestOpset)}

@@ -55,6 +55,42 @@ func gather(c *call) (value, error) {
 	return v, err
 }
 
+// gatherND takes constant indices into the first axes, as PyTorch writes z[:, i, j].
+func gatherND(c *call) (value, error) {
+	v, at := c.args[0], c.args[1]
+	if at.layer != nil || at.float || at.rows != noAxis || len(at.ints) == 0 || len(at.shape) == 0 {
+		return value{}, unsupported("gathering at computed indices, or at none,")
+	}
+	last := len(at.shape) - 1
+	depth := at.shape[last]
+	if depth > len(v.shape) {
+		return value{}, damaged("it has indices for %d of %d axes", depth, len(v.shape))
+	}
+	if v.rows != noAxis && v.rows < depth {
+		return value{}, errAcrossRows
+	}
+	shape, rows := slices.Concat(at.shape[:last], v.shape[depth:]), v.rows
+	if err := cmp.Or(c.spendLike(v, shape), spend(&c.constantRoom, len(at.ints))); err != nil {
+		return value{}, err
+	}
+	indices := make([]int, len(at.ints)/depth)
+	for i, index := range at.ints {
+		n := v.shape[i%depth]
+		k, err := axisOf(index, n)
+		if err != nil {
+			return value{}, damaged("index %d of %d", index, n)
+		}
+		indices[i/depth] = indices[i/depth]*n + k
+	}
+	v.shape, v.rows = []int{size(v.shape[:depth]), size(v.shape[depth:])}, noAxis
+	v, err := c.along(v, 0, indices)
+	v.shape = shape
+	if rows != noAxis {
+		v.rows = rows - depth + last
+	}
+	return v, err
+}
+
 func slice(c *call) (v value, err error) {
 	v = c.args[0]
 	var lists [4][]int64

@@ -53,12 +53,18 @@ func ForSchema(
 	if own && s.Image != nil {
 		g = unrounded(g)
 	}
-	r, err := importAny(g, in)
-	if err == nil && r.Bounded && !in.Numbers {
-		err = errProbabilities
+	for _, c := range s.Columns {
+		at := slices.IndexFunc(in.Columns, func(in Column) bool { return in.Name == c.Name })
+		if at >= 0 {
+			in.Columns[at].Hashed = c.Hashed && !own
+		}
 	}
+	r, err := importAny(g, in)
 	if err == nil && s.Image != nil && !own {
 		r, err = r.withPixels(s)
+	}
+	if err == nil && !in.Numbers {
+		r, err = r.withLogits(t)
 	}
 	if err != nil {
 		return r, err
@@ -82,6 +88,9 @@ func InputOf(s *data.Schema) Input {
 		}
 		column := Column{Name: c.Name, At: at, Width: data.WidthOf(s, c),
 			IDs: c.Kind == data.ID || c.Kind == data.Text || c.Kind == data.Sequence}
+		if c.Kind == data.ID || c.Kind == data.Sequence {
+			column.Largest = int(c.Max)
+		}
 		if c.Kind == data.Category && data.IsRaw(s) {
 			column.Categories = c.Categories
 		}

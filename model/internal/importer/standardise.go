@@ -24,7 +24,9 @@ func (r Result) standardised(t *data.Statistics) (Result, error) {
 	for i, info := range net.Layers() {
 		l, own := r.Spec.Layers[i], slices.Clone(params[:info.Parameters])
 		l.Name, params = info.Name, params[info.Parameters:]
-		raw[l.Name] = passedOn(l, info, raw)
+		if raw[l.Name] = r.codes[l.Name]; raw[l.Name] == nil {
+			raw[l.Name] = passedOn(l, info, raw)
+		}
 		if in := raw[info.From[0]]; l.Kind == "dense" && slices.ContainsFunc(in, isRaw) {
 			if unbounded(l.Activation) {
 				raw[l.Name] = largeSums(in, own)
@@ -53,6 +55,10 @@ func passedOn(l nn.LayerSpec, info nn.LayerInfo, raw map[string][]data.Spread) (
 			if unbounded(l.Activation) {
 				out = append(out, in...)
 			}
+		case "gather":
+			for _, place := range nn.PlacesOf(l.Runs) {
+				out = append(out, in[min(place, len(in)):min(place+1, len(in))]...)
+			}
 		case "select", "channels":
 			for _, span := range l.Spans {
 				out = append(out, in[min(span[0], len(in)):min(span[1], len(in))]...)
@@ -65,9 +71,10 @@ func passedOn(l nn.LayerSpec, info nn.LayerInfo, raw map[string][]data.Spread) (
 	return out
 }
 
-// unbounded reports whether an activation lets large values pass.
+// unbounded reports whether an activation lets large values pass as they are.
 func unbounded(activation string) bool {
-	return !slices.Contains([]string{"sigmoid", "tanh", "relu6", "hardsigmoid"}, activation)
+	return !slices.Contains([]string{"sigmoid", "tanh", "relu6", "hardsigmoid",
+		"exp", "log", "sqrt", "reciprocal", "erf", "log-sigmoid"}, activation)
 }
 
 // largeSums estimates the size of a dense layer's outputs, as if its inputs were independent. It is

@@ -11,14 +11,22 @@ import (
 	"choir.example/model/kernel"
 )
 
-// The graph has BatchNorm, which mixes the rows of a batch in PyTorch. Imported, it does not.
+// The first graph has BatchNorm, which mixes the rows of a batch in PyTorch. Imported, it does not.
 func TestNoRowChangesAnothersGradient(t *testing.T) {
-	g, file := readGraph(t, "testdata/networks/blocks-legacy.onnx")
+	for _, name := range []string{"networks/blocks-legacy", "shops/dlrm-legacy", "shops/towers-dynamo",
+		"shops/history-dynamo"} {
+		t.Run(name, func(t *testing.T) { checkRowsStayApart(t, "testdata/"+name+".onnx") })
+	}
+}
+
+func checkRowsStayApart(t *testing.T, path string) {
+	g, file := readGraph(t, path)
 	r, err := Import(g, file.Input)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Spec.Loss = "softmax"
+	n, _ := r.outputs()
+	r.Spec.Loss = lossFor(n)
 	net, err := r.Spec.Compile()
 	if err != nil {
 		t.Fatal(err)

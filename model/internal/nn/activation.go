@@ -36,6 +36,13 @@ var curves = map[string]curve{
 	"logit":       {logit, logitGrad, logitONNX},
 }
 
+func curveOf(name string) (c curve, ok bool) {
+	if c, ok = curves[name]; !ok {
+		c, ok = functions[name]
+	}
+	return c, ok
+}
+
 // Fusable reports whether a dense, conv or scale layer takes the activation. Others need a layer of
 // kind activation.
 func Fusable(activation string) bool {
@@ -44,11 +51,12 @@ func Fusable(activation string) bool {
 }
 
 func errActivation(name string) error {
-	if _, ok := curves[name]; ok {
+	if _, ok := curveOf(name); ok {
 		return setting.Errorf("activation", " %s needs a layer of its own, of kind activation", name)
 	}
 	return setting.Errorf("activation", " %.40q, want relu, relu6, sigmoid, hardsigmoid or tanh; "+
-		"in a layer of its own also %s", name, strings.Join(sortedNames(curves), ", "))
+		"in a layer of its own also %s", name,
+		strings.Join(append(sortedNames(curves), sortedNames(functions)...), ", "))
 }
 
 // activation applies a function to each value.
@@ -59,7 +67,7 @@ type activation struct {
 }
 
 func newActivation(l LayerSpec, in [][]int) (layer, error) {
-	if c, ok := curves[l.Activation]; ok {
+	if c, ok := curveOf(l.Activation); ok {
 		return curved{activation{shape: in[0]}, c}, nil
 	}
 	act, ok := activations[l.Activation]

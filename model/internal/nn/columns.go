@@ -4,12 +4,16 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/protocol"
 	"choir.example/model/internal/data"
 )
 
 func (n *Network) CheckColumns(s *data.Schema) error {
 	if err := n.CheckTables(s); err != nil || s.Image != nil { // pixels are no ids
 		return err
+	}
+	if data.IsRaw(s) && Protocol(n.spec.Layers) >= protocol.V4 { // an imported mask compares ids
+		return nil
 	}
 	columns := s.FeatureColumns()
 	for i := range n.nodes {

@@ -165,7 +165,7 @@ func (c *compiler) inputs(l LayerSpec, at *node) (shapes [][]int, err error) {
 	if want := kinds[l.Kind].reads; want > 0 && len(at.from) != want || want == 0 &&
 		(len(at.from) < 2 || len(at.from) > maxLayers) {
 		return nil, fmt.Errorf("it reads %d layers; want %s", len(at.from),
-			[...]string{"two or more", "one", "two"}[want])
+			[...]string{"two or more", "one", "two", "three"}[want])
 	}
 	for _, i := range at.from {
 		shape := c.network.spec.Input

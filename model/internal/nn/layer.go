@@ -89,6 +89,17 @@ func (p *pass) passBack(i, at int, factor float32, d []float32) {
 	kernel.Axpy(din, factor, d)
 }
 
+// sumFor returns the first n values of din[i], ready to be added to; nil if they are not needed.
+func (p *pass) sumFor(i, n int) []float32 {
+	if p.din[i] == nil {
+		return nil
+	}
+	if !p.add[i] {
+		clear(p.din[i][:n])
+	}
+	return p.din[i][:n]
+}
+
 // stateless is embedded by layers without parameters and buffers.
 type stateless struct{}
 

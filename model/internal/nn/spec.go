@@ -49,7 +49,7 @@ type LayerSpec struct {
 	Padding int `json:"padding,omitempty" yaml:"padding"`
 	Groups  int `json:"groups,omitempty" yaml:"groups"` // groups of channels; default 1
 	// relu, relu6, sigmoid, hardsigmoid or tanh; in a layer of kind activation also hardswish, silu,
-	// gelu, leaky-relu, log-sigmoid, exp or logit; default none
+	// gelu, leaky-relu, log-sigmoid, exp, log, logit, sqrt, reciprocal or erf; default none
 	Activation string `json:"activation,omitempty" yaml:"activation"`
 	// share of values that dropout sets to zero
 	Rate float64 `json:"rate,omitempty" yaml:"rate"`
@@ -77,6 +77,9 @@ type LayerSpec struct {
 	// parts of the input that select or an embedding bag reads, or of the last axis that channels
 	// passes on, each as [first, last + 1]
 	Spans [][]int `json:"spans,omitempty" yaml:"spans"`
+	// values of its input that gather passes on, in runs of [first, count, step]
+	Runs  [][]int `json:"runs,omitempty" yaml:"runs"`
+	Shape []int   `json:"shape,omitempty" yaml:"shape"` // of the output of gather
 	// factor of an embedding bag's output, by whose square SGD moves it faster; default 1
 	Gain float64 `json:"gain,omitempty" yaml:"gain"`
 	// whether an embedding starts as zeros, so that an id that nobody has trained says nothing
@@ -88,8 +91,11 @@ type LayerSpec struct {
 // Protocol returns the oldest protocol version that has these layers.
 func Protocol(layers []LayerSpec) uint32 {
 	if slices.ContainsFunc(layers, func(l LayerSpec) bool {
-		return l.Kind == "activation" && (l.Activation == "exp" || l.Activation == "logit") ||
-			l.Activation == "mean-logit" // a forest's link
+		_, isFunction := functions[l.Activation]
+		return l.Kind == "activation" &&
+			(isFunction || l.Activation == "exp" || l.Activation == "logit") ||
+			l.Activation == "mean-logit" || // a forest's link
+			slices.Contains([]string{"dot", "gather", "sum", "where"}, l.Kind)
 	}) {
 		return protocol.V4
 	}
@@ -141,6 +147,11 @@ var kinds = map[string]kind{
 	"scale":      {"activation", 1, newScale},
 	"select":     {"spans", 1, newSelect},
 	"shuffle":    {"groups", 1, newShuffle},
+
+	"dot":    {"", 2, newDot},
+	"gather": {"runs shape", 1, newGather},
+	"sum":    {"", 1, newSum},
+	"where":  {"", 3, newWhere},
 
 	"embedding":     {"rows columns dim zeros", 1, newEmbedding},
 	"embedding-bag": {"rows dim pool recency spans gain zeros", 1, newEmbeddingBag},

@@ -19,7 +19,7 @@ import (
 // OriginalFlags say how an imported model answered at home, and what it read.
 type OriginalFlags struct {
 	Answers string   `help:"What the original model answered to the validation rows: a CSV or .npy file, or a column of theirs; for classes, columns with commas between them; for a recommender, its best items and their scores. Other answers are refused." placeholder:"FILE|COLUMN"`
-	Codes   []string `help:"Categories that trees or a linear model know by their numbers, such as store 205, and not by their places in the schema. Default: as --answers show, else none." placeholder:"COLUMN"`
+	Codes   []string `help:"Categories that the model knows by their numbers, such as store 205, and not by their places in the schema. Default: as --answers show, else none." placeholder:"COLUMN"`
 }
 
 // Given reports whether any of the flags is.

@@ -92,7 +92,7 @@ func (in input) misread() string {
 		return "the graph gets choir's hash of each id; if the model has learnt from the ids " +
 			"themselves, take hashed out of the schema"
 	}
-	first, cure := 0, "name the column in --codes, or for a network give it kind numeric or id"
+	first, cure := 0, "name the column in --codes"
 	if in.Kind == data.ID { // 0 is a missing id
 		first, cure = 1, "give the column min and max in place of its list"
 	}

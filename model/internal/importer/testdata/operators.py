@@ -116,6 +116,37 @@ def sequence() -> tuple[Graph, str]:
     return g, g("Concat", g("ReduceMean", steps, [0], keepdims=0), g("Squeeze", last, [0]), axis=1)
 
 
+def functions() -> tuple[Graph, str]:
+    g = Graph([4])
+    size = g("Add", g("Abs", "x"), np.float32(0.5))
+    parts = [g(op, "x") for op in ["Neg", "Exp", "Erf", "Elu", "Selu", "Softplus", "HardSigmoid"]]
+    parts += [g(op, size) for op in ["Log", "Sqrt", "Reciprocal"]]
+    parts += [g("Pow", size, np.float32(exponent)) for exponent in [3, -1.5]]
+    parts += [g("LeakyRelu", "x", alpha=0.2), g("PRelu", "x", w(4)), g("Gelu", "x", approximate="tanh")]
+    parts += [g("Clip", "x", np.float32(-0.5), np.float32(0.3)), g("Div", w(4), size)]
+    return g, g("Concat", *parts, g("Sum", "x", size, w(4)), g("Min", "x", w(4), w()), g("Max", w(4), "x"), axis=1)
+
+
+def comparisons() -> tuple[Graph, str]:
+    g = Graph([6])
+    g.x = g.rows = g.rows.round()
+    other = g("Gather", "x", [5, 4, 3, 2, 1, 0], axis=1)
+    masks = [g(op, "x", other) for op in ["Equal", "Greater", "GreaterOrEqual", "Less", "LessOrEqual"]]
+    masks += [g("Cast", "x", to=TensorProto.BOOL), g("Not", masks[1])]
+    masks += [g(op, masks[1], g("Less", np.float32(0), "x")) for op in ["And", "Or"]]
+    chosen = g("Where", masks[5], g("Reciprocal", "x"), w(6))
+    return g, g("Concat", *[g("Cast", mask, to=TensorProto.FLOAT) for mask in masks], chosen, axis=1)
+
+
+def reductions() -> tuple[Graph, str]:
+    g = Graph([3, 5])
+    names = ["Sum", "SumSquare", "L1", "L2", "Max", "Min", "Mean"]
+    parts = [g("Reduce" + name, "x", axes) for name in names for axes in [[1], [2], [1, 2]]]
+    parts += [g("Softmax", "x", axis=1), g("LogSoftmax", "x"), g("MatMul", "x", w(5)), g("MatMul", w(2, 3), "x")]
+    parts += [g("Einsum", "x", g("Tanh", "x"), equation="bij,bik->bkj")]
+    return g, g("Concat", *[g("Flatten", part) for part in parts], axis=1)
+
+
 def random_step(g: Graph, x: str, shape: list[int], earlier: str) -> str:
     """Applies an operator to x, which has a shape. It need not be valid."""
     rank = len(shape)
@@ -147,6 +178,15 @@ def random_step(g: Graph, x: str, shape: list[int], earlier: str) -> str:
         lambda: g("MaxPool", x, ceil_mode=int(rng.integers(2)), **window),
         lambda: g("AveragePool", x, count_include_pad=int(rng.integers(2)), **window),
         lambda: g("GlobalAveragePool", x),
+        lambda: g(str(rng.choice(["ReduceSum", "ReduceL2", "ReduceMax"])), x, order[:k], keepdims=pad),
+        lambda: g(op, g("ReduceSum", x, order[:k]), earlier),
+        lambda: g("Div", earlier, g("Exp", g("Tanh", x))),
+        lambda: g("MatMul", x, g("Transpose", earlier)),
+        lambda: g("MatMul", x, g("Transpose", x, perm=order)),
+        lambda: g("Where", g("Greater", x, w(shape[-1])), earlier, w()),
+        lambda: g("Max", x, earlier),
+        lambda: g("Softmax", x, axis=axis),
+        lambda: g("GatherND", x, rng.integers(-1, 1, [2, k])),
     ]
     return steps[rng.integers(len(steps))]()
 
@@ -177,6 +217,7 @@ def main() -> None:
     folder = Path(sys.argv[-1]) / ("random" if full else "")
     folder.mkdir(parents=True, exist_ok=True)
     cases = [channels_last, other_floats, old_opset, arithmetic, one_probability, sequence]
+    cases += [functions, comparisons, reductions]
     for i, case in enumerate([random_graph] * 1000 if full else cases):
         g, output = case()
         g.save(output, folder / (str(i) if full else case.__name__))

@@ -1,0 +1,188 @@
+package importer
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"choir.example/model/internal/data"
+	"choir.example/model/internal/nn"
+)
+
+// withCodes returns a view of the input in which categories are the numbers that the graph knows
+// them by. An embedding sees through these layers, so they stay only where a code is a number.
+func (b *builder) withCodes(v value) (value, error) {
+	var columns []*Column
+	var sources []int32
+	most, places := 0, slices.Clone(v.places)
+	for i, place := range v.places {
+		if c := b.columnAt[place]; c != nil && c.Numbers != nil {
+			places[i], most = int32(size(b.in.Shape)+len(columns)), max(most, len(c.Numbers))
+			columns, sources = append(columns, c), append(sources, place)
+		}
+	}
+	if columns == nil {
+		return v, nil
+	}
+	// The layers compare each index with all indices, and sum the one code that is left. A table
+	// would be simpler, but int8 and pruning would change its codes.
+	f := &formula{builder: b}
+	if err := spend(&b.placeRoom, 8, len(columns), most); err != nil {
+		return value{}, err
+	}
+	n := len(columns) * most
+	repeated, shift, codes := make([]int32, n), make([]float32, n), make([]float32, n)
+	for i := range n {
+		repeated[i], shift[i] = sources[i/most], -float32(i%most)
+	}
+	for i, c := range columns {
+		copy(codes[i*most:], c.Numbers)
+	}
+	frozen := nn.LayerSpec{Kind: "scale", Frozen: true}
+	x, err := b.viewOf(b.input.gathered(repeated, []int{n}), []int{len(columns), most}, noAxis)
+	if err != nil {
+		return value{}, err
+	}
+	x = x.on(frozen, slices.Repeat([]float32{1}, n), shift)
+	x = f.apply("relu", f.affine(f.mul(x, x), -1, 1))
+	if f.err == nil {
+		x = f.sum(x.on(frozen, codes, make([]float32, n)), []int{1})
+	}
+	if f.err != nil {
+		return value{}, f.err
+	}
+	x.layer.codes = columns
+	v.layer = newLayer(nn.LayerSpec{Kind: "concat"}, []int{size(b.in.Shape) + len(columns)},
+		b.input, x.layer)
+	v.places = places
+	return v, nil
+}
+
+// spreadsOf returns the mean and deviation of each column's codes.
+func spreadsOf(columns []*Column) (all []data.Spread) {
+	for _, c := range columns {
+		var s data.Spread
+		n := float64(len(c.Numbers))
+		for _, x := range c.Numbers {
+			s.Mean += float64(x) / n
+		}
+		for _, x := range c.Numbers {
+			s.Deviation = math.Hypot(s.Deviation, (float64(x)-s.Mean)/math.Sqrt(n))
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+// An origin says that a value is factor·x + shift, for the input x at a place or for its code.
+type origin struct {
+	place         int
+	coded         bool
+	factor, shift float64 // whole numbers
+}
+
+func (o origin) isInput() bool { return !o.coded && o.factor == 1 && o.shift == 0 }
+
+// originOf follows a place of a layer's output back to the input.
+func (b *builder) originOf(l *layer, place int) (o origin, ok bool) {
+	for o.factor = 1; spend(&b.placeRoom, 1+len(l.from)+len(l.Spans)) == nil; {
+		position, channel := place/l.channels(), place%l.channels()
+		switch {
+		case l == b.input:
+			o.place = place
+			return o, true
+		case l.codes != nil:
+			o.place, o.coded = l.codes[place].At, true
+			return o, true
+		case l.Kind == "scale":
+			factor, shift := l.tensors[0][channel], l.tensors[1][channel]
+			if !isWholeNumber(factor) || !isWholeNumber(shift) {
+				return o, false
+			}
+			o.factor, o.shift = o.factor*float64(factor), o.shift+float64(o.factor*float64(shift))
+			l = l.from[0]
+		case l.Kind == "gather":
+			l, place = l.from[0], int(l.places[place])
+		default:
+			if l, channel = l.source(channel); l == nil {
+				return o, false
+			}
+			if channel >= 0 {
+				place = position*l.channels() + channel
+			}
+		}
+	}
+	return o, false
+}
+
+// source returns where a layer that only moves channels takes one from, or nil for other layers.
+// The channel is -1 if each value keeps its place.
+func (l *layer) source(channel int) (*layer, int) {
+	switch l.Kind {
+	case "flatten":
+		return l.from[0], -1
+	case "shuffle":
+		return l.from[0], channel%l.Groups*(l.channels()/l.Groups) + channel/l.Groups
+	case "select", "channels":
+		for _, span := range l.Spans {
+			if channel < span[1]-span[0] {
+				return l.from[0], span[0] + channel
+			}
+			channel -= span[1] - span[0]
+		}
+	case "concat":
+		for _, from := range l.from {
+			if channel < from.channels() {
+				return from, channel
+			}
+			channel -= from.channels()
+		}
+	}
+	return nil, 0
+}
+
+// holdsIntegers reports whether a value is made of ids and categories of the input, or is a mask.
+func (b *builder) holdsIntegers(v value) bool {
+	return v.layer.mask || !slices.ContainsFunc(v.places, func(place int32) bool {
+		o, ok := b.originOf(v.layer, int(place))
+		c := b.columnAt[int32(o.place)]
+		return !ok || c == nil || !c.IDs && c.Categories == nil ||
+			slices.ContainsFunc(c.Numbers, func(x float32) bool { return !isWholeNumber(x) })
+	})
+}
+
+// rowsFor returns, for each value of an input from 0 on, the row that it names in a table of n
+// rows; -1 where the graph would fail.
+func (b *builder) rowsFor(o origin, n int) ([]int, error) {
+	c := b.columnAt[int32(o.place)]
+	if c == nil || !c.IDs && c.Categories == nil {
+		return nil, unsupported("an embedding of sums with a column that is no id or category")
+	}
+	count := max(c.Largest+1, len(c.Categories))
+	if c.IDs && c.Largest == 0 { // all ids that reach the table
+		if o.factor < 1 || math.Abs(o.shift) > maxExact {
+			return nil, unsupported("an embedding of this function of ids")
+		}
+		count = max(1, int(math.Ceil((float64(n)-o.shift)/o.factor)))
+	}
+	if err := spend(&b.placeRoom, 4, count); err != nil {
+		return nil, err
+	}
+	rows := make([]int, count)
+	for i := range rows {
+		x := float64(i)
+		if o.coded {
+			x = float64(c.Numbers[i])
+		}
+		switch x = float64(x*o.factor) + o.shift; {
+		case x == math.Trunc(x) && x >= -float64(n) && x < float64(n):
+			rows[i] = (int(x) + n) % n // negative ones count from the end
+		case o.coded:
+			return nil, fmt.Errorf("category %.80q of column %s is no row of its table, which has %d; "+
+				"take the category out of the schema, or the column out of --codes", c.Categories[i], c.Name, n)
+		default:
+			rows[i] = -1
+		}
+	}
+	return rows, nil
+}

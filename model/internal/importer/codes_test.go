@@ -1,0 +1,53 @@
+package importer
+
+import (
+	"strings"
+	"testing"
+
+	"choir.example/model/internal/data"
+)
+
+func TestCodesReachNetworksAsTheirNumbers(t *testing.T) {
+	// The sketch gives 10·store + tens[store + offset] + price, where tens[i] is 1000·i.
+	build := func(offset int64) *sketch {
+		s, tens := newSketch(2), ones(9, 1)
+		for i := range tens.Floats {
+			tens.Floats[i] = float32(1000 * i)
+		}
+		id := s.op("Cast", s.op("Gather", "x", listOf(1), set{"axis": 1}), set{"to": 7})
+		row := s.op("Flatten", s.op("Gather", tens, s.op("Add", id, listOf(offset))))
+		weights := ones(2, 1)
+		weights.Floats[1] = 10
+		s.op("Add", row, s.op("MatMul", "x", weights))
+		return s
+	}
+	statistics := func(store data.Column) *data.Statistics {
+		store.Name = "store"
+		s, _ := (&data.Schema{Name: "s", Unit: "row", Label: "y", Columns: []data.Column{
+			{Name: "price", Kind: data.Numeric, Max: 9}, store, {Name: "y", Kind: data.Boolean},
+		}}).WithInputs(data.InputsRaw)
+		all, err := data.NewStatistics(s, data.Collect(s, []data.Row{{1, 1, 0}, {5, 2, 1}}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return all
+	}
+	stores := statistics(data.Column{Kind: data.Category, Categories: []string{"7", "2", "5"}})
+	r, err := ForSchema(build(1).Graph, stores, "", "store")
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, want := predict(t, r, []float32{1, 0, 2, 1, 3, 2}), []float64{8071, 3022, 6053}
+	if !(distance(got, want) < 1e-6) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	_, err = ForSchema(build(2).Graph, stores, "", "store")
+	if err == nil || !strings.Contains(err.Error(), `category "7" of column store is no row`) {
+		t.Errorf("a code beyond the table: %v", err)
+	}
+	hashed := statistics(data.Column{Kind: data.ID, Hashed: true, Min: 1, Max: 8})
+	_, err = ForSchema(build(0).Graph, hashed, "")
+	if err == nil || !strings.Contains(err.Error(), "column store is hashed") {
+		t.Errorf("hashed ids: %v", err)
+	}
+}

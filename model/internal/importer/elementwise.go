@@ -1,0 +1,194 @@
+package importer
+
+import (
+	"math"
+	"slices"
+)
+
+// ofFloats is an operator whose only computed input is the first, and consists of floats.
+func ofFloats(build func(f *formula, c *call, x value) value) func(c *call) ([]value, error) {
+	return composed(func(f *formula, c *call) value {
+		x := c.args[0]
+		if !x.float {
+			return f.fail(unsupported("integers as input 1"))
+		}
+		return build(f, c, x)
+	})
+}
+
+// function is an operator for one of choir's activations. It folds constants with compute.
+func function(name string, compute func(float64) float64) func(c *call) ([]value, error) {
+	return ofFloats(func(f *formula, _ *call, x value) value {
+		if x.layer == nil {
+			return f.do(func() (value, error) { return f.mappedConstant(x, compute) })
+		}
+		// Exp and Log turn one kind of softmax into the other, which finish can still remove.
+		other := map[[2]string]string{{"exp", "logsoftmax"}: "softmax", {"log", "softmax"}: "logsoftmax"}
+		if kind := other[[2]string{name, x.layer.Kind}]; kind != "" {
+			turned := *x.layer
+			turned.Kind, x.layer = kind, &turned
+			return x
+		}
+		return f.apply(name, x)
+	})
+}
+
+func (b *builder) mappedConstant(v value, compute func(float64) float64) (value, error) {
+	if err := b.spendLike(v, v.shape); err != nil {
+		return value{}, err
+	}
+	v.floats = slices.Clone(v.floats)
+	for i, x := range v.floats {
+		v.floats[i] = float32(compute(float64(x)))
+	}
+	return v, nil
+}
+
+// like gives a result the type of an input.
+func (v value) like(input value) value {
+	v.float = input.float
+	return v
+}
+
+func negate(f *formula, c *call) value   { return f.neg(c.args[0]).like(c.args[0]) }
+func absolute(f *formula, c *call) value { return f.abs(c.args[0]).like(c.args[0]) }
+
+func softplus(f *formula, _ *call, x value) value { return f.neg(f.apply("log-sigmoid", f.neg(x))) }
+
+// elu is Elu or Selu.
+func elu(f *formula, c *call, x value) value {
+	alpha, gamma := c.Float("alpha", 1), float32(1)
+	if c.Op == "Selu" {
+		alpha, gamma = c.Float("alpha", 1.67326319), c.Float("gamma", 1.05070102)
+	}
+	return f.affine(f.where(x, x, f.affine(f.apply("exp", x), alpha, -alpha)), gamma, 0)
+}
+
+func parametricReLU(f *formula, c *call, x value) value {
+	return f.where(x, x, f.mul(x, c.args[1]))
+}
+
+// power takes whole exponents, and halves, which are exact for all bases.
+func power(f *formula, c *call, x value) value {
+	const most = 8
+	exponent := f.asFloats(c.args[1])
+	if !exponent.isScalar(x) {
+		return f.fail(unsupported("an exponent that is not one constant"))
+	}
+	e := float64(exponent.floats[0])
+	if x.layer == nil {
+		return f.do(func() (value, error) {
+			return f.mappedConstant(x, func(x float64) float64 { return math.Pow(x, e) })
+		})
+	}
+	n := math.Abs(e)
+	if n != math.Trunc(n) {
+		x, n = f.apply("sqrt", x), 2*n
+	}
+	if n != math.Trunc(n) || n < 1 || n > most {
+		return f.fail(unsupported("the exponent %g", exponent.floats[0]))
+	}
+	y := x
+	for range int(n) - 1 {
+		y = f.mul(y, x)
+	}
+	if e < 0 {
+		return f.apply("reciprocal", y)
+	}
+	return y
+}
+
+// ofMany is an operator that combines any number of inputs, from the first to the last.
+func ofMany(combine func(f *formula, a, b value) value) func(c *call) ([]value, error) {
+	return composed(func(f *formula, c *call) value {
+		y := c.args[0]
+		for _, x := range c.args[1:] {
+			if x.layer == nil && y.layer == nil && c.Op != "Sum" {
+				y = f.do(func() (value, error) { return fold(&call{c.builder, c.Node, []value{y, x}}) })
+			} else {
+				y = combine(f, y, x).like(x)
+			}
+		}
+		return y
+	})
+}
+
+// compare is Equal, Greater, Less, GreaterOrEqual or LessOrEqual. The difference of two floats has
+// the right sign, and is zero only if they are equal.
+func compare(f *formula, c *call) value {
+	a, b := c.args[0], c.args[1]
+	if a.layer == nil && b.layer == nil {
+		return f.do(func() (value, error) { return fold(c) })
+	}
+	if f.roundsInputs(a) || f.roundsInputs(b) {
+		return f.fail(unsupported("comparing a quotient or function of inputs, whose last bit may " +
+			"differ, rather than the inputs themselves,"))
+	}
+	if c.Op == "Less" || c.Op == "GreaterOrEqual" {
+		a, b = b, a
+	}
+	if c.Op == "Equal" {
+		return f.mask(f.abs(f.sub(a, b)), 0, 1)
+	}
+	if c.Op == "Greater" || c.Op == "Less" {
+		return f.mask(f.sub(a, b), 1, 0)
+	}
+	return f.mask(f.sub(a, b), 0, 1)
+}
+
+// mask returns booleans: one where x is above zero, and the other elsewhere.
+func (f *formula) mask(x value, above, otherwise float32) value {
+	y := f.where(x, scalar(above), scalar(otherwise))
+	if f.err == nil {
+		y.float, y.layer.mask = false, true
+	}
+	return y
+}
+
+// roundsInputs reports whether v is computed from the inputs alone, by steps that may round
+// otherwise than the graph's. Inputs often lie exactly on a threshold; sums with weights do not.
+func (f *formula) roundsInputs(v value) (rounds bool) {
+	if v.layer == nil || f.err != nil {
+		return false
+	}
+	layers, _ := below(v.layer)
+	for _, l := range layers {
+		if f.err = spend(&f.placeRoom, 64+l.channels()); f.err != nil {
+			return false
+		}
+		if l.tensors != nil && l.Kind != "scale" {
+			return false
+		}
+		rounds = rounds || l.Activation != "" && l.Activation != "relu" || l.Kind == "globalpool" ||
+			l.Kind == "scale" && slices.ContainsFunc(l.tensors[0], isInexactFactor)
+	}
+	return rounds
+}
+
+func isInexactFactor(x float32) bool {
+	fraction, _ := math.Frexp(float64(x))
+	return !isWholeNumber(x) && math.Abs(fraction) != .5
+}
+
+func isWholeNumber(x float32) bool { return float64(x) == math.Trunc(float64(x)) }
+
+func not(f *formula, c *call) value {
+	x := c.args[0]
+	if x.layer == nil {
+		return f.do(func() (value, error) {
+			return fold(&call{c.builder, c.Node, []value{x, integers(nil, 0)}})
+		})
+	}
+	y := f.affine(x, -1, 1)
+	if f.err == nil {
+		y.float, y.layer.mask = false, true
+	}
+	return y
+}
+
+func choose(f *formula, c *call) value {
+	if !slices.ContainsFunc(c.args, func(v value) bool { return v.layer != nil }) {
+		return f.do(func() (value, error) { return where(c) })
+	}
+	return f.where(c.args[0], c.args[1], c.args[2]).like(c.args[1])
+}

@@ -1,0 +1,67 @@
+package importer
+
+import (
+	"slices"
+
+	"choir.example/model/internal/nn"
+)
+
+// embed looks up ids of the input in a constant table. Codes, and offsets that the graph adds to
+// ids, choose rows of the table beforehand: the layer reads the input itself.
+func (c *call) embed(ids value) (value, error) {
+	table, err := c.weights(0, len(c.args[0].shape))
+	if err != nil {
+		return value{}, err
+	}
+	n := table.shape[0]
+	spec := nn.LayerSpec{Name: c.module(), Kind: "embedding", Rows: []int{n},
+		Dim: size(table.shape[1:])}
+	origins := make([]origin, len(ids.places))
+	for i, place := range ids.places {
+		var ok bool
+		if origins[i], ok = c.originOf(ids.layer, int(place)); !ok || len(c.in.Shape) != 1 || ids.float {
+			return value{}, unsupported("an embedding of anything but the ids in a table's columns")
+		}
+		spec.Columns = append(spec.Columns, origins[i].place)
+	}
+	l := newLayer(spec, []int{len(ids.places), spec.Dim}, c.input)
+	l.tensors = [][]float32{table.floats}
+	if slices.ContainsFunc(origins, func(o origin) bool { return !o.isInput() }) {
+		if err := c.chooseRows(l, origins); err != nil {
+			return value{}, err
+		}
+	}
+	return c.viewOf(l, slices.Concat(ids.shape, table.shape[1:]), ids.rows)
+}
+
+// chooseRows gives each column of an embedding a table of the rows that its values name. Columns
+// share one table if they all name the same rows.
+func (b *builder) chooseRows(l *layer, origins []origin) error {
+	table, lists, alike := l.tensors[0], make([][]int, len(origins)), true
+	for i, o := range origins {
+		var err error
+		if lists[i], err = b.rowsFor(o, l.Rows[0]); err != nil {
+			return err
+		}
+		alike = alike && slices.Equal(lists[i], lists[0])
+	}
+	if alike {
+		lists = lists[:1]
+	} else {
+		l.shape = []int{size(l.shape)}
+	}
+	l.Rows, l.tensors = nil, nil
+	for _, rows := range lists {
+		if err := spend(&b.constantRoom, len(rows), l.Dim); err != nil {
+			return err
+		}
+		own := make([]float32, len(rows)*l.Dim)
+		for i, row := range rows {
+			if row >= 0 {
+				copy(own[i*l.Dim:], table[row*l.Dim:][:l.Dim])
+			}
+		}
+		l.Rows, l.tensors = append(l.Rows, len(rows)), append(l.tensors, own)
+	}
+	return nil
+}

@@ -1,0 +1,102 @@
+package importer
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"choir.example/model/internal/data"
+	"choir.example/model/internal/nn"
+)
+
+var (
+	errProbabilities = errors.New("the graph's outputs are probabilities already, but they do not " +
+		"add up to 1; export it with the probability of true alone, or with one for each class")
+	errUnclear = errors.New("the graph's output looks like a probability or its logarithm, and " +
+		"would be taken for a logit; export it with its logit, or end it with a clip from 0 to 1 " +
+		"of the probability")
+)
+
+// withLogits makes logits of outputs that are probabilities: a second sigmoid would serve .013 as
+// .503. The range of the outputs proves that they are, and synthetic rows show whether several add
+// up to 1. Only a formula with an exponential or a quotient can give them without that proof.
+func (r Result) withLogits(t *data.Statistics) (Result, error) {
+	if r.Removed != "" || r.ending == nil {
+		return r, nil
+	}
+	has := func(activations ...string) bool {
+		return slices.ContainsFunc(r.Spec.Layers, func(l nn.LayerSpec) bool {
+			return slices.Contains(activations, l.Activation)
+		})
+	}
+	n, err := r.outputs()
+	proved := r.ending.isInUnit()
+	switch {
+	case err != nil:
+		return r, err
+	case n == 1 && r.ending.high <= rounding && has("log", "log-sigmoid"):
+		return r, errUnclear
+	case !proved && (r.ending.low < -rounding || !has("exp", "reciprocal")):
+		return r, nil
+	}
+	inUnit, sumToOne, err := r.probe(t)
+	switch {
+	case err != nil:
+		return r, err
+	case n == 1 && proved || n > 1 && inUnit && sumToOne:
+		return r.withLogarithms(n, t.Schema().LabelColumn().Kind == data.Boolean), nil
+	case !proved && !inUnit:
+		return r, nil
+	case n == 1:
+		return r, errUnclear
+	}
+	return r, errProbabilities
+}
+
+// probe reports whether the finite outputs for synthetic rows lie from 0 to 1, and add up to 1.
+func (r Result) probe(t *data.Statistics) (inUnit, sumToOne bool, err error) {
+	const rows, tolerance = 32, 1e-4
+	r.Spec.Loss = "squared"
+	network, err := r.Spec.Compile()
+	if err != nil {
+		return false, false, err
+	}
+	predictor, out := nn.NewPredictor(network, r.Params), make([]float32, network.Outputs())
+	inUnit, sumToOne, finite := true, true, false
+	for row := range slices.Chunk(t.Synthetic(rows, 1), network.Inputs()) {
+		predictor.Predict(row, out)
+		sum := 0.
+		for _, p := range out {
+			sum += float64(p)
+		}
+		if !math.IsNaN(sum) {
+			inUnit = inUnit && interval{float64(slices.Min(out)), float64(slices.Max(out))}.isInUnit()
+			sumToOne, finite = sumToOne && math.Abs(sum-1) < tolerance, true
+		}
+	}
+	return inUnit, sumToOne && finite, nil
+}
+
+// withLogarithms adds layers that give the logarithms of n probabilities, whose softmax these are.
+// One probability, or the second of a boolean's two, becomes its logit.
+func (r Result) withLogarithms(n int, boolean bool) Result {
+	const least = 0x1p-40 // keeps the logarithm of 0 finite
+	r.Spec.Layers, r.Params = slices.Clone(r.Spec.Layers), slices.Clone(r.Params)
+	add := func(name string, l nn.LayerSpec, tensors ...[]float32) {
+		l.Name, l.Frozen = r.freeName(name), tensors != nil
+		r.Spec.Layers, r.Params = append(r.Spec.Layers, l), append(r.Params, slices.Concat(tensors...)...)
+	}
+	if n == 2 && boolean {
+		add("true", nn.LayerSpec{Kind: "select", Spans: [][]int{{1, 2}}})
+		n = 1
+	}
+	if n == 1 {
+		add("logit", nn.LayerSpec{Kind: "activation", Activation: "logit"})
+		return r
+	}
+	all := func(x float32) []float32 { return slices.Repeat([]float32{x}, n) }
+	add("probabilities", nn.LayerSpec{Kind: "scale", Activation: "relu"}, all(1), all(0))
+	add("positive", nn.LayerSpec{Kind: "scale"}, all(1), all(least))
+	add("logarithms", nn.LayerSpec{Kind: "activation", Activation: "log"})
+	return r
+}

@@ -1,0 +1,52 @@
+package nn
+
+import (
+	"choir.example/model/internal/flat"
+	"choir.example/model/internal/onnx"
+)
+
+// where gives its second input where the first is above zero, and otherwise the third. Masks,
+// maxima and clipping are made of it. The first input gets no gradient.
+type where struct {
+	stateless
+	shape []int
+}
+
+func newWhere(l LayerSpec, in [][]int) (layer, error) {
+	_, err := newAdd(l, in) // checks that the shapes are equal
+	return where{shape: in[0]}, err
+}
+
+func (w where) output() []int { return w.shape }
+func (w where) flops() int64  { return int64(flat.Values(w.shape)) }
+
+// chosen returns the input that gives value i.
+func (where) chosen(p *pass, i int) int {
+	if p.in[0][i] > 0 {
+		return 1
+	}
+	return 2
+}
+
+func (w where) forward(p *pass) {
+	for i := range p.n * flat.Values(w.shape) {
+		p.out[i] = p.in[w.chosen(p, i)][i]
+	}
+}
+
+func (w where) backward(p *pass) {
+	n := p.n * flat.Values(w.shape)
+	din := [...][]float32{p.sumFor(0, n), p.sumFor(1, n), p.sumFor(2, n)}
+	for i, d := range p.dout[:n] {
+		if to := din[w.chosen(p, i)]; to != nil {
+			to[i] += d
+		}
+	}
+}
+
+func (w where) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
+	names, v := g.Aligned(in)
+	names[0] = g.Binary("Greater", names[0], g.Scalar(0))
+	v.Name = g.Op("Where", names)
+	return v
+}
