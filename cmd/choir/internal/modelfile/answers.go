@@ -43,6 +43,9 @@ func (s Source) compare(t *cli.Terminal, m *model.Model, rows table) error {
 		for _, doubt := range original.Doubts(m, rows.rows, rows.reading) {
 			fmt.Fprintln(t.Err, "warning:", doubt)
 		}
+		if doubt := original.OutputDoubt(m, rows.rows); doubt != "" {
+			fmt.Fprintln(t.Err, "warning:", doubt)
+		}
 		return nil
 	}
 	compare := s.compareAnswers

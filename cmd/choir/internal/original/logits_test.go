@@ -1,0 +1,31 @@
+package original
+
+import (
+	"testing"
+
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+func TestOutputsThatLookLikeProbabilities(t *testing.T) {
+	s := &data.Schema{Name: "m", Unit: "row", Label: "y", Columns: []data.Column{
+		{Name: "x", Kind: data.Boolean}, {Name: "y", Kind: data.Boolean}}}
+	var rows []data.Row
+	for i := range 40 {
+		rows = append(rows, data.Row{float64(i % 2), 1})
+	}
+	stats, err := data.NewStatistics(s, data.Collect(s, rows))
+	if err != nil {
+		t.Fatal(err)
+	}
+	network, err := model.MLP(1).Compile()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for weight, doubted := range map[float32]bool{.8: true, 1.2: false, -.2: false} {
+		m := &model.Model{Schema: s, Statistics: stats, Network: network, Params: []float32{weight, .1}}
+		if doubt := OutputDoubt(m, rows); (doubt != "") != doubted {
+			t.Errorf("the outputs .1 and %v give the doubt %q", weight+.1, doubt)
+		}
+	}
+}
