@@ -76,6 +76,10 @@ func keepUnsaid(req *choirv1.SubmitJobRequest, present *choirv1.JobSpec) {
 	if jobspec.IsOutline(present) {
 		spec.Protocol = max(spec.Protocol, protocol.V3)
 	}
+	if len(present.StartStatistics) > 0 && present.Protocol >= protocol.V4 &&
+		state.SpecNeeds(present) < protocol.V4 { // its statistics need that
+		spec.Protocol = max(spec.Protocol, present.Protocol)
+	}
 }
 
 // describeCommitted describes an update of a job, which is given as it was before. The update may

@@ -259,11 +259,12 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 // stops at a log entry with unknown fields. So nobody may propose the command before all
 // coordinators speak that version.
 func Needs(c *choirv1.Command) uint32 {
-	if jobspec.RefusesStudent(c.GetSubmitJob().GetSpec()) { // nodes of any version can do without
-		return max(needs(c.ProtoReflect()), protocol.V4)
+	spec := c.GetSubmitJob().GetSpec()
+	least := max(needs(c.ProtoReflect()), SpecNeeds(spec), decisionNeeds(c.GetDecide()))
+	if jobspec.RefusesStudent(spec) { // nodes of any version can do without
+		return max(least, protocol.V4)
 	}
-	return max(needs(c.ProtoReflect()), SpecNeeds(c.GetSubmitJob().GetSpec()),
-		decisionNeeds(c.GetDecide()))
+	return least
 }
 
 // SpecNeeds returns the oldest protocol version that nodes must speak for a job. V1 has releases of

@@ -3,6 +3,7 @@ package rounds
 import (
 	"context"
 
+	"choir.example/coordinator/state"
 	"choir.example/internal/capability"
 	"choir.example/internal/family"
 	"choir.example/internal/job/jobspec"
@@ -22,11 +23,17 @@ func (rs *Rounds) FirstBaseline(
 		return nil, err
 	}
 	b, err := rs.baseline(ctx, p, false)
-	if err == nil && len(b.GetStatistics()) > 0 && len(spec.StartModel) == 0 {
-		spec.Start = &choirv1.ReleaseRef{Model: spec.Model, Version: b.Version}
-		spec.StartModel, spec.StartStatistics = b.Start, b.Statistics
+	if err != nil || len(b.GetStatistics()) == 0 || len(spec.StartModel) > 0 {
+		return b, err
 	}
-	return b, err
+	first, err := rs.LoadModel(ctx, state.Digest(b.Start))
+	if err != nil {
+		return nil, err
+	}
+	spec.Start = &choirv1.ReleaseRef{Model: spec.Model, Version: b.Version}
+	spec.StartModel, spec.StartStatistics = b.Start, b.Statistics
+	requireFor(spec, first.Statistics)
+	return b, nil
 }
 
 // baseline says how the served release fits a recurring job, nil if there is none. If the job can

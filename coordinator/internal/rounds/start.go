@@ -9,9 +9,11 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/canon"
 	"choir.example/internal/capability"
 	"choir.example/internal/family"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/protocol"
 	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -143,7 +145,16 @@ func (rs *Rounds) startFrom(
 		return err
 	}
 	spec.StartModel, spec.StartStatistics = start[:], statistics[:]
+	requireFor(spec, m.Statistics)
 	return nil
+}
+
+// requireFor raises a job's protocol to one that reads the statistics that it starts with. No key
+// of a specification shows a model's own values for gaps, which their version 3 adds.
+func requireFor(spec *choirv1.JobSpec, statistics *data.Statistics) {
+	if canon.NewReader(statistics.Encode()).Uint() >= 3 {
+		spec.Protocol = max(spec.Protocol, protocol.V4)
+	}
 }
 
 // checkImported refuses a first model that could not give the variants of an imported job.

@@ -8,9 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/protocol"
 	"choir.example/model"
+	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -44,4 +47,31 @@ func TestImportedJobNeedsAGraph(t *testing.T) {
 	if err := (&ParsedJob{spec: spec}).checkImported(m); err != nil {
 		t.Errorf("a job without variants: %v", err)
 	}
+}
+
+// Older programs cannot read a model's own values for gaps, so no job with them may reach one.
+func TestValuesForGapsNeedProtocol4(t *testing.T) {
+	withOlderLeader(t, func(l *testLeader, spec *choirv1.JobSpec, _ *model.Model) {
+		spec.Algorithm = l.trainingJob(0, fedavg.Settings{Inputs: data.InputsRaw}).Algorithm
+		p, err := ParseJob(spec, &l.Config)
+		l.must(err)
+		plain, err := data.NewStatistics(p.Schema, data.Collect(p.Schema, []data.Row{{1, 0, 0}}))
+		l.must(err)
+		l.push(spec, "plain", p.firstModel(plain, nil))
+		if spec.Protocol != protocol.V3 {
+			l.t.Errorf("without values for gaps: protocol %d", spec.Protocol)
+		}
+
+		blob := append(plain.Encode(), 1, 0, 0) // the first column takes 0
+		blob[0] = 3
+		gaps, err := data.DecodeStatistics(p.Schema, blob)
+		l.must(err)
+		file, err := p.firstModel(gaps, nil).Encode()
+		l.must(err)
+		spec.Name, spec.Model, spec.StartModel, spec.StartStatistics = "gaps", "gaps", nil, nil
+		l.must(l.StartFromFile(l.t.Context(), spec, file))
+		if spec.Protocol != protocol.V4 || state.CheckSpec(spec) != nil {
+			l.t.Errorf("with them: protocol %d, %v", spec.Protocol, state.CheckSpec(spec))
+		}
+	})
 }
