@@ -45,9 +45,9 @@ func TestCodesReachNetworksAsTheirNumbers(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), `category "7" of column store is no row`) {
 		t.Errorf("a code beyond the table: %v", err)
 	}
+	// A model may have learnt from choir's hashes. Commands warn of them, or compare its answers.
 	hashed := statistics(data.Column{Kind: data.ID, Hashed: true, Min: 1, Max: 8})
-	_, err = ForSchema(build(0).Graph, hashed, "")
-	if err == nil || !strings.Contains(err.Error(), "column store is hashed") {
+	if _, err = ForSchema(build(0).Graph, hashed, ""); err != nil {
 		t.Errorf("hashed ids: %v", err)
 	}
 }

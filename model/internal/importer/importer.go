@@ -28,7 +28,6 @@ type Column struct {
 	Categories []string  // of a category, whose feature is its index here
 	Numbers    []float32 // that the graph knows the categories by; nil if by their indices
 	Largest    int       // of its ids; 0 if unknown
-	Hashed     bool      // whether its ids are hashes that the graph cannot have learnt from
 }
 
 // Result is an imported model. Its outputs have one axis, and are logits or numbers.

@@ -89,10 +89,6 @@ func (b *builder) bind(in onnxfile.Value, c Column) error {
 	}
 	for i := range v.places {
 		v.places[i] += int32(c.At)
-		if c := b.columnAt[v.places[i]]; c != nil && c.Hashed {
-			return fmt.Errorf("column %s is hashed, so the graph would get other ids than it has "+
-				"learnt from; take hashed out of the schema, and give the column the model's own ids", c.Name)
-		}
 	}
 	if v, err = b.withCodes(v); err != nil {
 		return err

@@ -53,12 +53,6 @@ func ForSchema(
 	if own && s.Image != nil {
 		g = unrounded(g)
 	}
-	for _, c := range s.Columns {
-		at := slices.IndexFunc(in.Columns, func(in Column) bool { return in.Name == c.Name })
-		if at >= 0 {
-			in.Columns[at].Hashed = c.Hashed && !own
-		}
-	}
 	r, err := importAny(g, in)
 	if err == nil && s.Image != nil && !own {
 		r, err = r.withPixels(s)

@@ -48,11 +48,13 @@ func Doubts(m *model.Model, rows []data.Row, r Reading) (all []string) {
 		}
 	}
 	if r.InOrder && len(names) > 1 {
-		of(names, "the file does not name them, so the model gets them in this order")
+		of(names, "the file does not name them, so the model gets them in this order; make "+
+			"sure that it has learnt from them in the same")
 	}
 	of(words, "the file does not name the categories, so the model gets their places in the "+
-		"schema's list")
-	of(gaps, "some values are missing, and converters may lose what trees have learnt from gaps")
+		"schema's list; list them as its encoder numbered them, which is usually sorted")
+	of(gaps, "some values are missing, and converters may lose what trees have learnt from gaps; "+
+		"check such rows with --answers")
 	return all
 }
 
