@@ -12,8 +12,10 @@ import (
 
 // report is what choir model compress shows. The first variant is the teacher.
 type report struct {
-	Rows     int       `json:"rows"` // on which agreement and gates are measured
-	Variants []variant `json:"variants"`
+	Rows int `json:"rows"` // on which agreement and gates are measured
+	// on which the metrics are measured, if these are other rows
+	MetricRows int       `json:"metric_rows,omitempty"`
+	Variants   []variant `json:"variants"`
 }
 
 // variant is what was measured of one. A teacher without a model has no size and no latency.
@@ -59,6 +61,10 @@ func (r *report) print(w io.Writer) error {
 	}
 	_, err := fmt.Fprintf(w, "\ncompared on %s; no student has learnt from them\n",
 		format.Count(r.Rows, "row"))
+	if r.MetricRows > 0 && err == nil {
+		_, err = fmt.Fprintf(w, "the table's metrics are of %s instead, which the teacher has not "+
+			"answered\n", format.Count(r.MetricRows, "validation row"))
+	}
 	for _, v := range r.Variants[1:] {
 		if v.Cure != "" && err == nil {
 			_, err = fmt.Fprintf(w, "%s fails: %s\n  %s\n", v.Name, v.Reason, v.Cure)

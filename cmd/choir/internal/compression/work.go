@@ -122,7 +122,7 @@ func (w *work) run(
 	ctx context.Context, stages *cli.Stages, keep func(*model.Model, []byte) (string, error),
 ) (*report, error) {
 	w.maker.Progress = stages
-	r := &report{Rows: len(w.bench.rows)}
+	r := &report{Rows: len(w.bench.rows), MetricRows: len(w.bench.further)}
 	if w.recorded != nil {
 		teacher, err := w.bench.measureRecorded(w.maker.Float, w.recorded)
 		if err != nil {
