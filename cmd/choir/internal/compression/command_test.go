@@ -21,6 +21,7 @@ type shown struct {
 		Metrics    map[string]float64
 		Agreement  float64
 		Latency    float64 `json:"latency_seconds"`
+		Cure       string
 		Passes     *bool
 	}
 }

@@ -71,15 +71,15 @@ func valueOf(s *data.Schema, c *data.Column, own []float64) any {
 	case data.Text:
 		return textOf(c, len(usedIDs(own)))
 	case data.Sequence:
-		items, ids := c, []string{}
 		at := slices.IndexFunc(s.Columns, func(o data.Column) bool { return o.Name == c.Of })
-		if at >= 0 {
-			items = &s.Columns[at]
+		if at < 0 || !s.Columns[at].Hashed && s.Columns[at].Categories == nil {
+			return usedIDs(own)
 		}
+		names := []string{}
 		for _, id := range usedIDs(own) {
-			ids = append(ids, idOf(items, id))
+			names = append(names, idOf(&s.Columns[at], id))
 		}
-		return ids
+		return names
 	}
 	return x
 }

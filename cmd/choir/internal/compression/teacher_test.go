@@ -108,3 +108,18 @@ func TestOutputsFollowTheFileForAnyLabel(t *testing.T) {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
+
+// --student none is refused beside --teacher-outputs, so it is no cure.
+func TestAWeakStudentOfOutputsIsToldToLearnMore(t *testing.T) {
+	rows, outputs := []string{"x,y"}, []string{}
+	for i := range 100 { // x tells nothing
+		rows, outputs = append(rows, fmt.Sprint("1,", i%2 == 0)), append(outputs, fmt.Sprint(1-i%2))
+	}
+	c := teaching(t, itemSchema(t, "y", "{name: x, kind: numeric, max: 2}, {name: y, kind: boolean}"),
+		rows, outputs)
+	c.StudentEpochs = 1
+	r, _, err := run(t, c)
+	if err != nil || !strings.HasPrefix(r.Variants[1].Cure, "let the teacher answer more rows") {
+		t.Errorf("%+v, %v", r, err)
+	}
+}

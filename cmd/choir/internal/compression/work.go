@@ -157,6 +157,10 @@ func (w *work) cure(ctx context.Context, name string) (string, error) {
 	if full := w.bench.teacher; !full.judge.Within(&full.sums, &full.sums, 0) {
 		return "give validation rows of both classes", nil
 	}
+	if w.recorded != nil { // the student is the model, so it cannot be left out
+		return "let the teacher answer more rows, or try a larger --student or more " +
+			"--student-epochs", nil
+	}
 	if name != model.VariantPrunedInt8 {
 		return gate.Cure(name, true), nil
 	}
