@@ -17,9 +17,6 @@ import time
 import zipfile
 from pathlib import Path
 
-# PyPI's "choir" is another project. With this epoch, each of our versions is newer than all of its.
-EPOCH = "1!"
-
 
 def build_wheel(
     wheel_directory: str, config_settings: object = None, metadata_directory: object = None
@@ -90,7 +87,7 @@ def version() -> str:
         return str(re.findall(r"^Version: (.+)$", Path("PKG-INFO").read_text("utf-8"), re.M)[0])
     committed = git("log", "-1", "--format=%ct") if Path(".git").exists() else ""
     if not committed:  # an archive of the source
-        return EPOCH + "0.0.0.dev0"
+        return "0.0.0.dev0"
     seconds = int(os.environ.get("SOURCE_DATE_EPOCH") or committed)
     suffix = time.strftime(".dev%Y%m%d%H%M%S", time.gmtime(seconds))
     describe = ["describe", "--tags", "--match", "v[0-9]*"]
@@ -102,7 +99,7 @@ def version() -> str:
         stage = re.fullmatch(r"-(?:(a)lpha|(b)eta|(rc))\.?(\d+)", pre)
         if exact and (stage or not pre):
             suffix = "".join(stage.groups("")) if stage else ""
-    return EPOCH + number + suffix + ("+dirty" if git("status", "--porcelain") else "")
+    return number + suffix + ("+dirty" if git("status", "--porcelain") else "")
 
 
 def git(*arguments: str) -> str:

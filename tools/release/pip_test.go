@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 )
@@ -51,12 +50,13 @@ func TestPipBuildsTheReleasesWheel(t *testing.T) {
 	compare("a git URL", pip("choir @ git+file://localhost"+root+"@v1.3.0")...)
 	source := t.TempDir()
 	succeed(t, root, "python3", "-c", call+"build_sdist(sys.argv[1])", source)
-	compare("a source distribution", pip(filepath.Join(source, "choir-1!1.3.0.tar.gz"))...)
+	compare("a source distribution", pip(filepath.Join(source, "choir-1.3.0.tar.gz"))...)
 	writeText(t, filepath.Join(root, "python/choir/py.typed"), "\n")
 	compare("a changed clone", backend...)
 }
 
-// A folder plays PyPI, where another project has the same name and a higher version.
+// A folder plays PyPI, where another project has the same name and a higher version. The lines
+// that the docs give for a requirements file install ours, and an upgrade keeps it.
 func TestPipKeepsOurPackage(t *testing.T) {
 	needPip(t)
 	root, pypi, earlier, release := packageRepository(t), t.TempDir(), t.TempDir(), t.TempDir()
@@ -70,17 +70,13 @@ func TestPipKeepsOurPackage(t *testing.T) {
 	python := filepath.Join(dir, "bin", "python")
 	install := []string{"-m", "pip", "--python", python, "install", "--no-index", "--no-compile",
 		"--find-links", pypi}
-	said, err := exec.Command("python3", append(install, "choir>=1!0")...).CombinedOutput()
-	if err == nil || !strings.Contains(string(said), "No matching distribution") {
-		t.Fatalf("choir>=1!0 without our wheel: %v\n%s", err, said)
-	}
 	succeed(t, dir, "python3", append(install, plainWheel(t, earlier, "0.0.1"))...)
-	requirements := "--find-links " + release + "\nchoir>=1!0\n"
-	writeText(t, filepath.Join(dir, "requirements.txt"), requirements)
-	for _, args := range [][]string{
-		{"-r", "requirements.txt"}, {"--upgrade", "choir"}, {"--editable", root},
+	for _, line := range []string{
+		filepath.Join(release, "choir-0.1.0-py3-none-any.whl"), root,
+		"choir @ git+file://localhost" + root, "--editable " + root,
 	} {
-		succeed(t, dir, "python3", append(install, args...)...)
+		writeText(t, filepath.Join(dir, "requirements.txt"), line+"\n")
+		succeed(t, dir, "python3", append(install, "--upgrade", "-r", "requirements.txt")...)
 		succeed(t, dir, python, "-c", "from choir import serve")
 	}
 }
@@ -157,7 +153,7 @@ func wheelIn(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-// plainWheel writes an empty package called choir, whose version has no epoch.
+// plainWheel writes an empty package called choir.
 func plainWheel(t *testing.T, dir, version string) string {
 	t.Helper()
 	info := "choir-" + version + ".dist-info/"

@@ -16,10 +16,6 @@ import (
 	"golang.org/x/mod/semver"
 )
 
-// pythonEpoch makes each version newer than all of PyPI's "choir", which is another project. So pip
-// never takes that one for an upgrade, and no version that a requirements file pins is found there.
-const pythonEpoch = "1!"
-
 // writeWheel writes python/choir as choir-VERSION-py3-none-any.whl. python/backend.py makes the
 // same files for pip. The wheel requires no other: choir uses what a script has imported.
 func writeWheel(root, out string, id identity) error {
@@ -30,7 +26,7 @@ func writeWheel(root, out string, id identity) error {
 	for i := range files {
 		files[i].path = strings.TrimPrefix(files[i].path, "python/")
 	}
-	version := pythonEpoch + pythonVersion(id)
+	version := pythonVersion(id)
 	info := "choir-" + version + ".dist-info/"
 	for _, about := range []struct{ source, name string }{
 		{"LICENSE", "licenses/LICENSE"}, {"python/WHEEL", "WHEEL"}, {"python/METADATA", "METADATA"},

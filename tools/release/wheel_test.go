@@ -25,7 +25,7 @@ func TestPythonVersion(t *testing.T) {
 // The wheel is the same twice and has a checksum. pip installs it without a registry, with the
 // single file as its core, and a script of protocol 2 saves its model with it.
 func TestWheel(t *testing.T) {
-	const name = "choir-1!1.2.3rc1-py3-none-any.whl"
+	const name = "choir-1.2.3rc1-py3-none-any.whl"
 	read := func(path ...string) []byte {
 		body, err := os.ReadFile(filepath.Join(path...))
 		if err != nil {
