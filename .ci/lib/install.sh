@@ -12,6 +12,7 @@ install_program() {
   browser) have chromium || have google-chrome || apt_install chromium ;;
   systemd) have systemd-analyze || apt_install systemd ;;
   buildah | curl | openssl | python3) have "$1" || apt_install "$1" ;;
+  pip) python3 -m pip --version || apt_install python3-pip ;;
   npm) have npm node || apt_install nodejs npm ;;
   python-*) install_environment "${1#python-}" ;;
   qemu) have qemu-aarch64 qemu-arm || apt_install qemu-user ;;

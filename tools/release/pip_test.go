@@ -83,7 +83,11 @@ func TestPipKeepsOurPackage(t *testing.T) {
 
 func needPip(t *testing.T) {
 	t.Helper()
-	if exec.Command("python3", "-m", "pip", "--version").Run() != nil {
+	err := exec.Command("python3", "-m", "pip", "--version").Run()
+	if err != nil && os.Getenv("CHOIR_PYTHON_REQUIRED") != "" {
+		t.Fatalf("python3 has no pip: %v", err)
+	}
+	if err != nil {
 		t.Skip("there is no python3 with pip here")
 	}
 }
