@@ -155,15 +155,19 @@ func namesCategories(keys []float64, f feature, c Column) bool {
 		spelled[numberOf(name)] = true
 	}
 	return slices.ContainsFunc(keys, func(key float64) bool {
-		return spelled[key] && (key < 0 || key >= float64(len(c.Categories)))
+		return spelled[key] && (key < 0 || key >= float64(len(c.Categories)) || key != math.Trunc(key))
 	})
 }
 
-// numberOf returns the number that a category spells, or NaN.
+// numberOf returns the number that a category spells, or NaN. A graph holds a fraction as a
+// float32, so it is rounded alike.
 func numberOf(name string) float64 {
 	x, err := strconv.ParseFloat(name, 64)
 	if err != nil {
 		return math.NaN()
+	}
+	if x != math.Trunc(x) {
+		return float64(float32(x))
 	}
 	return x
 }
