@@ -8,6 +8,7 @@ import (
 	"io/fs"
 
 	"choir.example/internal/boosterfile"
+	"choir.example/internal/unmatched"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/importer"
 	"choir.example/model/internal/onnx"
@@ -81,6 +82,9 @@ func (from ONNXSource) model(g *onnxfile.Graph) (*Model, error) {
 	m, err := imported(r, err)
 	if err != nil {
 		return nil, err
+	}
+	if dir, ok := from.Dir.(*unmatched.Dir); ok {
+		dir.Found = r.Unmatched
 	}
 	m.Name, m.Schema, m.Statistics = t.Schema().Name, t.Schema(), data.WithGaps(t, r.Gaps)
 	return m, m.check()

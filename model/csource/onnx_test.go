@@ -84,7 +84,9 @@ func TestPythonFeedsExports(t *testing.T) {
 	runs, rng := map[string]run{}, rand.New(rand.NewPCG(3, 4))
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		m, r := all[name], run{File: filepath.Join(t.TempDir(), "model.onnx")}
-		file := must(m.ONNXWith(model.ONNXOptions{MissingBooleans: true}))
+		// Standard inputs need no option, because they read a missing boolean as false.
+		option := m.Schema.Inputs() != data.InputsStandard
+		file := must(m.ONNXWith(model.ONNXOptions{MissingBooleans: option}))
 		if err := os.WriteFile(r.File, file, 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -6,6 +6,7 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import math
 import numbers
@@ -29,7 +30,8 @@ def feed(session: Any, rows: Any) -> dict[str, Any]:
     A value that is absent, None, NaN or empty is missing. A history is a list, the oldest id first.
     ValueError names a value that the graph cannot take.
     """
-    schema = json.loads(session.get_modelmeta().custom_metadata_map.get("choir", "{}")).get("schema", {})
+    model = json.loads(session.get_modelmeta().custom_metadata_map.get("choir", "{}"))
+    schema = model.get("schema", {})
     columns = {column["name"]: column for column in schema.get("columns", [])}
     if any(wanted.name not in columns for wanted in session.get_inputs()):
         raise ValueError("the graph has no input for each column; feed is for choir's exports of models of tables")
@@ -37,7 +39,19 @@ def feed(session: Any, rows: Any) -> dict[str, Any]:
     strange = {name for row in rows for name in row} - columns.keys() - set(schema.get("ignore", []))
     if strange:
         raise ValueError(f"the model has no column {', '.join(sorted(map(str, strange)))}")
+    if _missing_is_false(base64.b64decode(model.get("statistics", ""))):
+        flags = [name for name, c in columns.items() if c["kind"] == "boolean" and not c.get("required")]
+        rows = [{**row, **{name: False for name in flags if _missing(row.get(name))}} for row in rows]
     return {wanted.name: _input(wanted, columns, rows) for wanted in session.get_inputs()}
+
+
+def _missing_is_false(statistics: bytes) -> bool:
+    """Reports whether a model reads a missing boolean as false.
+
+    Statistics begin with their version: 1 for standard inputs; 2 before the length and name of others; 3 likewise,
+    if the model has its own values for gaps.
+    """
+    return statistics.startswith((b"\x01", b"\x02\x03raw"))
 
 
 def _input(wanted: Any, columns: Mapping[str, Column], rows: list[Mapping[str, Any]]) -> Any:

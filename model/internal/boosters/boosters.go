@@ -62,8 +62,8 @@ func bind(features []feature, columns []classic.Column) ([]classic.Column, error
 	if !slices.ContainsFunc(features, func(f feature) bool { return f.name != "" }) {
 		if len(features) != len(columns) {
 			return nil, fmt.Errorf("the model reads %d values, and the schema has %d beside the label; "+
-				"list the model's columns in its order, and others under ignore", len(features),
-				len(columns))
+				"list the model's columns in its order, and others under ignore. If they were encoded "+
+				"before the model, %s", len(features), len(columns), distil)
 		}
 		return columns, nil
 	}
@@ -84,8 +84,7 @@ func bind(features []feature, columns []classic.Column) ([]classic.Column, error
 		}
 	}
 	if lacking != nil {
-		return nil, fmt.Errorf("the schema lacks the model's inputs %.60q; give it columns of these "+
-			"names", lacking[:min(len(lacking), 20)])
+		return nil, classic.Lacking(lacking, columns)
 	}
 	return bound, nil
 }

@@ -156,8 +156,7 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 			categories = append(categories, fmt.Sprint(v))
 		}
 		fits := func(feature int) bool {
-			return slices.ContainsFunc(bound[feature].Categories,
-				func(name string) bool { return slices.Contains(categories, name) })
+			return slices.ContainsFunc(bound[feature].Match(categories), func(at int) bool { return at >= 0 })
 		}
 		// A column of numbers may have the same values. It looks like one of ordered categories, so
 		// it gets a list only if the others are too few, or do not fit.

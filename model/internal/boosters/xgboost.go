@@ -186,8 +186,13 @@ func (c xgbCategories) names(column classic.Column) (names []string, _ error) {
 	// XGBoost 3.2 counts letters where it means bytes, and so cuts such names in the wrong places.
 	beyondASCII := strings.ContainsFunc(strings.Join(names, ""),
 		func(r rune) bool { return r > unicode.MaxASCII })
-	unlisted := func(name string) bool { return !slices.Contains(column.Categories, name) }
-	if beyondASCII && slices.ContainsFunc(names, unlisted) {
+	listed := make([]bool, len(names))
+	for _, at := range column.Match(names) {
+		if at >= 0 {
+			listed[at] = true
+		}
+	}
+	if beyondASCII && slices.Contains(listed, false) {
 		return nil, fmt.Errorf("the file has categories of %s that the schema lacks, and XGBoost may "+
 			"have damaged their letters outside ASCII; list them all, or else train on each "+
 			"category's place in the schema", column.Name)

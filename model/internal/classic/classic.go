@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/unmatched"
 	"choir.example/model/internal/forest"
 	"choir.example/model/internal/nn"
 	"choir.example/model/internal/onnxfile"
@@ -46,6 +47,8 @@ type Model struct {
 	Classes []string // the graph's own labels, if it has any
 	// by column: the input that layers take for a missing value, if the graph says what one means
 	Gaps map[string]float32
+
+	Unmatched []unmatched.Categories
 }
 
 // Reads reports whether a graph is for this package.
@@ -81,6 +84,8 @@ type reader struct {
 	values   map[string]value
 	folded   map[string]*onnxfile.Tensor // constants that nodes have computed
 	features int                         // made so far
+
+	unmatched []unmatched.Categories
 }
 
 // operator computes a node's value from that of its first input that is no constant.
@@ -128,7 +133,7 @@ func Import(g *onnxfile.Graph, columns []Column, numbers bool) (Model, error) {
 	if link == forest.MeanLogit {
 		v.bias = v.bias[:1]
 	}
-	m.Classes = classesOf(g)
+	m.Classes, m.Unmatched = classesOf(g), r.unmatched
 	if m.Classes != nil && len(m.Classes) != max(len(v.bias), 2) {
 		err = cmp.Or(err, fmt.Errorf("%d scores for %d classes", len(v.bias), len(m.Classes)))
 	}

@@ -20,8 +20,9 @@ func (r *reader) oneHot(n *onnxfile.Node, x value) (_ value, err error) {
 	f, texts, numbers := x.features[0], n.Strings("cats_strings"), widened(n.Ints("cats_int64s"))
 	column, hot := r.columns[f.at], value{rank: x.rank + 1}
 	var codes []float32
+	r.noteKeys(f, texts, numbers)
 	switch {
-	case f.text && f.fill == "":
+	case f.text && f.fill == "" && !sharesKeys(column.Match(texts)):
 		codes, err = codesOf(texts, column)
 	case f.text || namesCategories(numbers, f, column):
 		count := len(numbers)
@@ -64,6 +65,7 @@ func (r *reader) labelEncoder(n *onnxfile.Node, x value) (value, error) {
 		x.features[0].text != (len(keys) == 0) || len(texts) > 0 && len(keys) > 0 {
 		return x, errors.New("only one column can be encoded, and only as numbers; " + cure)
 	}
+	r.noteKeys(x.features[0], texts, keys)
 	f, err := r.lookUp(x.features[0], texts, keys, values, other)
 	_, hasInt := n.Attributes["default_int64"]
 	_, hasFloat := n.Attributes["default_float"]
@@ -101,15 +103,10 @@ func (r *reader) lookUp(
 
 // placesOfWords returns the place among the keys of each category, and then of a gap; -1 for none.
 func (f feature) placesOfWords(keys []string, c Column) ([]int, error) {
-	found := slices.Repeat([]int{-1}, len(c.Categories)+1)
 	codes, err := codesOf(keys, c)
-	for key, code := range codes {
-		if code != code {
-			found[len(c.Categories)] = key
-		} else if code >= 0 {
-			found[int(code)] = key
-		}
-	}
+	found := append(c.Match(keys), slices.IndexFunc(codes, func(code float32) bool {
+		return code != code
+	}))
 	if f.fill != "" {
 		key := slices.Index(keys, f.fill)
 		found[len(c.Categories)] = key
@@ -209,18 +206,23 @@ func (r *reader) where(n *onnxfile.Node, x value) (value, error) {
 	return value{features: []feature{f}, rank: text.rank}, nil
 }
 
+// gapWords are how skl2onnx writes pandas' gaps.
+var gapWords = []string{"", "nan", "None", "<NA>"}
+
 // codesOf returns the raw value of each text: its index among the column's categories, missing for
 // the text that stands for a gap, and -1, which no row has, for others.
 func codesOf(texts []string, c Column) (codes []float32, err error) {
 	places := map[string]float32{}
-	for _, gap := range []string{"", "nan", "None", "<NA>"} { // as skl2onnx writes pandas' gaps
+	for _, gap := range gapWords {
 		if slices.Contains(texts, gap) && !slices.Contains(c.Categories, gap) {
 			places[gap] = missing
 			break
 		}
 	}
-	for i, name := range c.Categories {
-		places[name] = float32(i + 1)
+	for i, key := range c.Match(texts) {
+		if key >= 0 {
+			places[texts[key]] = float32(i + 1)
+		}
 	}
 	for _, text := range texts {
 		codes = append(codes, places[text]-1)

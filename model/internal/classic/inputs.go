@@ -46,8 +46,7 @@ func (r *reader) bind() error {
 	}
 	named := strangers == nil
 	if !named && len(strangers) < len(inputs) {
-		return fmt.Errorf("the schema lacks the model's inputs %.80q; give it columns of these names",
-			strangers[:min(len(strangers), 20)])
+		return Lacking(strangers, r.columns)
 	}
 	if n := r.width(); !named && n != int64(len(r.columns)) {
 		return fmt.Errorf("the graph reads %d values, and the schema has %d beside the label; list the "+
@@ -72,6 +71,23 @@ func (r *reader) bind() error {
 		return errors.New(strings.Join(faults, "; "))
 	}
 	return nil
+}
+
+// Lacking returns the error for a model's inputs that are none of the columns.
+func Lacking(inputs []string, columns []Column) error {
+	inputs = inputs[:min(len(inputs), 20)]
+	advice := "give it columns of these names"
+	for _, c := range columns {
+		dummy := func(name string) bool { return strings.HasPrefix(name, c.Name+"_") }
+		if c.Categories != nil && slices.ContainsFunc(inputs, dummy) {
+			advice = "they look like pandas' get_dummies of " + c.Name + ", which the file does not " +
+				`hold. Train on astype("category") instead (XGBoost: enable_categorical=True; ` +
+				"scikit-learn: a OneHotEncoder in the pipeline), or distil a student from the model's " +
+				"answers with --teacher-outputs"
+			break
+		}
+	}
+	return fmt.Errorf("the schema lacks the model's inputs %.60q; %s", inputs, advice)
 }
 
 // width counts the values of all inputs.

@@ -22,7 +22,8 @@ func importClassic(g *onnxfile.Graph, in Input) (Result, error) {
 		err = fmt.Errorf("%w; XGBoost and LightGBM need no converter: give choir the file that their "+
 			"save_model writes", err)
 	}
-	return Result{Spec: m.Spec, Params: m.Params, Classes: m.Classes, Gaps: m.Gaps}, err
+	return Result{Spec: m.Spec, Params: m.Params, Classes: m.Classes, Gaps: m.Gaps,
+		Unmatched: m.Unmatched}, err
 }
 
 // importAny is Import, but first takes any graph of scikit-learn for a classic one. An MLPRegressor

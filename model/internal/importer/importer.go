@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/unmatched"
 	"choir.example/model/internal/classic"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/nn"
@@ -37,6 +38,8 @@ type Result struct {
 	Classes []string           // the graph's own labels, if it has any
 	Removed string             // "sigmoid", "softmax" or "logsoftmax" if the graph ended in it
 	Gaps    map[string]float32 // as for data.WithGaps
+
+	Unmatched []unmatched.Categories
 
 	ending *interval                // of a network's outputs
 	codes  map[string][]data.Spread // of the layers that give categories' codes

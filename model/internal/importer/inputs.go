@@ -24,9 +24,13 @@ func (b *builder) bindInputs() error {
 			b.columnAt[int32(c.At+k)] = &b.in.Columns[i]
 		}
 	}
-	named := !slices.ContainsFunc(inputs, func(v onnxfile.Value) bool {
-		return byName[v.Name].Width == 0
-	})
+	var strangers []string
+	for _, in := range inputs {
+		if byName[in.Name].Width == 0 {
+			strangers = append(strangers, in.Name)
+		}
+	}
+	named := strangers == nil
 	if named && len(inputs) == 1 && b.widthAt(0, inputs[0]) == width {
 		named = false // it takes all columns, and only happens to have the name of one
 	}
@@ -37,9 +41,11 @@ func (b *builder) bindInputs() error {
 			own := c
 			c = Column{At: next, Width: b.widthAt(next, in)}
 			next += c.Width
-			if len(inputs) > 1 && own.Width > 0 && own.At != c.At {
-				return fmt.Errorf("input %.80q is named after a column, but others are not; "+
-					"name all of the graph's inputs after columns", in.Name)
+			misplaced := own.Width > 0 && own.At != c.At || next > width || c.Width == 0
+			if misplaced && strangers != nil && len(strangers) < len(inputs) {
+				return fmt.Errorf("the schema lacks the model's inputs %.80q; add a column of each name, "+
+					"which is no key or owner and not under ignore; or name all of the graph's inputs "+
+					"after columns", strangers[:min(len(strangers), 20)])
 			}
 		}
 		if err := b.bind(in, c); err != nil {

@@ -190,6 +190,8 @@ func (c catalogue) layout(all lines, first int) (func([]cell) (Ranking, error), 
 		back = back && c.mayBeItems(line[k:], dense)
 	}
 	switch {
+	case (front || back) && c.onlyItems(all, first, min(all.n, first+looked)):
+		return nil, errors.New("the rows seem to have only items, and no scores")
 	case front:
 		return func(line []cell) (Ranking, error) { return c.best(line[:k], line[k:]) }, nil
 	case back:
@@ -199,6 +201,31 @@ func (c catalogue) layout(all lines, first int) (func([]cell) (Ranking, error), 
 	}
 	return nil, fmt.Errorf("%s in a row, which are neither k items and k scores, nor a score for "+
 		"each id from 0 to %d", format.Count(width, "value"), int(c.Max))
+}
+
+// onlyItems reports whether some lines have nothing but different items, with 0 or -1 to fill them
+// up. Whole scores such as ranks or counts look alike, but fall in every line.
+func (c catalogue) onlyItems(all lines, from, to int) bool {
+	k, longest := len(all.at(from))/2, 0
+	falling := func(a, b cell) int { return cmp.Compare(b.number, a.number) }
+	frontFalls, backFalls := k > 1, k > 1
+	for i := from; i < to; i++ {
+		line, seen := all.at(i), map[int32]bool{}
+		frontFalls = frontFalls && slices.IsSortedFunc(line[:k], falling)
+		backFalls = backFalls && slices.IsSortedFunc(line[k:], falling)
+		for len(line) > 0 && (line[len(line)-1].number == 0 || line[len(line)-1].number == -1) {
+			line = line[:len(line)-1]
+		}
+		for _, x := range line {
+			id := c.id(x)
+			if id < 0 || seen[id] {
+				return false
+			}
+			seen[id] = true
+		}
+		longest = max(longest, len(line))
+	}
+	return longest > k && !frontFalls && !backFalls
 }
 
 // mayBeItems reports whether cells are names or whole numbers. Where they could also be the scores

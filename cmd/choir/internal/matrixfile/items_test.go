@@ -29,7 +29,8 @@ func TestItemsAreReadOrRefusedWithACure(t *testing.T) {
 	}{
 		{numbered, "7,2,0.5,0.25", "[{[7 2] [0.5 0.25]}]"},
 		{numbered, "0.5,0.25,7,2", "[{[7 2] [0.5 0.25]}]"},
-		{numbered, "2,7,1,3", "[{[7 2] [3 1]}]"},
+		{numbered, "2,7,1,30", "[{[7 2] [30 1]}]"},
+		{numbered, "2,7,3,1", "[{[2 7] [3 1]}]"},
 		{numbered, "7.0e+00,2.0e+00,-1.5,-2", "[{[7 2] [-1.5 -2]}]"},
 		{numbered, "a,b,c,d\n7,0,0.5,-inf", "[{[7] [0.5]}]"},
 		{numbered, "0,1,2,3\n7,,0.5,", "[{[7] [0.5]}]"},
@@ -44,6 +45,8 @@ func TestItemsAreReadOrRefusedWithACure(t *testing.T) {
 		{named, oneRowOfNumPy(16777217, .5), `no item "16777216"`},
 		{named, "1,0.5", `no item "1"; write CSV with the names`},
 		{numbered, "0,2,0.5,0.25", `row 1: the schema has no item "0"; write the numbers`},
+		{numbered, "2,7,1,3", "only items, and no scores; write a row's k best items and then"},
+		{numbered, oneRowOfNumPy(4, 9, 2, 1, 7, 0), "only items"},
 		{numbered, "10,0.5", `no item "10"`},
 		{numbered, "tea,0.5", `no item "tea"`},
 		{numbered, "2,2,0.5,0.25", "comes twice"},

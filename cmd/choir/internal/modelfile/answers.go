@@ -37,7 +37,17 @@ func (s Source) compare(t *cli.Terminal, m *model.Model, rows table) error {
 	if err != nil {
 		return err
 	}
+	for _, u := range rows.unmatched {
+		if s.Answers == "" || u.Model != nil { // answers prove nothing of a category that no row has
+			fmt.Fprintf(t.Err, "warning: column %s: %v\n", u.Column, u)
+		}
+	}
+	sample := spread(rows.rows, compared(m, len(rows.rows)))
+	clipped := original.Clipped(m, sample)
 	if s.Answers == "" {
+		if clipped > 0 {
+			fmt.Fprintln(t.Err, original.ClippedWarning(m.Schema.LabelColumn(), clipped, len(sample)))
+		}
 		fmt.Fprintln(t.Err, "note: nothing was compared with the original model; give its answers to "+
 			"the validation rows with --answers")
 		for _, doubt := range original.Doubts(m, rows.rows, rows.reading) {
@@ -53,7 +63,11 @@ func (s Source) compare(t *cli.Terminal, m *model.Model, rows table) error {
 		compare = s.compareItems
 	}
 	n, err := compare(m, rows)
-	if err == nil {
+	if err == nil && clipped > 0 {
+		fmt.Fprintf(t.Err, "the model answers as the original did on only %d of %s\n", n-clipped,
+			format.Count(n, "validation row"))
+		fmt.Fprintln(t.Err, original.ClippedWarning(m.Schema.LabelColumn(), clipped, n))
+	} else if err == nil {
 		fmt.Fprintf(t.Err, "the model answers as the original did, on %s\n",
 			format.Count(n, "validation row"))
 	}
@@ -78,7 +92,7 @@ func compared(m *model.Model, rows int) int {
 func (s Source) answered(m *model.Model, rows table) (original.Answered, error) {
 	answers, err := s.answers(m.Schema, rows)
 	n := compared(m, len(answers))
-	return original.Answered{File: s.Validation, Codes: rows.reading.Codes,
+	return original.Answered{File: s.Validation, Codes: rows.reading.Codes, Unmatched: rows.unmatched,
 		Rows: spread(rows.rows, n), Lines: spread(rows.lines, n), Answers: spread(answers, n)}, err
 }
 

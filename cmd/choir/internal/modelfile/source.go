@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/original"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/boosterfile"
+	"choir.example/internal/unmatched"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -75,6 +76,8 @@ type table struct {
 	lines []int // of each row
 	// how an imported model reads them; with answers, only its codes
 	reading original.Reading
+	// the categories that only the model has, or only the schema
+	unmatched []unmatched.Categories
 }
 
 // imported reads a graph for the schema that the flags name.
@@ -96,8 +99,8 @@ func (s Source) imported(t *cli.Terminal, path string) (*model.Model, table, err
 		return nil, table{}, err
 	}
 	from := model.ONNXSource{Schema: schema, Rows: rows.rows, Positive: s.Positive, Codes: s.Codes}
-	m, err := readONNX(path, from)
-	rows.reading.Codes = s.Codes
+	m, found, err := readAndMatch(path, from)
+	rows.reading.Codes, rows.unmatched = s.Codes, found
 	if err == nil && s.Answers != "" && s.Codes == nil {
 		m, rows.reading.Codes = s.withCodes(t, path, from, m, rows)
 	}
@@ -187,21 +190,30 @@ func (s Source) read(
 
 // readONNX imports a file. Its external data must lie in its folder.
 func readONNX(path string, from model.ONNXSource) (*model.Model, error) {
+	m, _, err := readAndMatch(path, from)
+	return m, err
+}
+
+// readAndMatch is readONNX, and also returns the categories that have no partner.
+func readAndMatch(
+	path string, from model.ONNXSource,
+) (*model.Model, []unmatched.Categories, error) {
 	file, err := readAtMost(path, model.MaxONNX)
 	if err != nil {
-		return nil, cli.FileError("model", err)
+		return nil, nil, cli.FileError("model", err)
 	}
 	root, err := os.OpenRoot(filepath.Dir(path))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer root.Close()
-	from.Dir = root.FS()
+	dir := &unmatched.Dir{FS: root.FS()}
+	from.Dir = dir
 	m, err := model.ImportONNX(file, from)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return m, nil
+	return m, dir.Found, nil
 }
 
 // readAtMost reads a file of up to limit bytes. It refuses a larger one without reading it.

@@ -11,7 +11,8 @@ import (
 
 // cause guesses why some rows differ, and gives the cure. The surest guesses come first.
 func (c *comparison) cause(differing []int) string {
-	return cmp.Or(c.otherOutputs(), c.otherOrder(differing), c.oneColumn(differing), c.codes(),
+	return cmp.Or(c.otherOutputs(), c.otherRows(), c.otherOrder(differing), c.oneColumn(differing),
+		c.spelling(""), c.codes(),
 		"check that the answers are unrounded, and in the order of the rows and the schema's "+
 			"classes; that the graph has all of the model's preprocessing; and that the schema has its "+
 			"columns and categories in the model's order. If onnxruntime differs too, the converter "+
@@ -42,6 +43,43 @@ func (c *comparison) otherOutputs() string {
 	case allBecome(func(p float64) float64 { return 1 / (1 + math.Exp(-p)) }):
 		return "choir takes the graph's output for a logit; if it is a probability, export the model " +
 			"so that it ends in its logit or in a sigmoid"
+	}
+	return ""
+}
+
+// otherRows finds the right answers in a wrong order. Few rows may have them by chance.
+func (c *comparison) otherRows() string {
+	const fewest = 10
+	if len(c.Rows) < fewest {
+		return ""
+	}
+	for k := range c.want[0] {
+		got, want := sortedColumn(c.got, k), sortedColumn(c.want, k)
+		for i := range got {
+			if !c.same(got[i:i+1], want[i:i+1]) {
+				return ""
+			}
+		}
+	}
+	return "the answers agree when both are sorted, so they are in another order than the rows; " +
+		"write them in the order of the file, or put them into a column of it"
+}
+
+func sortedColumn(rows [][]float64, k int) (column []float64) {
+	for _, row := range rows {
+		column = append(column, row[k])
+	}
+	slices.Sort(column)
+	return column
+}
+
+// spelling names a column's categories that the model knows and the schema lacks. Without a column,
+// it takes the first that has any.
+func (c *comparison) spelling(column string) string {
+	for _, u := range c.Unmatched {
+		if u.Model != nil && (column == "" || column == u.Column) {
+			return fmt.Sprintf("the likely cause is column %s: %v", u.Column, u)
+		}
 	}
 	return ""
 }
@@ -148,6 +186,7 @@ func (c *comparison) oneColumn(differing []int) (cure string) {
 		explained := 1 - left/(all.rows-float64(len(groups)))/(all.unexplained()/(all.rows-1))
 		if explained > best {
 			best, cure = explained, in.cure(groups[missing].differing >= .9*all.differing)
+			cure = cmp.Or(c.spelling(in.Name), cure)
 		}
 	}
 	return cure

@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/format"
 	"choir.example/internal/predictor"
 	"choir.example/internal/scoring"
+	"choir.example/internal/unmatched"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -28,6 +29,8 @@ type Answered struct {
 	// for each row: a number, or the probabilities or logits of the classes in the schema's order.
 	// A single one is that of the second of two classes.
 	Answers [][]float32
+
+	Unmatched []unmatched.Categories
 }
 
 // comparison holds both models' answers as numbers, or as probabilities. Of two classes it has the

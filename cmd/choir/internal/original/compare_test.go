@@ -127,6 +127,7 @@ func TestADifferenceNamesRowsAndItsCause(t *testing.T) {
 		"1 of 1 row otherwise than the original: line 2 gets": func(s *sample) {
 			s.Rows, s.Answers = s.Rows[:1], [][]float32{{s.Answers[0][1] + .002}}
 		},
+		"in another order than the rows": func(s *sample) { slices.Reverse(s.Answers) },
 		"the columns x0 and x2 in the other order": func(s *sample) {
 			for _, row := range s.Rows {
 				row[0], row[2] = row[2], row[0]
@@ -168,5 +169,20 @@ func TestAListOfIDsHasItsOwnCure(t *testing.T) {
 	id.Categories = []string{"1", "2"}
 	if how := id.misread(); how != "" {
 		t.Errorf("ids that are their places: %q", how)
+	}
+}
+
+func TestClippedRowsAreThoseThatTheOriginalAnswersOutOfRange(t *testing.T) {
+	for _, label := range []data.Column{{Max: 1}, {Min: -99, Max: 1}, {Min: -99, Max: 99}} {
+		label.Kind = data.Numeric
+		s, want := load(t, "lightgbm-number", label), 0
+		for _, a := range s.Answers {
+			if float64(a[0]) < label.Min || float64(a[0]) > label.Max {
+				want++
+			}
+		}
+		if got := Clipped(s.model(t), s.Rows); got != want || (want == 0) != (label.Max == 99) {
+			t.Errorf("%g to %g: %d rows, want %d", label.Min, label.Max, got, want)
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
@@ -114,6 +115,11 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	case err != nil:
 		return client.Explain(err)
 	}
+	if c.Validation == "" {
+		fmt.Fprintf(t.Err, "note: nodes measure the model, so the push waits until %d of them have "+
+			"rows of table %s\nhint: if they have none, run choir job stop %s, and push again with "+
+			"--validation FILE\n", req.Spec.MinimumCohort, p.Model.Schema.Name, reply.Name)
+	}
 	watch := jobcmd.WatchCommand{ContextFlag: c.ContextFlag, OutputFlag: c.OutputFlag,
 		Name: reply.Name}
 	if err := watch.Run(ctx, t); err != nil {
@@ -122,9 +128,21 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	_, r, err := pushedRelease(ctx, f, req.Spec)
 	if r != nil {
 		c.tellRollout(t.Err, r)
+		c.tellCompared(t.Err, r)
 		warnOfLosses(t.Err, r, served)
 	}
 	return err
+}
+
+// tellCompared says that nodes serve another variant than the one that --answers has checked.
+func (c *pushCommand) tellCompared(w io.Writer, r *choirv1.Release) {
+	for _, v := range r.Variants {
+		if c.Answers != "" && v.Published && v.Name == model.VariantInt8 {
+			fmt.Fprintln(w, "note: the original was compared with float32; nodes serve int8 by default, "+
+				"whose answers differ a little\nhint: for the original's answers, set variant: float32 "+
+				"in each node's configuration")
+		}
+	}
 }
 
 // masks returns the masks that the policy requires of the nodes' measurements, if they make any.

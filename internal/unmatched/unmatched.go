@@ -1,0 +1,46 @@
+// Package unmatched tells the commands which categories an import could not match between a model's
+// file and its schema.
+package unmatched
+
+import (
+	"fmt"
+	"io/fs"
+	"strings"
+)
+
+// Categories are those of a column that only one side has.
+type Categories struct {
+	Column        string
+	Model, Schema []string
+}
+
+// String names them, with the cure.
+func (c Categories) String() string {
+	var parts []string
+	if c.Model != nil {
+		parts = append(parts, "only the model knows "+quoted(c.Model))
+	}
+	if c.Schema != nil {
+		parts = append(parts, "only the schema lists "+quoted(c.Schema))
+	}
+	cure := "the model takes such values for unknown ones"
+	if c.Model != nil {
+		cure = "list the model's categories in the schema, and spell them so in the rows"
+	}
+	return strings.Join(parts, ", and ") + "; " + cure
+}
+
+func quoted(names []string) string {
+	const most = 8
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", quoted(names[:most]), len(names)-most)
+	}
+	return fmt.Sprintf("%.40q", names)
+}
+
+// Dir is a model's folder in which an import leaves its findings, if it is the Dir of a
+// model.ONNXSource. That keeps them out of the public API.
+type Dir struct {
+	fs.FS
+	Found []Categories
+}
