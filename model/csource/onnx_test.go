@@ -3,6 +3,7 @@ package csource
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -77,6 +78,15 @@ func TestPythonFeedsExports(t *testing.T) {
 	delete(all, "refusing") // a graph refuses nothing
 	s := schemaOf(classes, idColumns, plainColumns, histories, []data.Column{question})
 	all["texts"] = modelOfTexts(s)
+	filled := newModel(schemaOf(boolean, plainColumns), data.InputsRaw, perceptron)
+	all["raw"] = filled
+	for _, c := range filled.Schema.Columns[1:] {
+		if c.Kind == data.Numeric || c.Kind == data.Boolean {
+			own := *filled
+			own.Statistics = data.WithGaps(filled.Statistics, map[string]float32{c.Name: 1})
+			all[fmt.Sprint("a gap in ", c.Kind)] = &own
+		}
+	}
 	type run struct {
 		File string
 		Rows []map[string]any
@@ -84,8 +94,8 @@ func TestPythonFeedsExports(t *testing.T) {
 	runs, rng := map[string]run{}, rand.New(rand.NewPCG(3, 4))
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		m, r := all[name], run{File: filepath.Join(t.TempDir(), "model.onnx")}
-		// Standard inputs need no option, because they read a missing boolean as false.
-		option := m.Schema.Inputs() != data.InputsStandard
+		// These need no option, because they read a missing boolean as false.
+		option := m.Schema.Inputs() != data.InputsStandard && name != "raw" && name != "a gap in numeric"
 		file := must(m.ONNXWith(model.ONNXOptions{MissingBooleans: option}))
 		if err := os.WriteFile(r.File, file, 0o600); err != nil {
 			t.Fatal(err)

@@ -21,6 +21,7 @@ from .hashing import hashed_id, text_ids, tidy
 Column = Mapping[str, Any]
 
 _TYPES = {"tensor(float)": np.float32, "tensor(int64)": np.int64, "tensor(bool)": np.bool_, "tensor(string)": object}
+_RAW_KINDS = ("numeric", "boolean", "category")
 _BOOLEANS = {"true": 1, "1": 1, "1.0": 1, "false": 0, "0": 0, "0.0": 0}
 
 
@@ -39,19 +40,26 @@ def feed(session: Any, rows: Any) -> dict[str, Any]:
     strange = {name for row in rows for name in row} - columns.keys() - set(schema.get("ignore", []))
     if strange:
         raise ValueError(f"the model has no column {', '.join(sorted(map(str, strange)))}")
-    if _missing_is_false(base64.b64decode(model.get("statistics", ""))):
-        flags = [name for name, c in columns.items() if c["kind"] == "boolean" and not c.get("required")]
-        rows = [{**row, **{name: False for name in flags if _missing(row.get(name))}} for row in rows]
+    flags = _false_if_missing(schema, base64.b64decode(model.get("statistics", "")))
+    rows = [{**row, **{name: False for name in flags if _missing(row.get(name))}} for row in rows]
     return {wanted.name: _input(wanted, columns, rows) for wanted in session.get_inputs()}
 
 
-def _missing_is_false(statistics: bytes) -> bool:
-    """Reports whether a model reads a missing boolean as false.
+def _false_if_missing(schema: Mapping[str, Any], statistics: bytes) -> list[str]:
+    """Returns the boolean columns in which the model reads a missing value as false.
 
-    Statistics begin with their version: 1 for standard inputs; 2 before the length and name of others; 3 likewise,
-    if the model has its own values for gaps.
+    Statistics are varints. Version 1 has standard inputs, and the others name theirs. In version 3 the sums are
+    followed by the model's own values for gaps, each behind its column's place among the raw inputs.
     """
-    return statistics.startswith((b"\x01", b"\x02\x03raw"))
+    gaps: dict[int, int] = {}
+    if statistics.startswith(b"\x03\x03raw"):
+        varints = re.findall(rb"[\x80-\xff]*[\x00-\x7f]", statistics[5:])
+        sums, *rest = (sum((byte & 127) << 7 * i for i, byte in enumerate(varint)) for varint in varints)
+        gaps = {rest[i]: rest[i + 1] for i in range(sums + 1, len(rest), 2)}
+    elif not statistics.startswith((b"\x01", b"\x02\x03raw")):
+        return []
+    raw = [c for c in schema["columns"] if c["kind"] in _RAW_KINDS and c["name"] != schema["label"]]
+    return [c["name"] for at, c in enumerate(raw) if c["kind"] == "boolean" and not (c.get("required") or gaps.get(at))]
 
 
 def _input(wanted: Any, columns: Mapping[str, Column], rows: list[Mapping[str, Any]]) -> Any:

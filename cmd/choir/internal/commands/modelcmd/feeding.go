@@ -3,6 +3,7 @@ package modelcmd
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"choir.example/model"
@@ -15,13 +16,11 @@ func feedingAdvice(m *model.Model, missingBooleans bool) (lines []string) {
 	if s == nil || s.Image != nil || m.External != nil && m.External.Graph != nil {
 		return nil // the graph has one input, not one for each column
 	}
-	// These inputs read a missing boolean as false, so a bool can say everything.
-	asFalse := s.Inputs() == data.InputsStandard || s.Inputs() == data.InputsRaw
 	var booleans, texts, fine []string
 	for _, c := range s.Columns {
 		switch {
 		case c.Name == s.Label || !c.Feature():
-		case c.Kind == data.Boolean && !c.Required && !asFalse && !missingBooleans:
+		case c.Kind == data.Boolean && !c.Required && !missingBooleans && tellsMissing(m, c.Name):
 			booleans = append(booleans, c.Name)
 		case c.Kind == data.Text || c.Kind == data.ID && (c.Hashed || len(c.Categories) > 0):
 			texts = append(texts, c.Name)
@@ -48,4 +47,20 @@ func feedingAdvice(m *model.Model, missingBooleans bool) (lines []string) {
 // tooFine reports whether float32 has fewer than about 10,000 values in a column's range.
 func tooFine(c data.Column) bool {
 	return (c.Max-c.Min)/max(math.Abs(c.Min), math.Abs(c.Max)) < 1e4*0x1p-23
+}
+
+// tellsMissing reports whether a model reads a missing value of a boolean column otherwise than
+// false. With raw inputs, only an imported imputer makes it so.
+func tellsMissing(m *model.Model, column string) bool {
+	s := m.Schema
+	if s.Inputs() != data.InputsRaw {
+		return s.Inputs() != data.InputsStandard
+	}
+	row := make(data.Row, s.Values())
+	at, _ := s.Place(column)
+	no, gap := make([]float32, m.Network.Inputs()), make([]float32, m.Network.Inputs())
+	m.Statistics.Features(row, no)
+	row[at] = math.NaN()
+	m.Statistics.Features(row, gap)
+	return !slices.Equal(no, gap)
 }
