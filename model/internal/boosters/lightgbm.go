@@ -156,7 +156,8 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 			categories = append(categories, fmt.Sprint(v))
 		}
 		fits := func(feature int) bool {
-			return slices.ContainsFunc(bound[feature].Match(categories), func(at int) bool { return at >= 0 })
+			found := bound[feature].Match(categories)
+			return slices.ContainsFunc(found, func(at int) bool { return at >= 0 })
 		}
 		// A column of numbers may have the same values. It looks like one of ordered categories, so
 		// it gets a list only if the others are too few, or do not fit.

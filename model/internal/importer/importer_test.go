@@ -237,9 +237,9 @@ func TestInputsAreMatchedByNameOrElseInOrder(t *testing.T) {
 	s.in = Input{Shape: []int{2},
 		Columns: []Column{{Name: "y", Width: 1}, {Name: "b", At: 1, Width: 1}}}
 	s.refused(t, "name all of the graph's inputs")
-	s.refused(t, `lacks the model's inputs ["a"]; add a column`)
-	s.in = Input{Shape: []int{1}, Columns: []Column{{Name: "a", Width: 1}}}
-	s.refused(t, `lacks the model's inputs ["b"]; add a column`)
+	s.refused(t, `lacks the model's inputs ["x"]; add a column`)
+	s.in = Input{Shape: []int{1}, Columns: []Column{{Name: "x", Width: 1}}}
+	s.refused(t, `lacks the model's inputs ["y"]; add a column`)
 }
 
 func TestIDsMayComeAsFloats(t *testing.T) {

@@ -117,7 +117,7 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if c.Validation == "" {
 		fmt.Fprintf(t.Err, "note: nodes measure the model, so the push waits until %d of them have "+
-			"rows of table %s\nhint: if they have none, run choir job stop %s, and push again with "+
+			"rows of schema %s\nhint: if they have none, run choir job stop %s, and push again with "+
 			"--validation FILE\n", req.Spec.MinimumCohort, p.Model.Schema.Name, reply.Name)
 	}
 	watch := jobcmd.WatchCommand{ContextFlag: c.ContextFlag, OutputFlag: c.OutputFlag,
