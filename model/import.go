@@ -8,7 +8,6 @@ import (
 	"io/fs"
 
 	"choir.example/internal/boosterfile"
-	"choir.example/internal/unmatched"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/importer"
 	"choir.example/model/internal/onnx"
@@ -31,6 +30,9 @@ type ONNXSource struct {
 	// Codes names the columns of categories that the model knows by their numbers, such as store 205,
 	// and not by their places in the schema's list.
 	Codes []string
+	// Unmatched is called for each column with categories that only the model knows, or that only the
+	// schema lists. It may be nil.
+	Unmatched func(column string, onlyModel, onlySchema []string)
 	// Dir is the file's folder, for external data; nil forbids them. Use the FS of an os.Root, so
 	// that links cannot lead out of the folder.
 	Dir fs.FS
@@ -83,8 +85,10 @@ func (from ONNXSource) model(g *onnxfile.Graph) (*Model, error) {
 	if err != nil {
 		return nil, err
 	}
-	if dir, ok := from.Dir.(*unmatched.Dir); ok {
-		dir.Found = r.Unmatched
+	if from.Unmatched != nil {
+		for _, u := range r.Unmatched {
+			from.Unmatched(u.Column, u.Model, u.Schema)
+		}
 	}
 	m.Name, m.Schema, m.Statistics = t.Schema().Name, t.Schema(), data.WithGaps(t, r.Gaps)
 	return m, m.check()

@@ -4,7 +4,6 @@ package unmatched
 
 import (
 	"fmt"
-	"io/fs"
 	"strings"
 )
 
@@ -36,11 +35,4 @@ func quoted(names []string) string {
 		return fmt.Sprintf("%s and %d more", quoted(names[:most]), len(names)-most)
 	}
 	return fmt.Sprintf("%.40q", names)
-}
-
-// Dir is a model's folder in which an import leaves its findings, if it is the Dir of a
-// model.ONNXSource. That keeps them out of the public API.
-type Dir struct {
-	fs.FS
-	Found []Categories
 }

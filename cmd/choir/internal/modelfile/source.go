@@ -207,13 +207,16 @@ func readAndMatch(
 		return nil, nil, err
 	}
 	defer root.Close()
-	dir := &unmatched.Dir{FS: root.FS()}
-	from.Dir = dir
+	var found []unmatched.Categories
+	from.Dir = root.FS()
+	from.Unmatched = func(column string, onlyModel, onlySchema []string) {
+		found = append(found, unmatched.Categories{Column: column, Model: onlyModel, Schema: onlySchema})
+	}
 	m, err := model.ImportONNX(file, from)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return m, dir.Found, nil
+	return m, found, nil
 }
 
 // readAtMost reads a file of up to limit bytes. It refuses a larger one without reading it.
