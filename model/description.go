@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"choir.example/internal/safetensors"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/nn"
-	"choir.example/model/internal/safetensors"
 )
 
 // description returns the text beside the tensors of a model that passed its checks. A model

@@ -8,12 +8,12 @@ import (
 	"os"
 	"slices"
 
+	"choir.example/internal/safetensors"
 	"choir.example/internal/setting"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/external"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/internal/safetensors"
 )
 
 // ExternalName names the architecture, and the one layer, of a model that another program trains.

@@ -11,11 +11,11 @@ import (
 	"testing"
 
 	"choir.example/internal/raw"
+	"choir.example/internal/safetensors"
 	"choir.example/internal/testutil/python"
 	"choir.example/internal/testutil/slow"
 	"choir.example/model/internal/external"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/internal/safetensors"
 )
 
 // startFile has a weight in bf16, a head, and a counter.

@@ -7,9 +7,9 @@ import (
 	"fmt"
 
 	"choir.example/internal/capability"
+	"choir.example/internal/safetensors"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/external"
-	"choir.example/model/internal/safetensors"
 )
 
 // format says where a model's tensors are: in choir's own order, or under the names of a trainer.

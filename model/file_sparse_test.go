@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/safetensors"
 	"choir.example/model/internal/flat"
-	"choir.example/model/internal/safetensors"
 )
 
 // sparseNetwork returns a network with half of its weights, and its file.

@@ -3,8 +3,8 @@ package model
 import (
 	"fmt"
 
+	"choir.example/internal/safetensors"
 	"choir.example/model/internal/external"
-	"choir.example/model/internal/safetensors"
 )
 
 // Memory estimates the bytes that a model takes to predict.

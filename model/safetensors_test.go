@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"choir.example/internal/raw"
+	"choir.example/internal/safetensors"
 	"choir.example/model/data"
 	"choir.example/model/internal/flat"
-	"choir.example/model/internal/safetensors"
 )
 
 // tensors are of two types and have one to four axes. They are in the order of the file.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/safetensors"
 	"choir.example/model/internal/flat"
-	"choir.example/model/internal/safetensors"
 )
 
 // ReadTensors returns the network's parameters from a safetensors file of another program, such as

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/internal/safetensors"
+	"choir.example/internal/safetensors"
 )
 
 // foreign returns a safetensors file as other programs write it: tensors in the given order, and no

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/safetensors"
 	"choir.example/model/data"
-	"choir.example/model/internal/safetensors"
 )
 
 // treesOf returns trees after some rounds on made-up rows with a label of a kind, and those rows.

@@ -12,10 +12,10 @@ import (
 	"strings"
 
 	"choir.example/internal/raw"
+	"choir.example/internal/safetensors"
 	"choir.example/internal/setting"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
-	"choir.example/model/internal/safetensors"
 )
 
 // External says what the parameters of an external model are, and holds its other tensors.

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"choir.example/internal/raw"
+	"choir.example/internal/safetensors"
 	"choir.example/internal/setting"
-	"choir.example/model/internal/safetensors"
 )
 
 // The file of an external model has the trainer's own names and shapes. The parameters come first,

@@ -3,7 +3,7 @@ package external
 import (
 	"slices"
 
-	"choir.example/model/internal/safetensors"
+	"choir.example/internal/safetensors"
 )
 
 // ties has all names of each tensor that has several, such as an embedding that is also the head.

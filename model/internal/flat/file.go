@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"choir.example/internal/raw"
-	"choir.example/model/internal/safetensors"
+	"choir.example/internal/safetensors"
 	"choir.example/model/kernel"
 )
 

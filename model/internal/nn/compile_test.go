@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"choir.example/internal/safetensors"
 	"choir.example/model/internal/flat"
-	"choir.example/model/internal/safetensors"
 )
 
 // FuzzSpec checks that any architecture from a file is either refused or can compute. Nothing

@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"choir.example/internal/raw"
+	"choir.example/internal/safetensors"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
-	"choir.example/model/internal/safetensors"
 )
 
 // ChannelsLast reorders the weights of a chain of layers from PyTorch's images, which have their

@@ -3,8 +3,8 @@ package onnx
 import (
 	"slices"
 
+	"choir.example/internal/safetensors"
 	"choir.example/model/internal/data"
-	"choir.example/model/internal/safetensors"
 )
 
 // Export is a model on its way into a file.
