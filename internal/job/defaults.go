@@ -100,4 +100,6 @@ func settingsForTable(schema *data.Schema, s fedavg.Settings) fedavg.Settings {
 	return s
 }
 
-func isBag(c data.Column) bool { return c.Kind == data.Text || c.Kind == data.Sequence }
+func isBag(c data.Column) bool {
+	return c.Kind == data.Text && c.Encoder == "" || c.Kind == data.Sequence
+}

@@ -33,7 +33,8 @@ func shapeOf(schema *data.Schema) *shape {
 		c, start := &schema.Columns[i], len(sh.blank)
 		switch c.Kind {
 		case data.Text, data.Sequence:
-			sh.blank = append(sh.blank, make(data.Row, c.Length)...)
+			from, to := schema.Place(c.Name)
+			sh.blank = append(sh.blank, make(data.Row, to-from)...)
 		case data.Image:
 			from, to := schema.Place(c.Name)
 			sh.blank = append(sh.blank, make(data.Row, to-from)...)

@@ -27,6 +27,7 @@ func composeAll(words []string) {
 
 func (c *Column) complete() {
 	c.completeIdentity()
+	c.completeKept()
 	if c.Hashed && c.Owner && c.Max == 0 {
 		c.Max = ownerHashes
 	}

@@ -57,6 +57,8 @@ func (c *Column) Covers(older *Column) bool {
 		grown.Required = c.Required // see After
 	}
 	switch {
+	case c.KeepsText() && older.Kind == Text: // a text gives any n-grams and any vector
+		return c.Required == older.Required
 	case c.Hashed || c.Part != "": // hashes depend on the range
 	case len(older.Categories) > 0:
 		words := c.words()
@@ -122,6 +124,10 @@ func (s *Schema) After(older *Schema) *Schema {
 		})
 		c.Categories = append(slices.Clip(before.Categories), added...)
 		c.Required = c.Required && before.Required
+		if c.KeepsText() && before.Buckets > 0 { // older rows may hold these hashes
+			c.Length, c.Buckets, c.Words = before.Length, before.Buckets, before.Words
+			c.Characters, c.Seed = before.Characters, before.Seed
+		}
 		grown.Columns = append(grown.Columns, c)
 	}
 	next := 0 // the place behind the last column that is no identifier

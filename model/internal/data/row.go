@@ -13,7 +13,8 @@ import (
 // value: a number or an id, the index of a category, 0 or 1 for a boolean, or seconds for a time;
 // NaN if it is missing. A text or sequence has Length values, which are ids. Unused places are 0:
 // after the ids of a text, and before those of a sequence. A key has two values, a hash of its
-// text. An image column has six pixels in each value. In a stored row the label is never missing.
+// text. An image column has six pixels in each value, and a kept text six bytes. In a stored row the
+// label is never missing.
 type Row []float64
 
 // ParseNumber reads a number as Go writes it.
@@ -60,7 +61,7 @@ func (s *Schema) Check(r Row) error {
 func (c *Column) check(values []float64, label bool) error {
 	switch c.Kind {
 	case Text:
-		return c.checkIDs(values, c.Buckets, true)
+		return c.checkText(values)
 	case Sequence:
 		return c.checkIDs(values, int(c.Max), false)
 	case Key:

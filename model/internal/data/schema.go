@@ -23,6 +23,7 @@ import (
 	"choir.example/internal/errkind"
 	"choir.example/internal/imagefile"
 	"choir.example/internal/setting"
+	"choir.example/internal/textvalue"
 )
 
 // MaxFeatures is the largest length of a feature vector that is no image. It keeps a schema from an
@@ -39,7 +40,8 @@ const (
 	Boolean  Kind = "boolean"  // true or false
 	// a whole number in [Min, Max] that identifies something, such as a user or an item
 	ID Kind = "id"
-	// words, stored as up to Length hashed n-grams: ids 1 to Buckets
+	// words, stored as up to Length hashed n-grams: ids 1 to Buckets; with Keep or an Encoder, as
+	// the text itself
 	Text Kind = "text"
 	// up to Length ids, 1 to Max, of earlier events, the newest last
 	Sequence Kind = "sequence"
@@ -105,6 +107,13 @@ type Column struct {
 	Aliases []string `json:"aliases,omitempty"`
 	// time: the zone, or an offset such as +08:00, in which hour, weekday and month are taken
 	Zone string `json:"zone,omitempty"`
+	// text: whether rows hold the text itself, for a trainer or a later encoder
+	Keep bool `json:"keep,omitempty"`
+	// text: name or folder of the pretrained encoder whose vectors models read; it implies Keep
+	Encoder string `json:"encoder,omitempty"`
+	// text: digest of the encoder's file, in hex; commands set it in the schema of a job
+	Digest string `json:"digest,omitempty"`
+	Dim    int    `json:"dim,omitempty"` // text: length of that encoder's vectors
 }
 
 // Schema describes the rows of one data set.
@@ -287,6 +296,8 @@ func (c *Column) checkFields() error {
 		{c.Length != 0, "length", []Kind{Text, Sequence}},
 		{c.Buckets != 0 || c.Words != 0 || c.Characters != 0 || c.Seed != 0,
 			"buckets, words, characters and seed", []Kind{Text}},
+		{c.Keep || c.Encoder != "" || c.Digest != "" || c.Dim != 0, "keep, encoder, digest and dim",
+			[]Kind{Text}},
 		{c.Shape != nil, "shape", []Kind{Image}},
 		{c.Open, "open", []Kind{Category}},
 		{c.Part != "", "part", []Kind{Category}},
@@ -388,6 +399,9 @@ func (s *Schema) places() []int {
 func (c *Column) values() int {
 	switch c.Kind {
 	case Text, Sequence:
+		if c.KeepsText() {
+			return max(c.Length, textvalue.Values)
+		}
 		return c.Length
 	case Key:
 		return keyValues
@@ -404,7 +418,7 @@ func (s *Schema) Tables() (tables []int) {
 		case c.Name == s.Label || c.Owner:
 		case c.Kind == ID || c.Kind == Sequence:
 			tables = append(tables, int(c.Max)+1)
-		case c.Kind == Text:
+		case c.hashesText():
 			tables = append(tables, c.Buckets+1)
 		}
 	}
@@ -419,7 +433,7 @@ func (s *Schema) IDColumn() (ids, plain int) {
 		c := &s.Columns[i]
 		switch {
 		case c.Name == s.Label || c.width() == 0:
-		case c.Kind == ID || c.Kind == Text || c.Kind == Sequence:
+		case c.holdsIDs():
 			if ids < 0 {
 				ids = i
 			}
@@ -464,7 +478,7 @@ func (s *Schema) checkPlain(check func(label *Column) error) error {
 				return err
 			}
 		}
-		if c.Feature() && (c.Kind == ID || c.Kind == Text || c.Kind == Sequence) {
+		if c.Feature() && c.holdsIDs() {
 			return fmt.Errorf("column %s holds ids, for which the model has no embedding", c.Name)
 		}
 	}
@@ -507,6 +521,10 @@ func (c *Column) width() int {
 		return len(c.Categories)
 	case c.Kind == Image:
 		return pixelsOf(c.Shape)
+	case c.Encoder != "":
+		return max(c.Dim, 1) // a table does not know the length
+	case c.Kind == Text:
+		return c.Length
 	}
 	return c.values()
 }
@@ -539,6 +557,8 @@ func (c *Column) read(text string, into []float64) (err error) {
 		return err
 	case text == "":
 		return c.none(into)
+	case c.KeepsText():
+		return c.keep(text, into)
 	case c.Kind == Text:
 		return c.hash(text, into)
 	}

@@ -378,6 +378,8 @@ func (t *Statistics) chunkFeatures(rows []Row, x []float32, width int) {
 		n := c.values()
 		if c.Name != t.schema.Label && c.Feature() {
 			switch {
+			case c.KeepsText():
+				c.keptFeatures(rows, from, x[at:], width)
 			case t.schema.isRaw(c):
 				t.rawFeatures(i, rows, from, x[at:], width)
 			case t.schema.changes(c):
@@ -548,6 +550,10 @@ func (cs *columnStats) draw(c *Column, rng *rand.Rand, x []float32) {
 	case ID:
 		x[0] = float32(int(c.Min) + rng.IntN(int(c.Max-c.Min)+1))
 	case Text, Sequence:
+		if c.Encoder != "" {
+			drawVector(rng, x)
+			return
+		}
 		for k := range x {
 			x[k] = float32(1 + rng.IntN(max(c.Buckets, int(c.Max))))
 		}

@@ -62,6 +62,9 @@ func Confining(s *Schema) *Terms {
 
 // Alike reports whether the values of two columns can be converted into each other.
 func (c *Column) Alike(other *Column) bool {
+	if c.Kind == other.Kind && (c.KeepsText() || other.KeepsText()) {
+		return true
+	}
 	meaning := func(c Column) Column {
 		c = essence(c)
 		c.Required, c.LongTail, c.Key, c.Open, c.Length = false, false, false, false, 0
@@ -121,6 +124,9 @@ func (t *Terms) Related() bool {
 func (t *Terms) Keep() bool {
 	for i, k := range t.source {
 		c := &t.to.Columns[i]
+		if k >= 0 && !t.same[i] && t.from.Columns[k].Buckets > 0 && !c.readsHashesOf(&t.from.Columns[k]) {
+			return false
+		}
 		if t.same[i] || !c.Required && c.Name != t.to.Label {
 			continue
 		}
@@ -142,6 +148,8 @@ func (t *Terms) takesAll(i int, from *Column) bool {
 		return !slices.ContainsFunc(t.words[i], math.IsNaN)
 	case c.Kind == Numeric && t.from.Grow:
 		return true
+	case from.KeepsText() && !c.KeepsText(): // a text may have no word
+		return false
 	default:
 		return c.Min <= from.Min && c.Max >= from.Max
 	}
@@ -157,7 +165,8 @@ func (t *Terms) Convert(row Row) Row {
 }
 
 // Into is Convert for a valid row, without allocating. out has the length of the second schema's
-// rows, and must not overlap row. It reports false if the label or a required value is missing.
+// rows, and must not overlap row. It reports false if the label or a required value is missing,
+// or if the row has hashes where the second schema needs the text.
 func (t *Terms) Into(out, row Row) (valid bool) {
 	valid = true
 	for i := 0; i < len(t.source); i++ {
@@ -175,7 +184,11 @@ func (t *Terms) Into(out, row Row) (valid bool) {
 		}
 		c, into := &t.to.Columns[i], out[t.places[i]:t.places[i+1]]
 		clear(into)
-		t.convert(i, values, into)
+		if c.Kind == Text && k >= 0 {
+			valid = c.convertText(&t.from.Columns[k], values, into) && valid
+		} else {
+			t.convert(i, values, into)
+		}
 		valid = valid && c.check(into, c.Name == t.to.Label) == nil
 	}
 	return valid
@@ -194,8 +207,7 @@ func (t *Terms) Put(row Row) bool {
 // convert writes the values of column i into zeros. values is nil if the column has no source.
 func (t *Terms) convert(i int, values, into []float64) {
 	switch c := &t.to.Columns[i]; {
-	case c.Kind == Text:
-		copy(into, values)
+	case c.Kind == Text: // it has no source
 	case c.Kind == Sequence:
 		free := len(into)
 		for _, id := range slices.Backward(values) {

@@ -183,6 +183,12 @@ func (c *Column) tokeniser() Tokeniser {
 }
 
 func (c *Column) validateText() error {
+	if err := c.validateEncoder(); err != nil {
+		return err
+	}
+	if c.Encoder != "" && c.Length == 0 && c.tokeniser() == (Tokeniser{}) {
+		return nil
+	}
 	err := c.tokeniser().Validate()
 	if c.Length < 1 || c.Length > MaxLength {
 		err = fmt.Errorf("length %d, want 1 to %d", c.Length, MaxLength)

@@ -38,7 +38,7 @@ func (n *Network) CheckColumns(s *data.Schema) error {
 
 // HoldsIDs reports whether a column's features are ids.
 func HoldsIDs(c *data.Column) bool {
-	return c.Kind == data.ID || c.Kind == data.Text || c.Kind == data.Sequence
+	return c.Kind == data.ID || c.Kind == data.Text && c.Encoder == "" || c.Kind == data.Sequence
 }
 
 // CheckTables returns an error if an embedding has no row for an id that the schema allows, or if
@@ -75,7 +75,7 @@ func GreatestID(c *data.Column) (greatest int, ok bool) {
 	case data.ID, data.Sequence:
 		return int(c.Max), true
 	case data.Text:
-		return c.Buckets, true
+		return c.Buckets, c.Encoder == ""
 	case data.Category, data.Boolean:
 		return 1, true
 	}
