@@ -1,0 +1,77 @@
+package tokens
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"strings"
+
+	"github.com/rivo/uniseg"
+)
+
+// charsmap is SentencePiece's normaliser. A double-array trie leads from characters to their
+// replacements, each of which ends in a zero byte.
+type charsmap struct{ trie, replacements []byte }
+
+func readCharsmap(b []byte) (charsmap, error) {
+	if len(b) == 0 {
+		return charsmap{}, nil
+	}
+	if len(b) < 4 || uint64(binary.LittleEndian.Uint32(b)) > uint64(len(b)-4) {
+		return charsmap{}, errors.New("the normaliser's table is cut short")
+	}
+	end := 4 + int(binary.LittleEndian.Uint32(b))
+	return charsmap{b[4:end], b[end:]}, nil
+}
+
+// normalise follows tokenizers, and not SentencePiece: a short grapheme is replaced as a whole by
+// what its shortest known prefix stands for.
+func (m charsmap) normalise(text string) string {
+	var b strings.Builder
+	for state := -1; text != ""; {
+		var grapheme string
+		grapheme, text, _, state = uniseg.FirstGraphemeClusterInString(text, state)
+		if len(grapheme) < 6 && m.replace(&b, grapheme) {
+			continue
+		}
+		for _, r := range grapheme {
+			if !m.replace(&b, string(r)) {
+				b.WriteRune(r)
+			}
+		}
+	}
+	return b.String()
+}
+
+// replace writes the replacement of the shortest prefix that has one, if there is such a prefix.
+func (m charsmap) replace(b *strings.Builder, text string) bool {
+	offset := func(unit uint32) uint32 { return unit >> 10 << (unit & (1 << 9) >> 6) }
+	at := offset(m.unit(0))
+	for _, c := range []byte(text) {
+		at ^= uint32(c)
+		unit := m.unit(at)
+		if c == 0 || unit&(1<<31|0xff) != uint32(c) {
+			return false
+		}
+		at ^= offset(unit)
+		if unit>>8&1 == 1 {
+			from := min(m.unit(at)&(1<<31-1), uint32(len(m.replacements)))
+			rest := m.replacements[from:]
+			replacement, _, _ := bytes.Cut(rest[:min(len(rest), maxReplacement)], []byte{0})
+			b.Write(replacement)
+			return true
+		}
+	}
+	return false
+}
+
+// maxReplacement keeps a damaged table from inflating a text. The longest in NFKC has 33 bytes.
+const maxReplacement = 64
+
+// unit returns an element of the trie, or 0 beyond its end.
+func (m charsmap) unit(i uint32) uint32 {
+	if i >= uint32(len(m.trie)/4) {
+		return 0
+	}
+	return binary.LittleEndian.Uint32(m.trie[4*i:])
+}

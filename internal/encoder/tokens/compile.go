@@ -1,0 +1,178 @@
+package tokens
+
+import (
+	"cmp"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+)
+
+const maxAdded = 256
+
+// file is what this package reads of a tokenizer.json.
+type file struct {
+	Added []struct {
+		ID                         int32
+		Content                    string
+		Lstrip, Rstrip, Normalized bool
+		SingleWord                 bool `json:"single_word"`
+	} `json:"added_tokens"`
+	Normalizer struct {
+		Type      string
+		Clean     bool  `json:"clean_text"`
+		Chinese   bool  `json:"handle_chinese_chars"`
+		Strip     *bool `json:"strip_accents"`
+		Lowercase bool
+		Charsmap  []byte `json:"precompiled_charsmap"`
+	}
+	Splitter splitter `json:"pre_tokenizer"`
+	Template template `json:"post_processor"`
+	Model    struct {
+		Type         string
+		Vocab        json.RawMessage
+		Unknown      string `json:"unk_token"`
+		UnknownID    *int32 `json:"unk_id"`
+		Prefix       string `json:"continuing_subword_prefix"`
+		Longest      int    `json:"max_input_chars_per_word"`
+		ByteFallback bool   `json:"byte_fallback"`
+	}
+}
+
+type splitter struct {
+	Type          string
+	Pretokenizers []splitter
+	Replacement   string
+	AddBlank      *bool  `json:"add_prefix_space"`
+	Scheme        string `json:"prepend_scheme"`
+	Split         *bool
+}
+
+type template struct {
+	Type   string
+	Single []struct {
+		SpecialToken, Sequence struct {
+			ID     string
+			TypeID int `json:"type_id"`
+		}
+	}
+	Special map[string]struct{ IDs []int32 } `json:"special_tokens"`
+}
+
+type entry struct {
+	id    int32
+	score float64
+}
+
+// Compile reads a tokenizer.json. The error names what it does not support.
+func Compile(tokenizer []byte) (c Config, t Tables, err error) {
+	var f file
+	if err := json.Unmarshal(tokenizer, &f); err != nil {
+		return c, t, err
+	}
+	var pieces map[string]entry
+	switch m := f.Model; {
+	case m.Type == "WordPiece", m.Type == "" && m.Longest > 0:
+		pieces, err = f.wordPiece(&c)
+	case m.Type == "Unigram", m.Type == "" && m.UnknownID != nil:
+		pieces, err = f.unigram(&c)
+		t.Charsmap = f.Normalizer.Charsmap
+	default:
+		err = fmt.Errorf("the model is %.30q, want WordPiece or Unigram", m.Type)
+	}
+	if err := cmp.Or(err, f.special(&c)); err != nil {
+		return c, t, err
+	}
+	delete(pieces, "")
+	for _, piece := range slices.Sorted(maps.Keys(pieces)) {
+		t.Pieces = append(t.Pieces, piece...)
+		t.Entries = binary.LittleEndian.AppendUint32(t.Entries, uint32(len(t.Pieces)))
+		t.Entries = binary.LittleEndian.AppendUint32(t.Entries, uint32(pieces[piece].id))
+		t.Entries = binary.LittleEndian.AppendUint64(t.Entries, math.Float64bits(pieces[piece].score))
+	}
+	return c, t, nil
+}
+
+func (f *file) wordPiece(c *Config) (map[string]entry, error) {
+	n := f.Normalizer
+	if n.Type != "BertNormalizer" || f.Splitter.Type != "BertPreTokenizer" {
+		return nil, fmt.Errorf("WordPiece comes after %.30q and %.30q, "+
+			"want BertNormalizer and BertPreTokenizer", n.Type, f.Splitter.Type)
+	}
+	var ids map[string]int32
+	if err := json.Unmarshal(f.Model.Vocab, &ids); err != nil {
+		return nil, fmt.Errorf("vocab: %w", err)
+	}
+	unknown, has := ids[f.Model.Unknown]
+	if !has {
+		return nil, errors.New("the vocabulary has no unknown token")
+	}
+	*c = Config{Unknown: unknown, Clean: n.Clean, Chinese: n.Chinese, Lower: n.Lowercase,
+		Strip: *cmp.Or(n.Strip, &n.Lowercase), Prefix: f.Model.Prefix, Longest: f.Model.Longest}
+	pieces := make(map[string]entry, len(ids))
+	for piece, id := range ids {
+		pieces[piece] = entry{id: id}
+	}
+	return pieces, nil
+}
+
+func (f *file) unigram(c *Config) (map[string]entry, error) {
+	switch {
+	case f.Normalizer.Type != "Precompiled" && f.Normalizer.Type != "":
+		return nil, fmt.Errorf("the normaliser of Unigram is %.30q, want Precompiled", f.Normalizer.Type)
+	case !f.Splitter.splitsAtBlanks():
+		return nil, errors.New("the pre-tokeniser of Unigram is not WhitespaceSplit and then Metaspace")
+	case f.Model.ByteFallback || f.Model.UnknownID == nil:
+		return nil, errors.New("the model has byte_fallback, or no unknown token")
+	}
+	var list [][2]any
+	if err := json.Unmarshal(f.Model.Vocab, &list); err != nil {
+		return nil, fmt.Errorf("vocab: %w", err)
+	}
+	pieces, lowest := make(map[string]entry, len(list)), 0.
+	for id, pair := range list {
+		piece, isText := pair[0].(string)
+		score, isNumber := pair[1].(float64)
+		if !isText || !isNumber {
+			return nil, fmt.Errorf("vocab: entry %d is not a piece with its score", id)
+		}
+		pieces[piece], lowest = entry{int32(id), score}, min(lowest, score)
+	}
+	*c = Config{Unigram: true, Unknown: *f.Model.UnknownID, Penalty: lowest - 10}
+	return pieces, nil
+}
+
+func (s splitter) splitsAtBlanks() bool {
+	if s.Type != "Sequence" || len(s.Pretokenizers) != 2 {
+		return false
+	}
+	meta, yes := s.Pretokenizers[1], true
+	return s.Pretokenizers[0].Type == "WhitespaceSplit" && meta.Type == "Metaspace" &&
+		meta.Replacement == blank && cmp.Or(meta.Scheme, "always") == "always" &&
+		*cmp.Or(meta.AddBlank, &yes) && *cmp.Or(meta.Split, &yes)
+}
+
+// special reads the tokens around a text, and the added ones.
+func (f *file) special(c *Config) error {
+	t := f.Template
+	if t.Type != "TemplateProcessing" || len(t.Single) != 3 || t.Single[1].Sequence.ID == "" ||
+		t.Single[1].Sequence.TypeID != 0 {
+		return fmt.Errorf("the post-processor is %.30q, want a template such as [CLS] $A [SEP]", t.Type)
+	}
+	first, last := t.Special[t.Single[0].SpecialToken.ID], t.Special[t.Single[2].SpecialToken.ID]
+	if len(first.IDs) != 1 || len(last.IDs) != 1 || len(f.Added) > maxAdded {
+		return fmt.Errorf("want one token before a text, one after it, and at most %d added ones",
+			maxAdded)
+	}
+	c.First, c.Last = first.IDs[0], last.IDs[0]
+	for _, a := range f.Added {
+		if a.Normalized || a.SingleWord {
+			return fmt.Errorf("the added token %.30q is normalized or single_word", a.Content)
+		}
+		c.Added = append(c.Added, Added{a.Content, a.ID, a.Lstrip, a.Rstrip})
+	}
+	return nil
+}

@@ -1,0 +1,119 @@
+// Package tokens splits texts into the tokens of a pretrained encoder, as Hugging Face's tokenizers
+// does. It knows WordPiece behind BERT's normaliser, and Unigram behind SentencePiece's.
+//
+// Compile turns a tokenizer.json into flat tables, which New reads in place. So a vocabulary of
+// 250,000 pieces can stay in a mapped file.
+package tokens
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// Config is the small part of a tokeniser.
+type Config struct {
+	Unigram bool    `json:"unigram,omitempty"` // or else WordPiece
+	Unknown int32   `json:"unknown"`
+	First   int32   `json:"first"` // the token before each text
+	Last    int32   `json:"last"`  // and after it
+	Added   []Added `json:"added"`
+
+	// WordPiece:
+	Clean   bool   `json:"clean,omitempty"`   // whether control characters are dropped
+	Chinese bool   `json:"chinese,omitempty"` // whether each Chinese character is a word
+	Strip   bool   `json:"strip,omitempty"`   // whether accents are dropped
+	Lower   bool   `json:"lower,omitempty"`
+	Prefix  string `json:"prefix,omitempty"`  // of pieces that continue a word
+	Longest int    `json:"longest,omitempty"` // a word with more characters is unknown
+
+	// Unigram:
+	Penalty float64 `json:"penalty,omitempty"` // the score of an unknown character
+}
+
+// Added is a token that is found in the raw text, such as [SEP].
+type Added struct {
+	Text  string `json:"text"`
+	ID    int32  `json:"id"`
+	Left  bool   `json:"left,omitempty"` // whether it takes the blanks before it
+	Right bool   `json:"right,omitempty"`
+}
+
+// Tables are the large part of a tokeniser.
+type Tables struct {
+	Pieces   []byte // all pieces in their order as strings, without separators
+	Entries  []byte // for each piece: its end in Pieces and its id, as uint32s, and its float64 score
+	Charsmap []byte // SentencePiece's precompiled normaliser; may be empty
+}
+
+// Tokeniser is safe for concurrent use.
+type Tokeniser struct {
+	Config
+	vocabulary vocabulary
+	charsmap   charsmap
+}
+
+// New checks a tokeniser whose ids must be below ids. It keeps the tables, and only reads them.
+func New(c Config, t Tables, ids int) (*Tokeniser, error) {
+	named := []int32{c.Unknown, c.First, c.Last}
+	for _, a := range c.Added {
+		if a.Text == "" {
+			return nil, errors.New("an added token is empty")
+		}
+		named = append(named, a.ID)
+	}
+	if slices.Min(named) < 0 || int(slices.Max(named)) >= ids || len(c.Added) > maxAdded {
+		return nil, fmt.Errorf("the special tokens are not among the model's %d", ids)
+	}
+	v := vocabulary{t.Pieces, t.Entries}
+	if err := v.check(ids); err != nil {
+		return nil, err
+	}
+	m, err := readCharsmap(t.Charsmap)
+	return &Tokeniser{c, v, m}, err
+}
+
+// Append appends the tokens of a text in UTF-8 to ids, between First and Last. It appends at most
+// so many, which must be 2 or more, and reports whether the text has lost its end.
+func (t *Tokeniser) Append(ids []int32, text string, most int) (_ []int32, cut bool) {
+	end := len(ids) + most - 1
+	ids = append(ids, t.First)
+	for text != "" && len(ids) <= end {
+		before, added, after := t.cutAdded(text)
+		if t.Unigram {
+			ids = t.appendUnigrams(ids, before, end)
+		} else {
+			ids = t.appendWordPieces(ids, before, end)
+		}
+		if added != nil {
+			ids = append(ids, added.ID)
+		}
+		text = after
+	}
+	return append(ids[:min(len(ids), end)], t.Last), len(ids) > end
+}
+
+// cutAdded cuts a text around its first added token, the longest if several begin there.
+func (t *Tokeniser) cutAdded(text string) (before string, found *Added, after string) {
+	at := len(text)
+	for i := range t.Added {
+		a := &t.Added[i]
+		k := strings.Index(text, a.Text)
+		if k >= 0 && (k < at || k == at && len(a.Text) > len(found.Text)) {
+			at, found = k, a
+		}
+	}
+	if found == nil {
+		return text, nil, ""
+	}
+	before, after = text[:at], text[at+len(found.Text):]
+	if found.Left {
+		before = strings.TrimRightFunc(before, unicode.IsSpace)
+	}
+	if found.Right {
+		after = strings.TrimLeftFunc(after, unicode.IsSpace)
+	}
+	return before, found, after
+}

@@ -1,0 +1,59 @@
+package tokens
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// blank marks the beginning of a word.
+const blank = "▁"
+
+// appendUnigrams appends the pieces of a text's words, until ids is longer than most.
+func (t *Tokeniser) appendUnigrams(ids []int32, text string, most int) []int32 {
+	for field := range strings.FieldsSeq(t.charsmap.normalise(text)) {
+		for word := range strings.SplitSeq(strings.TrimPrefix(field, blank), blank) {
+			if len(ids) > most {
+				return ids
+			}
+			ids = t.appendLikeliest(ids, blank+word)
+		}
+	}
+	return ids
+}
+
+// appendLikeliest finds the pieces with the highest sum of scores by Viterbi's algorithm (Kudo
+// 2018). Unknown characters in a row become one token.
+func (t *Tokeniser) appendLikeliest(ids []int32, word string) []int32 {
+	type step struct {
+		score  float64
+		length int // 0 until a path ends here
+		id     int32
+	}
+	best := make([]step, len(word)+1)
+	offer := func(at int, s step) {
+		s.score += best[at].score
+		if end := &best[at+s.length]; end.length == 0 || s.score > end.score {
+			*end = s
+		}
+	}
+	for at := range word {
+		_, single := utf8.DecodeRuneInString(word[at:])
+		known := false
+		for i, n := range t.vocabulary.prefixes(word[at:]) {
+			offer(at, step{t.vocabulary.score(i), n, t.vocabulary.id(i)})
+			known = known || n == single
+		}
+		if !known {
+			offer(at, step{t.Penalty, single, t.Unknown})
+		}
+	}
+	start := len(ids)
+	for at := len(word); at > 0; at -= best[at].length {
+		if id := best[at].id; id != t.Unknown || len(ids) == start || ids[len(ids)-1] != id {
+			ids = append(ids, id)
+		}
+	}
+	slices.Reverse(ids[start:])
+	return ids
+}

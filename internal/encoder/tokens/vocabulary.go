@@ -1,0 +1,64 @@
+package tokens
+
+import (
+	"encoding/binary"
+	"errors"
+	"iter"
+	"math"
+	"sort"
+)
+
+// vocabulary is a sorted list of pieces; see Tables.
+type vocabulary struct{ pieces, entries []byte }
+
+const entryBytes = 16
+
+func (v vocabulary) len() int { return len(v.entries) / entryBytes }
+
+func (v vocabulary) end(i int) uint32 {
+	if i < 0 {
+		return 0
+	}
+	return binary.LittleEndian.Uint32(v.entries[i*entryBytes:])
+}
+
+func (v vocabulary) piece(i int) []byte { return v.pieces[v.end(i-1):v.end(i)] }
+
+func (v vocabulary) id(i int) int32 {
+	return int32(binary.LittleEndian.Uint32(v.entries[i*entryBytes+4:]))
+}
+
+func (v vocabulary) score(i int) float64 {
+	return math.Float64frombits(binary.LittleEndian.Uint64(v.entries[i*entryBytes+8:]))
+}
+
+func (v vocabulary) check(ids int) error {
+	for i := range v.len() {
+		if v.end(i) <= v.end(i-1) || uint64(v.end(i)) > uint64(len(v.pieces)) ||
+			i > 0 && string(v.piece(i-1)) >= string(v.piece(i)) {
+			return errors.New("the vocabulary is not a sorted list")
+		}
+		if v.id(i) < 0 || int(v.id(i)) >= ids {
+			return errors.New("the vocabulary has a token that the model lacks")
+		}
+	}
+	return nil
+}
+
+// prefixes yields the index and length of each piece with which a text begins, the shortest first.
+func (v vocabulary) prefixes(text string) iter.Seq2[int, int] {
+	return func(yield func(int, int) bool) {
+		low, high := 0, v.len() // the pieces that begin with text[:n], and are longer
+		for n := 0; n < len(text) && low < high; n++ {
+			c := text[n]
+			low += sort.Search(high-low, func(i int) bool { return v.piece(low + i)[n] >= c })
+			high = low + sort.Search(high-low, func(i int) bool { return v.piece(low + i)[n] > c })
+			if low < high && len(v.piece(low)) == n+1 {
+				if !yield(low, n+1) {
+					return
+				}
+				low++
+			}
+		}
+	}
+}
