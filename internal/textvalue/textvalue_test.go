@@ -43,7 +43,8 @@ func TestVectorsKeepTheirDirection(t *testing.T) {
 		}
 	}
 	PutVector(values, Round([]float32{1, float32(math.NaN())}))
-	if VectorOf(values, got[:2], 1); got[0] != 0 || got[1] != 0 {
+	VectorOf(values, got[:2], 1)
+	if got[0] != 0 || got[1] != 0 {
 		t.Errorf("a vector with NaN comes back as %v", got[:2])
 	}
 }
