@@ -1,0 +1,99 @@
+package encoders
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/platform/osfile"
+)
+
+// cache is a directory of converted files, named by their digests. Beside them, a note for each
+// folder has its stamp and its digest. The cache only saves time: what it lacks, or cannot store, is
+// converted again. It is empty if the user has no directory for caches.
+type cache string
+
+func userCache() cache {
+	dir, err := os.UserCacheDir()
+	if err != nil {
+		return ""
+	}
+	return cache(filepath.Join(dir, "choir", "encoders"))
+}
+
+// byDigest returns a verified file, or nil.
+func (c cache) byDigest(digest string) []byte {
+	if c == "" || digest == "" {
+		return nil
+	}
+	file, err := os.ReadFile(filepath.Join(string(c), filepath.Base(digest)))
+	if err != nil || vectors.Digest(file) != digest {
+		return nil
+	}
+	return file
+}
+
+// byFolder returns the file of a folder that has not changed, or nil.
+func (c cache) byFolder(folder string) []byte {
+	if c == "" {
+		return nil
+	}
+	note, _ := os.ReadFile(filepath.Join(string(c), noteOf(folder))) // none matches no stamp
+	stamp, digest, _ := strings.Cut(string(note), " ")
+	if stamp != stampOf(folder) {
+		return nil
+	}
+	return c.byDigest(digest)
+}
+
+func (c cache) keep(folder, stamp string, file []byte) {
+	digest := vectors.Digest(file)
+	if c.write(digest, file) {
+		c.write(noteOf(folder), []byte(stamp+" "+digest))
+	}
+}
+
+func (c cache) write(name string, body []byte) (written bool) {
+	if c == "" || osfile.MkdirAll(string(c)) != nil {
+		return false
+	}
+	f, err := osfile.CreateTemp(string(c), "partial-")
+	if err != nil {
+		return false
+	}
+	defer os.Remove(f.Name())
+	_, err = f.Write(body)
+	return cmp.Or(err, f.Close()) == nil &&
+		osfile.Rename(f.Name(), filepath.Join(string(c), name)) == nil
+}
+
+func noteOf(folder string) string {
+	sum := sha256.Sum256([]byte(folder))
+	return hex.EncodeToString(sum[:16]) + ".folder"
+}
+
+// stampOf hashes the sizes and times of the files that a conversion may read, and of this program.
+// Another program may convert in another way.
+func stampOf(folder string) string {
+	h := sha256.New()
+	add := func(path string) {
+		if info, err := os.Stat(path); err == nil {
+			fmt.Fprintln(h, path, info.Size(), info.ModTime().UnixNano())
+		}
+	}
+	program, _ := os.Executable() // without it, the folder alone decides
+	add(program)
+	for _, pattern := range []string{"*.json", "*/*.json", "*.safetensors"} {
+		names, _ := fs.Glob(os.DirFS(folder), pattern) // the patterns are valid
+		for _, name := range names {
+			add(filepath.Join(folder, name))
+		}
+	}
+	return hex.EncodeToString(h.Sum(nil))
+}

@@ -1,0 +1,50 @@
+package encoders
+
+import (
+	"context"
+	"runtime"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/encoder/vectors"
+	"choir.example/model/data"
+)
+
+// rowsAtOnce is the number of rows that a core takes between two looks at the context.
+const rowsAtOnce = 16
+
+// Put replaces the texts in rows by their vectors, on all cores, and shows its progress. It returns
+// how many texts were cut. It does nothing if the schema has no encoder, or is nil.
+func (f Files) Put(
+	ctx context.Context, t *cli.Terminal, s *data.Schema, rows []data.Row,
+) (cut int, _ error) {
+	if !vectors.Needed(s) {
+		return 0, nil
+	}
+	meter := cli.NewMeter(t.Err, "encode texts")
+	defer meter.Finish()
+	var mu sync.Mutex // guards cut, done and meter
+	done := 0
+	group, running := errgroup.WithContext(ctx)
+	group.SetLimit(runtime.GOMAXPROCS(0))
+	for some := range slices.Chunk(rows, rowsAtOnce) {
+		if running.Err() != nil {
+			break
+		}
+		group.Go(func() error {
+			n, err := f.Set.Put(s, some)
+			mu.Lock()
+			defer mu.Unlock()
+			cut, done = cut+n, done+len(some)
+			meter.Count(int64(done), int64(len(rows)), "rows")
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return cut, err
+	}
+	return cut, ctx.Err()
+}

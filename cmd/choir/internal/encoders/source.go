@@ -1,0 +1,93 @@
+package encoders
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/encoder"
+	"choir.example/internal/encoder/hub"
+)
+
+// Supported lists the models that are checked against sentence-transformers.
+var Supported = []string{"sentence-transformers/all-MiniLM-L6-v2",
+	"sentence-transformers/all-MiniLM-L12-v2", "intfloat/e5-small-v2",
+	"sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2"}
+
+// source is where an encoder comes from.
+type source struct {
+	name   string // for schemas that leave this machine
+	folder string // empty for a model of the hub
+}
+
+// locate reads the key encoder. It names a folder if there is one, or if no hub has such names.
+func locate(name, dir string) source {
+	folder := filepath.FromSlash(name)
+	if !filepath.IsAbs(folder) {
+		folder = filepath.Join(dir, folder)
+	}
+	if hub.IsName(name) && !cli.Exists(folder) {
+		return source{name: name}
+	}
+	if whole, err := filepath.Abs(folder); err == nil {
+		folder = whole
+	}
+	return source{name: filepath.Base(folder), folder: folder}
+}
+
+// read returns choir's file of the encoder.
+func (s source) read(ctx context.Context, t *cli.Terminal) ([]byte, error) {
+	folder := s.folder
+	if folder == "" {
+		var err error
+		if folder, err = fetch(ctx, t, s.name); err != nil {
+			return nil, err
+		}
+	}
+	if info, err := os.Stat(folder); err != nil || !info.IsDir() {
+		return nil, cli.WithHint(errors.New("there is no folder "+folder),
+			"name a folder of sentence-transformers, or a model such as "+Supported[0])
+	}
+	cache := userCache()
+	if file := cache.byFolder(folder); file != nil {
+		return file, nil
+	}
+	if s.folder == "" {
+		if err := hub.Verify(folder); err != nil {
+			return nil, err
+		}
+	}
+	stamp := stampOf(folder)
+	file, err := encoder.Convert(os.DirFS(folder), encoder.Int8)
+	if err != nil {
+		return nil, err
+	}
+	cache.keep(folder, stamp, file)
+	return file, nil
+}
+
+// fetch returns the folder of a model in the hub's cache.
+func fetch(ctx context.Context, t *cli.Terminal, name string) (string, error) {
+	meter := cli.NewMeter(t.Err, "fetch "+name)
+	defer meter.Finish()
+	return hub.Fetch(ctx, hub.FromEnvironment(os.Getenv), name, meter.Bytes)
+}
+
+// hinted adds the cure to an error of read.
+func hinted(err error) error {
+	var has *cli.Hinted
+	switch {
+	case errors.As(err, &has):
+		return cli.WithHint(err, has.Hint)
+	case errors.Is(err, context.Canceled):
+		return err
+	case errors.Is(err, hub.ErrUnreachable):
+		return cli.WithHint(err, "run the command again to resume; without a way to the hub, set "+
+			"HF_ENDPOINT to a mirror, or copy the model's folder here and name it as the encoder")
+	}
+	return cli.WithHint(err, "choir supports "+strings.Join(Supported, ", ")+
+		", and folders of sentence-transformers that are built like them")
+}
