@@ -23,6 +23,7 @@ import (
 	"choir.example/node/internal/adapt"
 	"choir.example/node/internal/blobs"
 	"choir.example/node/internal/compare"
+	"choir.example/node/internal/encoders"
 	"choir.example/node/internal/erasure"
 	"choir.example/node/internal/identity"
 	"choir.example/node/internal/live"
@@ -65,6 +66,7 @@ type Node struct {
 	schedule *schedule.Schedule
 	trainer  *training.Trainer
 	cache    *blobs.Cache
+	encoders *encoders.Keeper
 	outbox   *outbox.Outbox
 	sessions *masking.Sessions
 	worker   *worker.Worker

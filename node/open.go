@@ -115,6 +115,7 @@ func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error
 		EpochClock: n.env.epochClock, Consent: n.cfg.consent(),
 	}
 	n.trainer = w
+	n.openEncoders(w.Examples)
 	w.Columns = columns.Open(n.cfg.Dir, n.box, n.tables, n.withholds, n.deps.Log)
 	if w.Ledger, err = budget.OpenLedger(n.cfg.Dir, n.box); err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/pause"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
+	"choir.example/node/internal/encoders"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/transport"
 	choirv1 "choir.example/proto/choir/v1"
@@ -19,7 +20,7 @@ import (
 func (n *Node) request(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 	req := n.requestDuringTask(finished)
 	n.worker.AddToPoll(req)
-	req.Keeps = append(n.cache.Jobs(), n.trainer.Columns.Running()...)
+	req.Keeps = slices.Concat(n.cache.Jobs(), n.trainer.Columns.Running(), n.encoders.Jobs())
 	slices.Sort(req.Keeps)
 	req.Keeps = slices.Compact(req.Keeps)
 	return req
@@ -68,6 +69,7 @@ func (n *Node) forgetEnded(req *choirv1.PollRequest, reply *choirv1.PollReply) {
 	for _, job := range reply.Forget {
 		if slices.Contains(req.Keeps, job) {
 			n.cache.Forget(job)
+			n.encoders.Want(encoders.Job(job))
 			n.trainer.Columns.End(job)
 		}
 	}

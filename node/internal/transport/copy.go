@@ -1,0 +1,87 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// Copy is a blob on its way to a file, one chunk at a time. The caller verifies the file.
+type Copy struct {
+	ID  []byte
+	To  io.WriterAt
+	Has int64 // bytes that are written; Copy sets it back if the blob is shorter
+	// Progress hears of the blob's length before its first byte, and of each chunk. An error ends the
+	// copy.
+	Progress func(done, total int64) error
+
+	route  route
+	giveUp *time.Timer
+}
+
+// Copy writes the rest of a blob. It resumes at any coordinator.
+func (c *Client) Copy(ctx context.Context, p *Copy) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	p.giveUp = time.AfterFunc(FetchTimeout, cancel)
+	defer p.giveUp.Stop()
+	err := c.try(ctx, &p.route, func(ctx context.Context, l *link) error {
+		return l.call(ctx, stallTimeout, always, p.receive)
+	})
+	if err != nil {
+		return fmt.Errorf("fetch blob %x: %w", p.ID, err)
+	}
+	return nil
+}
+
+func (p *Copy) receive(ctx context.Context, w *watchdog) error {
+	stream, err := w.link.GetBlob(ctx, &choirv1.BlobRequest{Id: p.ID, Offset: uint64(p.Has)})
+	if err != nil {
+		return err
+	}
+	m, err := stream.Recv()
+	switch {
+	case status.Code(err) == codes.OutOfRange && p.Has > 0:
+		p.Has = 0
+		return p.receive(ctx, w)
+	case err != nil:
+		return err
+	case m.Total > maxBlob || m.Offset != uint64(p.Has):
+		return errors.New("the coordinator sent another blob than requested")
+	}
+	total := int64(m.Total)
+	if err := p.Progress(p.Has, total); err != nil {
+		return Final(err)
+	}
+	for {
+		if size := p.Has + int64(len(m.Data)); size > total || size == p.Has && size < total {
+			return fmt.Errorf("chunk of %d bytes after %d of %d", len(m.Data), p.Has, total)
+		}
+		if _, err := p.To.WriteAt(m.Data, p.Has); err != nil {
+			return Final(err)
+		}
+		p.Has, p.route.advanced = p.Has+int64(len(m.Data)), true
+		p.giveUp.Reset(FetchTimeout)
+		if err := p.Progress(p.Has, total); err != nil || p.Has == total {
+			return finalOrNil(err)
+		}
+		w.expect(stallTimeout, "the coordinator stopped sending")
+		if m, err = stream.Recv(); err != nil {
+			return err
+		}
+	}
+}
+
+func finalOrNil(err error) error {
+	if err == nil {
+		return nil
+	}
+	return Final(err)
+}
