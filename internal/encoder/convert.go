@@ -123,7 +123,7 @@ func (w *writer) embeddings() {
 		w.put("words.weight", "F32", raw.Bytes(words), w.IDs, w.Dim)
 		return
 	}
-	ints, scales := roundRows(words, w.Dim)
+	ints, scales := roundRows(words, w.Dim, kernel.QuantiseRow)
 	w.put("words.weight", "I8", raw.Bytes(ints), w.IDs, w.Dim)
 	w.put("words.scale", "F32", raw.Bytes(scales), w.IDs)
 }
@@ -152,18 +152,20 @@ func (w *writer) dense(name string, inputs, outputs int, from ...string) {
 		w.put(name+".weight", "F32", raw.Bytes(turned), inputs, outputs)
 		return
 	}
-	ints, scales := roundRows(weights, inputs)
+	ints, scales := roundRows(weights, inputs, kernel.QuantiseNarrow)
 	packed := make([]float32, kernel.PackedInt8(outputs, inputs))
 	kernel.PackInt8(raw.Ints(packed), ints, outputs, inputs)
-	w.put(name+".weight", "I32", raw.Bytes(packed), len(packed))
+	w.put(name+".panels", "I32", raw.Bytes(packed), len(packed))
 	w.put(name+".scale", "F32", raw.Bytes(scales), outputs)
 }
 
 // roundRows rounds each row of a matrix by its own scale.
-func roundRows(values []float32, width int) (ints []int8, scales []float32) {
+func roundRows(
+	values []float32, width int, round func([]int8, []float32) float32,
+) (ints []int8, scales []float32) {
 	ints = make([]int8, len(values))
 	for at := 0; at < len(values); at += width {
-		scales = append(scales, kernel.QuantiseRow(ints[at:at+width], values[at:at+width]))
+		scales = append(scales, round(ints[at:at+width], values[at:at+width]))
 	}
 	return ints, scales
 }
@@ -173,8 +175,7 @@ func (w *writer) file() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	safetensors.Align(w.to)
-	parts, err := safetensors.Parts(map[string]string{metadataKey: string(text)}, w.to)
+	parts, err := alignedParts(string(text), w.to)
 	if err != nil {
 		return nil, err
 	}
@@ -184,4 +185,20 @@ func (w *writer) file() ([]byte, error) {
 	}
 	_, err = open(file)
 	return file, err
+}
+
+// alignedParts returns the parts of a file in which the rows of panels are cache lines: such
+// tensors come first, and spaces after the description lengthen the header.
+func alignedParts(description string, all []safetensors.Tensor) ([][]byte, error) {
+	const line = 64
+	safetensors.Align(all)
+	slices.SortStableFunc(all, func(a, b safetensors.Tensor) int {
+		return min(len(a.Body)%line, 1) - min(len(b.Body)%line, 1)
+	})
+	for ; ; description += "        " {
+		parts, err := safetensors.Parts(map[string]string{metadataKey: description}, all)
+		if err != nil || len(parts[0])%line == 0 {
+			return parts, err
+		}
+	}
 }

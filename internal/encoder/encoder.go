@@ -140,7 +140,12 @@ func (e *Encoder) Width() int { return e.Dim }
 func (e *Encoder) Length() int { return e.Tokens }
 
 // Memory is the most that one call of Encode takes, in bytes, beside the file.
-func (e *Encoder) Memory() int64 { return scratchBytes(&e.description) }
+func (e *Encoder) Memory() int64 {
+	return scratchBytes(&e.description, max(e.Tokens, chunk)) + tokeniserBytes
+}
+
+// tokeniserBytes bounds what a text that a row can hold takes on its way to tokens.
+const tokeniserBytes = 512 << 10
 
 // Tokenise returns the tokens that Encode reads, and whether the text has lost its end.
 func (e *Encoder) Tokenise(text string) (ids []int32, cut bool) {

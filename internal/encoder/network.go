@@ -30,34 +30,64 @@ type norm struct{ weight, bias []float32 }
 
 // dense is a layer with floats of inputs × outputs, or else with packed ints and their scales.
 type dense struct {
-	inputs, outputs      int
-	floats, scales, bias []float32
-	packed               []int32
+	kernel.Int8Layer
+	floats []float32
 }
 
-// scratch is the memory for one text.
+// chunk is the number of tokens that are computed together, once all have their keys and values.
+const chunk = 64
+
+// scratch is the memory for one text of up to so many tokens.
 type scratch struct {
-	x, y, wide, scores, keys, rowScales []float32
-	rounded                             []int8
-	sums                                []int32
+	tokens int
+	x      []float32 // a vector for each token
+	qkv    []float32 // a query, a key and a value for each token; attention replaces the query
+	keys   []float32 // of one head, transposed
+
+	y, wide, scales []float32 // for a chunk
+	rounded         []int8
 }
 
-// chunk is the number of tokens that a dense layer computes at once.
-const chunk = 48
-
-func scratchBytes(d *description) int64 {
-	wide := max(3*d.Dim, d.Inner)
-	return int64(4*d.Tokens*(3*d.Dim+wide+d.Tokens) + 5*chunk*wide)
+// floatBuffers returns the lengths of a scratch's x, qkv, keys, y, wide and scales.
+func floatBuffers(d *description, tokens int) [6]int {
+	return [...]int{tokens * d.Dim, 3 * tokens * d.Dim, paddedTokens(tokens) * d.Dim / d.Heads,
+		chunk * d.Dim, chunk * max(d.Inner, paddedTokens(tokens)), chunk}
 }
 
-func sized[T any](b *[]T, n int) []T {
-	*b = slices.Grow((*b)[:0], n)[:n]
-	return *b
+func roundedBuffer(d *description) int { return chunk * kernel.Int8Stride(max(d.Dim, d.Inner)) }
+
+func scratchBytes(d *description, tokens int) int64 {
+	bytes := roundedBuffer(d)
+	for _, n := range floatBuffers(d, tokens) {
+		bytes += 4 * n
+	}
+	return int64(bytes)
+}
+
+// fit makes room for n tokens. There are only two sizes, so that growing leaves little garbage.
+func (s *scratch) fit(d *description, n int) {
+	if n <= s.tokens {
+		return
+	}
+	s.tokens = chunk
+	if n > chunk {
+		s.tokens = d.Tokens
+	}
+	lengths := floatBuffers(d, s.tokens)
+	for i, b := range []*[]float32{&s.x, &s.qkv, &s.keys, &s.y, &s.wide, &s.scales} {
+		if len(*b) < lengths[i] {
+			*b = make([]float32, lengths[i])
+		}
+	}
+	if s.rounded == nil {
+		s.rounded = make([]int8, roundedBuffer(d))
+	}
 }
 
 // run returns the last layer's vector for each token. They lie in s.
 func (n *network) run(d *description, ids []int32, s *scratch) []float32 {
-	x, y := sized(&s.x, len(ids)*d.Dim), sized(&s.y, len(ids)*d.Dim)
+	s.fit(d, len(ids))
+	x := s.x[:len(ids)*d.Dim]
 	copy(x, n.positions)
 	for t, id := range ids {
 		n.words.add(x[t*d.Dim:][:d.Dim], int(id))
@@ -65,22 +95,30 @@ func (n *network) run(d *description, ids []int32, s *scratch) []float32 {
 	n.norm.apply(x, d.Epsilon)
 	for i := range n.blocks {
 		b := &n.blocks[i]
-		wide := sized(&s.wide, len(ids)*3*d.Dim)
-		b.attend.apply(wide, x, s)
-		attend(y, wide, len(ids), d, s)
-		wide = wide[:len(x)]
-		b.mix.apply(wide, y, s)
-		kernel.Add(x, x, wide)
-		b.mixNorm.apply(x, d.Epsilon)
-
-		wide = sized(&s.wide, len(ids)*d.Inner)
-		b.up.apply(wide, x, s)
-		gelu(wide)
-		b.down.apply(y, wide, s)
-		kernel.Add(x, x, y)
-		b.downNorm.apply(x, d.Epsilon)
+		for t := 0; t < len(ids); t += chunk {
+			b.attend.apply(s.qkv[3*t*d.Dim:], matrix(x[t*d.Dim:], d.Dim), min(chunk, len(ids)-t), s)
+		}
+		attend(len(ids), d, s)
+		for t := 0; t < len(ids); t += chunk {
+			b.finish(x[t*d.Dim:min(t+chunk, len(ids))*d.Dim], matrix(s.qkv[3*t*d.Dim:], 3*d.Dim), d, s)
+		}
 	}
 	return x
+}
+
+// finish updates the vectors x of a chunk with their attention, and then feeds them forward.
+func (b *block) finish(x []float32, attention kernel.Matrix, d *description, s *scratch) {
+	rows := len(x) / d.Dim
+	b.mix.apply(s.y, attention, rows, s)
+	kernel.Add(x, x, s.y)
+	b.mixNorm.apply(x, d.Epsilon)
+
+	wide := s.wide[:rows*d.Inner]
+	b.up.apply(wide, matrix(x, d.Dim), rows, s)
+	kernel.GELU(wide, wide)
+	b.down.apply(s.y, matrix(wide, d.Inner), rows, s)
+	kernel.Add(x, x, s.y)
+	b.downNorm.apply(x, d.Epsilon)
 }
 
 func (t *table) add(x []float32, id int) {
@@ -94,61 +132,54 @@ func (t *table) add(x []float32, id int) {
 // apply normalises each row of x in place.
 func (n norm) apply(x []float32, epsilon float32) {
 	for row := range slices.Chunk(x, len(n.weight)) {
-		mean := kernel.Sum(row) / float32(len(row))
-		for i := range row {
-			row[i] -= mean
-		}
-		kernel.Scale(row, float32(1/math.Sqrt(kernel.SumSquares(row)/float64(len(row))+float64(epsilon))))
-		kernel.Multiply(row, row, n.weight)
-		kernel.Add(row, row, n.bias)
+		kernel.Normalise(row, n.weight, n.bias, epsilon)
 	}
 }
 
-// apply writes the layer's outputs for the rows of x to y. Each row is rounded by its own scale.
-func (l *dense) apply(y, x []float32, s *scratch) {
-	n, k, rows := l.outputs, l.inputs, len(x)/l.inputs
+// apply writes the layer's outputs for at most a chunk of rows to y. Each row is rounded by its own
+// scale.
+func (l *dense) apply(y []float32, x kernel.Matrix, rows int, s *scratch) {
+	n, k := l.Outputs, l.Inputs
 	if l.floats != nil {
-		kernel.NN(matrix(y, n), matrix(x, k), matrix(l.floats, n), rows, n, k,
-			kernel.Epilogue{Bias: l.bias})
+		kernel.NN(matrix(y, n), x, matrix(l.floats, n), rows, n, k, kernel.Epilogue{Bias: l.Bias})
 		return
 	}
-	stride := kernel.Int8Stride(k)
-	for from := 0; from < rows; from += chunk {
-		m := min(chunk, rows-from)
-		rounded, sums, scales := sized(&s.rounded, m*stride), sized(&s.sums, m*n), sized(&s.rowScales, m)
-		for i := range m {
-			scales[i] = kernel.QuantiseRow(rounded[i*stride:][:k], x[(from+i)*k:][:k])
-		}
-		kernel.ProductInt8(sums, rounded, l.packed, m, n, k)
-		for i := range m {
-			kernel.Rescale(y[(from+i)*n:][:n], sums[i*n:][:n], l.scales, l.bias, scales[i],
-				kernel.Identity)
-		}
+	for i := range rows {
+		s.scales[i] = kernel.QuantiseRow(s.rounded[i*kernel.Int8Stride(k):][:k], x.Data[i*x.Stride:][:k])
 	}
+	l.Apply(matrix(y, n), s.rounded, s.scales[:rows], kernel.Identity)
 }
 
-// attend writes the attention of n tokens to y. A row of qkv has a query, a key and a value.
-func attend(y, qkv []float32, n int, d *description, s *scratch) {
+// attend replaces the queries of n tokens by their attention.
+func attend(n int, d *description, s *scratch) {
 	size, stride := d.Dim/d.Heads, 3*d.Dim
-	scores, keys := sized(&s.scores, n*n), sized(&s.keys, d.Dim*n)
-	kernel.Transpose(matrix(keys, n), matrix(qkv[d.Dim:], stride), n, d.Dim)
-	kernel.Scale(keys, float32(1/math.Sqrt(float64(size))))
+	width := paddedTokens(n) // whole vectors are faster
+	keys := s.keys[:size*width]
+	clear(keys)
 	for at := 0; at < d.Dim; at += size {
-		kernel.NN(matrix(scores, n), matrix(qkv[at:], stride), matrix(keys[at*n:], n), n, n, size,
-			kernel.Epilogue{})
-		for row := range slices.Chunk(scores, n) {
-			kernel.Softmax(row, row)
+		kernel.Transpose(matrix(keys, width), matrix(s.qkv[d.Dim+at:], stride), n, size)
+		kernel.Scale(keys, float32(1/math.Sqrt(float64(size))))
+		values := matrix(s.qkv[2*d.Dim+at:], stride)
+		for t := 0; t < n; t += chunk {
+			rows, queries := min(chunk, n-t), matrix(s.qkv[t*stride+at:], stride)
+			scores := matrix(s.wide, width)
+			kernel.NN(scores, queries, matrix(keys, width), rows, width, size,
+				kernel.Epilogue{Bias: padding[maxTokens-n:][:width]})
+			kernel.SoftmaxRows(scores.Data[:rows*width], width)
+			kernel.NN(queries, scores, values, rows, size, n, kernel.Epilogue{})
 		}
-		kernel.NN(matrix(y[at:], d.Dim), matrix(scores, n), matrix(qkv[2*d.Dim+at:], stride), n, size, n,
-			kernel.Epilogue{})
 	}
 }
 
-func gelu(x []float32) {
-	for i, v := range x {
-		x[i] = v * float32(1+math.Erf(float64(v)/math.Sqrt2)) / 2
+func paddedTokens(n int) int { return (n + 7) &^ 7 }
+
+// padding has the scores to add for tokens, and then for the places after the last one.
+var padding = func() (p [maxTokens + 8]float32) {
+	for i := maxTokens; i < len(p); i++ {
+		p[i] = float32(math.Inf(-1))
 	}
-}
+	return p
+}()
 
 func matrix(values []float32, stride int) kernel.Matrix {
 	return kernel.Matrix{Data: values, Stride: stride}

@@ -52,12 +52,13 @@ func (r *reader) norm(name string) norm {
 }
 
 func (r *reader) dense(name string, inputs, outputs int) dense {
-	l := dense{inputs: inputs, outputs: outputs, bias: r.floats(name+".bias", outputs)}
+	var l dense
+	l.Inputs, l.Outputs, l.Bias = inputs, outputs, r.floats(name+".bias", outputs)
 	if r.Weights == Float32 {
 		l.floats = r.floats(name+".weight", inputs, outputs)
 		return l
 	}
-	l.packed = raw.Ints(raw.Floats(r.take(name+".weight", "I32", kernel.PackedInt8(outputs, inputs))))
-	l.scales = r.floats(name+".scale", outputs)
+	l.Packed = raw.Ints(raw.Floats(r.take(name+".panels", "I32", kernel.PackedInt8(outputs, inputs))))
+	l.Scales, l.Narrow = r.floats(name+".scale", outputs), true
 	return l
 }

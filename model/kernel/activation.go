@@ -24,6 +24,19 @@ func Activate(dst, x []float32, act Activation) {
 	}
 }
 
+// asClamp divides an activation into a clamp, which kernels apply before they store a result, and
+// what is left to do.
+func asClamp(act Activation) (low, high float32, rest Activation) {
+	low, high = float32(math.Inf(-1)), float32(math.Inf(1))
+	switch act {
+	case ReLU:
+		return 0, high, Identity
+	case ReLU6:
+		return 0, 6, Identity
+	}
+	return low, high, act
+}
+
 // ActivationGrad multiplies grad by the derivative of act, computed from y, the result of act.
 func ActivationGrad(grad, y []float32, act Activation) {
 	for lo, hi := range blocks(len(grad)) {
@@ -40,6 +53,14 @@ func ActivationGrad(grad, y []float32, act Activation) {
 		case HardSigmoid:
 			clampGrad(g, y, 1, 1.0/6)
 		}
+	}
+}
+
+// GELU is dst = x·Φ(x), with the standard normal distribution function Φ; dst may be x. The error
+// is below 1e-6·max(1, |x|), and below 1e-5 for any negative x.
+func GELU(dst, x []float32) {
+	for lo, hi := range blocks(len(dst)) {
+		use.gelu(dst[lo:hi], x[lo:hi])
 	}
 }
 

@@ -234,6 +234,26 @@ func sigmoidAVX2(dst []float32, x []float32)
 //go:noescape
 func tanhAVX2(dst []float32, x []float32)
 
+// geluAVX2 is GELU.
+//
+//go:noescape
+func geluAVX2(dst []float32, x []float32)
+
+// shiftAVX2 is dst += a.
+//
+//go:noescape
+func shiftAVX2(dst []float32, a float32)
+
+// affineAVX2 is dst = a·dst·weight + bias.
+//
+//go:noescape
+func affineAVX2(dst []float32, weight []float32, bias []float32, a float32)
+
+// softmaxRowsAVX2 is SoftmaxRows.
+//
+//go:noescape
+func softmaxRowsAVX2(x []float32, width int)
+
 // fromFixedAVX2 is FromFixed.
 //
 //go:noescape
@@ -264,45 +284,735 @@ func quantiseAVX2(q []int8, x []float32, inverse float32)
 //go:noescape
 func axpyInt8AVX2(dst []float32, q []int8, a float32)
 
-// tile1x1MaskInt8AVX2 computes 1 rows of 1 vectors.
+// signs8AVX2 is 0 if no byte is negative.
 //
 //go:noescape
-func tile1x1MaskInt8AVX2(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func signs8AVX2(x []int8) int
 
-// tile1x1Int8AVX2 computes 1 rows of 1 vectors.
+// flipSignsAVX2 adds 128 to each byte.
 //
 //go:noescape
-func tile1x1Int8AVX2(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func flipSignsAVX2(x []int8)
 
-// tile2x1MaskInt8AVX2 computes 2 rows of 1 vectors.
+// tile1x1MaskSignedAVX2 computes stripes of 1 rows and 1 vectors.
 //
 //go:noescape
-func tile2x1MaskInt8AVX2(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile1x1MaskSignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
 
-// tile2x1Int8AVX2 computes 2 rows of 1 vectors.
+// tile1x1SignedAVX2 computes stripes of 1 rows and 1 vectors.
 //
 //go:noescape
-func tile2x1Int8AVX2(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile1x1SignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
 
-// tile3x1MaskInt8AVX2 computes 3 rows of 1 vectors.
+// tile1x2SignedAVX2 computes stripes of 1 rows and 2 vectors.
 //
 //go:noescape
-func tile3x1MaskInt8AVX2(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile1x2SignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
 
-// tile3x1Int8AVX2 computes 3 rows of 1 vectors.
+// tile2x1MaskSignedAVX2 computes stripes of 2 rows and 1 vectors.
 //
 //go:noescape
-func tile3x1Int8AVX2(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile2x1MaskSignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
 
-// tile4x1MaskInt8AVX2 computes 4 rows of 1 vectors.
+// tile2x1SignedAVX2 computes stripes of 2 rows and 1 vectors.
 //
 //go:noescape
-func tile4x1MaskInt8AVX2(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile2x1SignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
 
-// tile4x1Int8AVX2 computes 4 rows of 1 vectors.
+// tile2x2SignedAVX2 computes stripes of 2 rows and 2 vectors.
 //
 //go:noescape
-func tile4x1Int8AVX2(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile2x2SignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile3x1MaskSignedAVX2 computes stripes of 3 rows and 1 vectors.
+//
+//go:noescape
+func tile3x1MaskSignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile3x1SignedAVX2 computes stripes of 3 rows and 1 vectors.
+//
+//go:noescape
+func tile3x1SignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile3x2SignedAVX2 computes stripes of 3 rows and 2 vectors.
+//
+//go:noescape
+func tile3x2SignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile4x1MaskSignedAVX2 computes stripes of 4 rows and 1 vectors.
+//
+//go:noescape
+func tile4x1MaskSignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile4x1SignedAVX2 computes stripes of 4 rows and 1 vectors.
+//
+//go:noescape
+func tile4x1SignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile4x2SignedAVX2 computes stripes of 4 rows and 2 vectors.
+//
+//go:noescape
+func tile4x2SignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile1x1MaskUnsignedAVX2 computes stripes of 1 rows and 1 vectors.
+//
+//go:noescape
+func tile1x1MaskUnsignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile1x1UnsignedAVX2 computes stripes of 1 rows and 1 vectors.
+//
+//go:noescape
+func tile1x1UnsignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile1x2UnsignedAVX2 computes stripes of 1 rows and 2 vectors.
+//
+//go:noescape
+func tile1x2UnsignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile2x1MaskUnsignedAVX2 computes stripes of 2 rows and 1 vectors.
+//
+//go:noescape
+func tile2x1MaskUnsignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile2x1UnsignedAVX2 computes stripes of 2 rows and 1 vectors.
+//
+//go:noescape
+func tile2x1UnsignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile2x2UnsignedAVX2 computes stripes of 2 rows and 2 vectors.
+//
+//go:noescape
+func tile2x2UnsignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile3x1MaskUnsignedAVX2 computes stripes of 3 rows and 1 vectors.
+//
+//go:noescape
+func tile3x1MaskUnsignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile3x1UnsignedAVX2 computes stripes of 3 rows and 1 vectors.
+//
+//go:noescape
+func tile3x1UnsignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile3x2UnsignedAVX2 computes stripes of 3 rows and 2 vectors.
+//
+//go:noescape
+func tile3x2UnsignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile4x1MaskUnsignedAVX2 computes stripes of 4 rows and 1 vectors.
+//
+//go:noescape
+func tile4x1MaskUnsignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile4x1UnsignedAVX2 computes stripes of 4 rows and 1 vectors.
+//
+//go:noescape
+func tile4x1UnsignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile4x2UnsignedAVX2 computes stripes of 4 rows and 2 vectors.
+//
+//go:noescape
+func tile4x2UnsignedAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile1x1MaskNarrowAVX2 computes stripes of 1 rows and 1 vectors.
+//
+//go:noescape
+func tile1x1MaskNarrowAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile1x1NarrowAVX2 computes stripes of 1 rows and 1 vectors.
+//
+//go:noescape
+func tile1x1NarrowAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile1x2NarrowAVX2 computes stripes of 1 rows and 2 vectors.
+//
+//go:noescape
+func tile1x2NarrowAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile2x1MaskNarrowAVX2 computes stripes of 2 rows and 1 vectors.
+//
+//go:noescape
+func tile2x1MaskNarrowAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile2x1NarrowAVX2 computes stripes of 2 rows and 1 vectors.
+//
+//go:noescape
+func tile2x1NarrowAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile2x2NarrowAVX2 computes stripes of 2 rows and 2 vectors.
+//
+//go:noescape
+func tile2x2NarrowAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile3x1MaskNarrowAVX2 computes stripes of 3 rows and 1 vectors.
+//
+//go:noescape
+func tile3x1MaskNarrowAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile3x1NarrowAVX2 computes stripes of 3 rows and 1 vectors.
+//
+//go:noescape
+func tile3x1NarrowAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile3x2NarrowAVX2 computes stripes of 3 rows and 2 vectors.
+//
+//go:noescape
+func tile3x2NarrowAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile4x1MaskNarrowAVX2 computes stripes of 4 rows and 1 vectors.
+//
+//go:noescape
+func tile4x1MaskNarrowAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile4x1NarrowAVX2 computes stripes of 4 rows and 1 vectors.
+//
+//go:noescape
+func tile4x1NarrowAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
+
+// tile4x2NarrowAVX2 computes stripes of 4 rows and 2 vectors.
+//
+//go:noescape
+func tile4x2NarrowAVX2(c struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32
+	stripes   int
+	columns   int
+	next      int
+	ahead     int
+	rowScales *float32
+	scales    *float32
+	bias      *float32
+	low       float32
+	high      float32
+})
 
 // transposeAVX2 is dst = srcᵀ; strides are in bytes, rows and cols those of src.
 //
@@ -444,12 +1154,26 @@ var tilesAVX2 = [][6]tile{
 	{tile6x1MaskAVX2, tile6x1AVX2, tile6x2MaskAVX2, tile6x2AVX2},
 }
 
-// tilesInt8AVX2 are by rows, from 1, and vectors: masked, 1, 4.
-var tilesInt8AVX2 = [][]tileInt8{
-	{tile1x1MaskInt8AVX2, tile1x1Int8AVX2},
-	{tile2x1MaskInt8AVX2, tile2x1Int8AVX2},
-	{tile3x1MaskInt8AVX2, tile3x1Int8AVX2},
-	{tile4x1MaskInt8AVX2, tile4x1Int8AVX2},
+// stripesInt8AVX2 are by form, by rows, from 1, and by vectors: masked, 1, 2.
+var stripesInt8AVX2 = [3][4][3]func(stripesCall){
+	formSigned: {
+		{tile1x1MaskSignedAVX2, tile1x1SignedAVX2, tile1x2SignedAVX2},
+		{tile2x1MaskSignedAVX2, tile2x1SignedAVX2, tile2x2SignedAVX2},
+		{tile3x1MaskSignedAVX2, tile3x1SignedAVX2, tile3x2SignedAVX2},
+		{tile4x1MaskSignedAVX2, tile4x1SignedAVX2, tile4x2SignedAVX2},
+	},
+	formUnsigned: {
+		{tile1x1MaskUnsignedAVX2, tile1x1UnsignedAVX2, tile1x2UnsignedAVX2},
+		{tile2x1MaskUnsignedAVX2, tile2x1UnsignedAVX2, tile2x2UnsignedAVX2},
+		{tile3x1MaskUnsignedAVX2, tile3x1UnsignedAVX2, tile3x2UnsignedAVX2},
+		{tile4x1MaskUnsignedAVX2, tile4x1UnsignedAVX2, tile4x2UnsignedAVX2},
+	},
+	formNarrow: {
+		{tile1x1MaskNarrowAVX2, tile1x1NarrowAVX2, tile1x2NarrowAVX2},
+		{tile2x1MaskNarrowAVX2, tile2x1NarrowAVX2, tile2x2NarrowAVX2},
+		{tile3x1MaskNarrowAVX2, tile3x1NarrowAVX2, tile3x2NarrowAVX2},
+		{tile4x1MaskNarrowAVX2, tile4x1NarrowAVX2, tile4x2NarrowAVX2},
+	},
 }
 
 // dotRowsAVX2 is how many rows of a dotTileAVX2 takes.

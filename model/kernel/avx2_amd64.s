@@ -5194,6 +5194,451 @@ DATA data3ba059ddAVX2<>+24(SB)/4, $0x3ba059dd
 DATA data3ba059ddAVX2<>+28(SB)/4, $0x3ba059dd
 GLOBL data3ba059ddAVX2<>(SB), RODATA|NOPTR, $32
 
+// func geluAVX2(dst []float32, x []float32)
+// Requires: AVX, CMOV, FMA3
+TEXT ·geluAVX2(SB), NOSPLIT, $0-48
+	VBROADCASTSS word40b33333AVX2<>+0(SB), Y0
+	VBROADCASTSS wordc0b33333AVX2<>+0(SB), Y1
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         x_base+24(FP), CX
+	MOVQ         dst_len+8(FP), DX
+	SUBQ         $+16, DX
+	JLT          rest340
+
+loop339:
+	VMOVUPS     (CX), Y2
+	VMAXPS      Y2, Y1, Y2
+	VMINPS      Y2, Y0, Y3
+	VMULPS      Y3, Y3, Y4
+	VMOVUPS     data2ee82941AVX2<>+0(SB), Y5
+	VFMADD213PS datab2b856d4AVX2<>+0(SB), Y4, Y5
+	VFMADD213PS data365a6a31AVX2<>+0(SB), Y4, Y5
+	VFMADD213PS data3938edc8AVX2<>+0(SB), Y4, Y5
+	VFMADD213PS data3b953b7aAVX2<>+0(SB), Y4, Y5
+	VFMADD213PS data3d15f9aeAVX2<>+0(SB), Y4, Y5
+	VFMADD213PS data3ecc4229AVX2<>+0(SB), Y4, Y5
+	VMOVUPS     data3885d73fAVX2<>+0(SB), Y6
+	VFMADD213PS data3af51303AVX2<>+0(SB), Y4, Y6
+	VFMADD213PS data3cf19ad5AVX2<>+0(SB), Y4, Y6
+	VFMADD213PS data3e845308AVX2<>+0(SB), Y4, Y6
+	VFMADD213PS data3f800000AVX2<>+0(SB), Y4, Y6
+	VDIVPS      Y6, Y5, Y5
+	VFMADD213PS data3f000000AVX2<>+0(SB), Y3, Y5
+	VMULPS      Y2, Y5, Y5
+	VMOVUPS     Y5, (AX)
+	VMOVUPS     32(CX), Y2
+	VMAXPS      Y2, Y1, Y2
+	VMINPS      Y2, Y0, Y3
+	VMULPS      Y3, Y3, Y4
+	VMOVUPS     data2ee82941AVX2<>+0(SB), Y5
+	VFMADD213PS datab2b856d4AVX2<>+0(SB), Y4, Y5
+	VFMADD213PS data365a6a31AVX2<>+0(SB), Y4, Y5
+	VFMADD213PS data3938edc8AVX2<>+0(SB), Y4, Y5
+	VFMADD213PS data3b953b7aAVX2<>+0(SB), Y4, Y5
+	VFMADD213PS data3d15f9aeAVX2<>+0(SB), Y4, Y5
+	VFMADD213PS data3ecc4229AVX2<>+0(SB), Y4, Y5
+	VMOVUPS     data3885d73fAVX2<>+0(SB), Y6
+	VFMADD213PS data3af51303AVX2<>+0(SB), Y4, Y6
+	VFMADD213PS data3cf19ad5AVX2<>+0(SB), Y4, Y6
+	VFMADD213PS data3e845308AVX2<>+0(SB), Y4, Y6
+	VFMADD213PS data3f800000AVX2<>+0(SB), Y4, Y6
+	VDIVPS      Y6, Y5, Y5
+	VFMADD213PS data3f000000AVX2<>+0(SB), Y3, Y5
+	VMULPS      Y2, Y5, Y5
+	VMOVUPS     Y5, 32(AX)
+	ADDQ        $+64, AX
+	ADDQ        $+64, CX
+	SUBQ        $+16, DX
+	JGE         loop339
+
+rest340:
+	ADDQ $+16, DX
+	JLE  done342
+
+tail341:
+	XORQ        SI, SI
+	MOVQ        $+8, BX
+	SUBQ        DX, BX
+	CMOVQLT     SI, BX
+	LEAQ        signsAVX2<>+0(SB), SI
+	VMOVUPS     (SI)(BX*4), Y2
+	VMASKMOVPS  (CX), Y2, Y3
+	VMAXPS      Y3, Y1, Y3
+	VMINPS      Y3, Y0, Y4
+	VMULPS      Y4, Y4, Y5
+	VMOVUPS     data2ee82941AVX2<>+0(SB), Y6
+	VFMADD213PS datab2b856d4AVX2<>+0(SB), Y5, Y6
+	VFMADD213PS data365a6a31AVX2<>+0(SB), Y5, Y6
+	VFMADD213PS data3938edc8AVX2<>+0(SB), Y5, Y6
+	VFMADD213PS data3b953b7aAVX2<>+0(SB), Y5, Y6
+	VFMADD213PS data3d15f9aeAVX2<>+0(SB), Y5, Y6
+	VFMADD213PS data3ecc4229AVX2<>+0(SB), Y5, Y6
+	VMOVUPS     data3885d73fAVX2<>+0(SB), Y7
+	VFMADD213PS data3af51303AVX2<>+0(SB), Y5, Y7
+	VFMADD213PS data3cf19ad5AVX2<>+0(SB), Y5, Y7
+	VFMADD213PS data3e845308AVX2<>+0(SB), Y5, Y7
+	VFMADD213PS data3f800000AVX2<>+0(SB), Y5, Y7
+	VDIVPS      Y7, Y6, Y6
+	VFMADD213PS data3f000000AVX2<>+0(SB), Y4, Y6
+	VMULPS      Y3, Y6, Y6
+	VMASKMOVPS  Y6, Y2, (AX)
+	ADDQ        $+32, AX
+	ADDQ        $+32, CX
+	SUBQ        $+8, DX
+	JGT         tail341
+
+done342:
+	VZEROUPPER
+	RET
+
+DATA word40b33333AVX2<>+0(SB)/4, $0x40b33333
+GLOBL word40b33333AVX2<>(SB), RODATA|NOPTR, $4
+
+DATA wordc0b33333AVX2<>+0(SB)/4, $0xc0b33333
+GLOBL wordc0b33333AVX2<>(SB), RODATA|NOPTR, $4
+
+DATA data2ee82941AVX2<>+0(SB)/4, $0x2ee82941
+DATA data2ee82941AVX2<>+4(SB)/4, $0x2ee82941
+DATA data2ee82941AVX2<>+8(SB)/4, $0x2ee82941
+DATA data2ee82941AVX2<>+12(SB)/4, $0x2ee82941
+DATA data2ee82941AVX2<>+16(SB)/4, $0x2ee82941
+DATA data2ee82941AVX2<>+20(SB)/4, $0x2ee82941
+DATA data2ee82941AVX2<>+24(SB)/4, $0x2ee82941
+DATA data2ee82941AVX2<>+28(SB)/4, $0x2ee82941
+GLOBL data2ee82941AVX2<>(SB), RODATA|NOPTR, $32
+
+DATA datab2b856d4AVX2<>+0(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX2<>+4(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX2<>+8(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX2<>+12(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX2<>+16(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX2<>+20(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX2<>+24(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX2<>+28(SB)/4, $0xb2b856d4
+GLOBL datab2b856d4AVX2<>(SB), RODATA|NOPTR, $32
+
+DATA data365a6a31AVX2<>+0(SB)/4, $0x365a6a31
+DATA data365a6a31AVX2<>+4(SB)/4, $0x365a6a31
+DATA data365a6a31AVX2<>+8(SB)/4, $0x365a6a31
+DATA data365a6a31AVX2<>+12(SB)/4, $0x365a6a31
+DATA data365a6a31AVX2<>+16(SB)/4, $0x365a6a31
+DATA data365a6a31AVX2<>+20(SB)/4, $0x365a6a31
+DATA data365a6a31AVX2<>+24(SB)/4, $0x365a6a31
+DATA data365a6a31AVX2<>+28(SB)/4, $0x365a6a31
+GLOBL data365a6a31AVX2<>(SB), RODATA|NOPTR, $32
+
+DATA data3938edc8AVX2<>+0(SB)/4, $0x3938edc8
+DATA data3938edc8AVX2<>+4(SB)/4, $0x3938edc8
+DATA data3938edc8AVX2<>+8(SB)/4, $0x3938edc8
+DATA data3938edc8AVX2<>+12(SB)/4, $0x3938edc8
+DATA data3938edc8AVX2<>+16(SB)/4, $0x3938edc8
+DATA data3938edc8AVX2<>+20(SB)/4, $0x3938edc8
+DATA data3938edc8AVX2<>+24(SB)/4, $0x3938edc8
+DATA data3938edc8AVX2<>+28(SB)/4, $0x3938edc8
+GLOBL data3938edc8AVX2<>(SB), RODATA|NOPTR, $32
+
+DATA data3b953b7aAVX2<>+0(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX2<>+4(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX2<>+8(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX2<>+12(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX2<>+16(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX2<>+20(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX2<>+24(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX2<>+28(SB)/4, $0x3b953b7a
+GLOBL data3b953b7aAVX2<>(SB), RODATA|NOPTR, $32
+
+DATA data3d15f9aeAVX2<>+0(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX2<>+4(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX2<>+8(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX2<>+12(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX2<>+16(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX2<>+20(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX2<>+24(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX2<>+28(SB)/4, $0x3d15f9ae
+GLOBL data3d15f9aeAVX2<>(SB), RODATA|NOPTR, $32
+
+DATA data3ecc4229AVX2<>+0(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX2<>+4(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX2<>+8(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX2<>+12(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX2<>+16(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX2<>+20(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX2<>+24(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX2<>+28(SB)/4, $0x3ecc4229
+GLOBL data3ecc4229AVX2<>(SB), RODATA|NOPTR, $32
+
+DATA data3885d73fAVX2<>+0(SB)/4, $0x3885d73f
+DATA data3885d73fAVX2<>+4(SB)/4, $0x3885d73f
+DATA data3885d73fAVX2<>+8(SB)/4, $0x3885d73f
+DATA data3885d73fAVX2<>+12(SB)/4, $0x3885d73f
+DATA data3885d73fAVX2<>+16(SB)/4, $0x3885d73f
+DATA data3885d73fAVX2<>+20(SB)/4, $0x3885d73f
+DATA data3885d73fAVX2<>+24(SB)/4, $0x3885d73f
+DATA data3885d73fAVX2<>+28(SB)/4, $0x3885d73f
+GLOBL data3885d73fAVX2<>(SB), RODATA|NOPTR, $32
+
+DATA data3af51303AVX2<>+0(SB)/4, $0x3af51303
+DATA data3af51303AVX2<>+4(SB)/4, $0x3af51303
+DATA data3af51303AVX2<>+8(SB)/4, $0x3af51303
+DATA data3af51303AVX2<>+12(SB)/4, $0x3af51303
+DATA data3af51303AVX2<>+16(SB)/4, $0x3af51303
+DATA data3af51303AVX2<>+20(SB)/4, $0x3af51303
+DATA data3af51303AVX2<>+24(SB)/4, $0x3af51303
+DATA data3af51303AVX2<>+28(SB)/4, $0x3af51303
+GLOBL data3af51303AVX2<>(SB), RODATA|NOPTR, $32
+
+DATA data3cf19ad5AVX2<>+0(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX2<>+4(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX2<>+8(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX2<>+12(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX2<>+16(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX2<>+20(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX2<>+24(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX2<>+28(SB)/4, $0x3cf19ad5
+GLOBL data3cf19ad5AVX2<>(SB), RODATA|NOPTR, $32
+
+DATA data3e845308AVX2<>+0(SB)/4, $0x3e845308
+DATA data3e845308AVX2<>+4(SB)/4, $0x3e845308
+DATA data3e845308AVX2<>+8(SB)/4, $0x3e845308
+DATA data3e845308AVX2<>+12(SB)/4, $0x3e845308
+DATA data3e845308AVX2<>+16(SB)/4, $0x3e845308
+DATA data3e845308AVX2<>+20(SB)/4, $0x3e845308
+DATA data3e845308AVX2<>+24(SB)/4, $0x3e845308
+DATA data3e845308AVX2<>+28(SB)/4, $0x3e845308
+GLOBL data3e845308AVX2<>(SB), RODATA|NOPTR, $32
+
+// func shiftAVX2(dst []float32, a float32)
+// Requires: AVX, CMOV
+TEXT ·shiftAVX2(SB), NOSPLIT, $0-28
+	VBROADCASTSS a+24(FP), Y0
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         dst_len+8(FP), CX
+	SUBQ         $+32, CX
+	JLT          rest344
+
+loop343:
+	VMOVUPS (AX), Y1
+	VADDPS  Y0, Y1, Y1
+	VMOVUPS Y1, (AX)
+	VMOVUPS 32(AX), Y1
+	VADDPS  Y0, Y1, Y1
+	VMOVUPS Y1, 32(AX)
+	VMOVUPS 64(AX), Y1
+	VADDPS  Y0, Y1, Y1
+	VMOVUPS Y1, 64(AX)
+	VMOVUPS 96(AX), Y1
+	VADDPS  Y0, Y1, Y1
+	VMOVUPS Y1, 96(AX)
+	ADDQ    $+128, AX
+	SUBQ    $+32, CX
+	JGE     loop343
+
+rest344:
+	ADDQ $+32, CX
+	JLE  done346
+
+tail345:
+	XORQ       BX, BX
+	MOVQ       $+8, DX
+	SUBQ       CX, DX
+	CMOVQLT    BX, DX
+	LEAQ       signsAVX2<>+0(SB), BX
+	VMOVUPS    (BX)(DX*4), Y1
+	VMASKMOVPS (AX), Y1, Y2
+	VADDPS     Y0, Y2, Y2
+	VMASKMOVPS Y2, Y1, (AX)
+	ADDQ       $+32, AX
+	SUBQ       $+8, CX
+	JGT        tail345
+
+done346:
+	VZEROUPPER
+	RET
+
+// func affineAVX2(dst []float32, weight []float32, bias []float32, a float32)
+// Requires: AVX, CMOV, FMA3
+TEXT ·affineAVX2(SB), NOSPLIT, $0-76
+	VBROADCASTSS a+72(FP), Y0
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         weight_base+24(FP), CX
+	MOVQ         bias_base+48(FP), DX
+	MOVQ         dst_len+8(FP), BX
+	SUBQ         $+32, BX
+	JLT          rest348
+
+loop347:
+	VMOVUPS     (AX), Y1
+	VMULPS      Y0, Y1, Y1
+	VMOVUPS     (DX), Y2
+	VMOVUPS     (CX), Y3
+	VFMADD213PS Y2, Y3, Y1
+	VMOVUPS     Y1, (AX)
+	VMOVUPS     32(AX), Y1
+	VMULPS      Y0, Y1, Y1
+	VMOVUPS     32(DX), Y2
+	VMOVUPS     32(CX), Y3
+	VFMADD213PS Y2, Y3, Y1
+	VMOVUPS     Y1, 32(AX)
+	VMOVUPS     64(AX), Y1
+	VMULPS      Y0, Y1, Y1
+	VMOVUPS     64(DX), Y2
+	VMOVUPS     64(CX), Y3
+	VFMADD213PS Y2, Y3, Y1
+	VMOVUPS     Y1, 64(AX)
+	VMOVUPS     96(AX), Y1
+	VMULPS      Y0, Y1, Y1
+	VMOVUPS     96(DX), Y2
+	VMOVUPS     96(CX), Y3
+	VFMADD213PS Y2, Y3, Y1
+	VMOVUPS     Y1, 96(AX)
+	ADDQ        $+128, AX
+	ADDQ        $+128, CX
+	ADDQ        $+128, DX
+	SUBQ        $+32, BX
+	JGE         loop347
+
+rest348:
+	ADDQ $+32, BX
+	JLE  done350
+
+tail349:
+	XORQ        DI, DI
+	MOVQ        $+8, SI
+	SUBQ        BX, SI
+	CMOVQLT     DI, SI
+	LEAQ        signsAVX2<>+0(SB), DI
+	VMOVUPS     (DI)(SI*4), Y1
+	VMASKMOVPS  (AX), Y1, Y2
+	VMULPS      Y0, Y2, Y2
+	VMASKMOVPS  (DX), Y1, Y3
+	VMASKMOVPS  (CX), Y1, Y4
+	VFMADD213PS Y3, Y4, Y2
+	VMASKMOVPS  Y2, Y1, (AX)
+	ADDQ        $+32, AX
+	ADDQ        $+32, CX
+	ADDQ        $+32, DX
+	SUBQ        $+8, BX
+	JGT         tail349
+
+done350:
+	VZEROUPPER
+	RET
+
+// func softmaxRowsAVX2(x []float32, width int)
+// Requires: AVX, AVX2, FMA3
+TEXT ·softmaxRowsAVX2(SB), NOSPLIT, $0-32
+	MOVQ width+24(FP), DX
+	MOVQ x_base+0(FP), AX
+	MOVQ x_len+8(FP), CX
+	LEAQ (AX)(CX*4), CX
+	SHLQ $0x02, DX
+	MOVQ AX, BX
+
+row351:
+	LEAQ         (BX)(DX*1), SI
+	VBROADCASTSS wordff800000AVX2<>+0(SB), Y0
+	MOVQ         BX, DI
+
+vector352:
+	VMAXPS       (DI), Y0, Y0
+	ADDQ         $+32, DI
+	CMPQ         DI, SI
+	JCS          vector352
+	VEXTRACTF128 $0x01, Y0, X1
+	VMAXPS       X1, X0, X0
+	VPSHUFD      $0x4e, X0, X1
+	VMAXPS       X1, X0, X0
+	VPSHUFD      $0xb1, X0, X1
+	VMAXPS       X1, X0, X0
+	VBROADCASTSS X0, Y0
+
+vector353:
+	VMOVUPS      (BX), Y1
+	VSUBPS       Y0, Y1, Y1
+	VMOVUPS      Y1, (BX)
+	ADDQ         $+32, BX
+	CMPQ         BX, SI
+	JCS          vector353
+	MOVQ         SI, BX
+	CMPQ         BX, CX
+	JCS          row351
+	VBROADCASTSS word42c80000AVX2<>+0(SB), Y0
+	VBROADCASTSS wordc2dc0000AVX2<>+0(SB), Y1
+	VBROADCASTSS wordc2700000AVX2<>+0(SB), Y2
+	MOVQ         AX, BX
+
+vector354:
+	VMOVUPS      (BX), Y3
+	VCMPPS       $0x11, Y2, Y3, Y4
+	VMAXPS       Y3, Y2, Y3
+	VMINPS       Y3, Y0, Y3
+	VMAXPS       Y3, Y1, Y3
+	VMULPS       data3fb8aa3bAVX2<>+0(SB), Y3, Y5
+	VROUNDPS     $0x08, Y5, Y5
+	VFNMADD231PS data3f318000AVX2<>+0(SB), Y5, Y3
+	VFNMADD231PS datab95e8083AVX2<>+0(SB), Y5, Y3
+	VMOVUPS      data39506967AVX2<>+0(SB), Y6
+	VFMADD213PS  data3ab743ceAVX2<>+0(SB), Y3, Y6
+	VFMADD213PS  data3c088908AVX2<>+0(SB), Y3, Y6
+	VFMADD213PS  data3d2aa9c1AVX2<>+0(SB), Y3, Y6
+	VFMADD213PS  data3e2aaaaaAVX2<>+0(SB), Y3, Y6
+	VFMADD213PS  data3f000000AVX2<>+0(SB), Y3, Y6
+	VMULPS       Y3, Y3, Y7
+	VADDPS       data3f800000AVX2<>+0(SB), Y3, Y3
+	VFMADD231PS  Y7, Y6, Y3
+	VBROADCASTSS word0000007fAVX2<>+0(SB), Y7
+	VCVTPS2DQ    Y5, Y5
+	VPSRAD       $0x01, Y5, Y6
+	VPSUBD       Y6, Y5, Y5
+	VPADDD       Y7, Y6, Y6
+	VPSLLD       $0x17, Y6, Y6
+	VMULPS       Y6, Y3, Y3
+	VPADDD       Y7, Y5, Y5
+	VPSLLD       $0x17, Y5, Y5
+	VMULPS       Y5, Y3, Y3
+	VANDNPS      Y3, Y4, Y3
+	VMOVUPS      Y3, (BX)
+	ADDQ         $+32, BX
+	CMPQ         BX, CX
+	JCS          vector354
+
+row355:
+	LEAQ         (AX)(DX*1), BX
+	VBROADCASTSS word00000000AVX2<>+0(SB), Y0
+	MOVQ         AX, SI
+
+vector356:
+	VADDPS       (SI), Y0, Y0
+	ADDQ         $+32, SI
+	CMPQ         SI, BX
+	JCS          vector356
+	VEXTRACTF128 $0x01, Y0, X1
+	VADDPS       X1, X0, X0
+	VPSHUFD      $0x4e, X0, X1
+	VADDPS       X1, X0, X0
+	VPSHUFD      $0xb1, X0, X1
+	VADDPS       X1, X0, X0
+	VBROADCASTSS X0, Y0
+
+vector357:
+	VMOVUPS (AX), Y1
+	VDIVPS  Y0, Y1, Y1
+	VMOVUPS Y1, (AX)
+	ADDQ    $+32, AX
+	CMPQ    AX, BX
+	JCS     vector357
+	MOVQ    BX, AX
+	CMPQ    AX, CX
+	JCS     row355
+	VZEROUPPER
+	RET
+
+DATA wordc2700000AVX2<>+0(SB)/4, $0xc2700000
+GLOBL wordc2700000AVX2<>(SB), RODATA|NOPTR, $4
+
+DATA word00000000AVX2<>+0(SB)/4, $0x00000000
+GLOBL word00000000AVX2<>(SB), RODATA|NOPTR, $4
+
 // func fromFixedAVX2(dst []float32, q []int32, step float64)
 // Requires: AVX, CMOV
 TEXT ·fromFixedAVX2(SB), NOSPLIT, $0-56
@@ -5202,9 +5647,9 @@ TEXT ·fromFixedAVX2(SB), NOSPLIT, $0-56
 	MOVQ         q_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+16, DX
-	JLT          rest340
+	JLT          rest359
 
-loop339:
+loop358:
 	VMOVUPS      (CX), Y1
 	VEXTRACTF128 $0x00, Y1, X2
 	VCVTDQ2PD    X2, Y2
@@ -5232,13 +5677,13 @@ loop339:
 	ADDQ         $+64, AX
 	ADDQ         $+64, CX
 	SUBQ         $+16, DX
-	JGE          loop339
+	JGE          loop358
 
-rest340:
+rest359:
 	ADDQ $+16, DX
-	JLE  done342
+	JLE  done361
 
-tail341:
+tail360:
 	XORQ         SI, SI
 	MOVQ         $+8, BX
 	SUBQ         DX, BX
@@ -5260,9 +5705,9 @@ tail341:
 	ADDQ         $+32, AX
 	ADDQ         $+32, CX
 	SUBQ         $+8, DX
-	JGT          tail341
+	JGT          tail360
 
-done342:
+done361:
 	VZEROUPPER
 	RET
 
@@ -5276,9 +5721,9 @@ TEXT ·rescaleAVX2(SB), NOSPLIT, $0-100
 	MOVQ         bias_base+72(FP), BX
 	MOVQ         dst_len+8(FP), SI
 	SUBQ         $+16, SI
-	JLT          rest344
+	JLT          rest363
 
-loop343:
+loop362:
 	VMOVUPS     (CX), Y1
 	VMOVUPS     (DX), Y2
 	VCVTDQ2PS   Y1, Y1
@@ -5298,13 +5743,13 @@ loop343:
 	ADDQ        $+64, DX
 	ADDQ        $+64, BX
 	SUBQ        $+16, SI
-	JGE         loop343
+	JGE         loop362
 
-rest344:
+rest363:
 	ADDQ $+16, SI
-	JLE  done346
+	JLE  done365
 
-tail345:
+tail364:
 	XORQ        R8, R8
 	MOVQ        $+8, DI
 	SUBQ        SI, DI
@@ -5323,9 +5768,9 @@ tail345:
 	ADDQ        $+32, DX
 	ADDQ        $+32, BX
 	SUBQ        $+8, SI
-	JGT         tail345
+	JGT         tail364
 
-done346:
+done365:
 	VZEROUPPER
 	RET
 
@@ -5341,9 +5786,9 @@ TEXT ·toFixedAVX2(SB), NOSPLIT, $0-72
 	MOVQ         x_base+24(FP), DX
 	MOVQ         q_len+8(FP), BX
 	SUBQ         $+8, BX
-	JLT          rest348
+	JLT          rest367
 
-loop347:
+loop366:
 	VMOVUPS      (DX), Y3
 	VEXTRACTF128 $0x00, Y3, X5
 	VCVTPS2PD    X5, Y5
@@ -5358,7 +5803,7 @@ loop347:
 	VORPD        Y6, Y4, Y6
 	VMOVMSKPD    Y6, SI
 	TESTL        SI, SI
-	JEQ          within351
+	JEQ          within370
 	VMINPD       Y1, Y5, Y4
 	VMAXPD       Y2, Y4, Y4
 	VCMPPD       $0x04, Y5, Y4, Y6
@@ -5376,7 +5821,7 @@ loop347:
 	POPCNTQ      SI, SI
 	ADDQ         SI, AX
 
-within351:
+within370:
 	VCVTPD2DQY  Y5, X5
 	VINSERTF128 $0x00, X5, Y3, Y3
 	VCVTPD2DQY  Y7, X7
@@ -5385,13 +5830,13 @@ within351:
 	ADDQ        $+32, CX
 	ADDQ        $+32, DX
 	SUBQ        $+8, BX
-	JGE         loop347
+	JGE         loop366
 
-rest348:
+rest367:
 	ADDQ $+8, BX
-	JLE  done350
+	JLE  done369
 
-tail349:
+tail368:
 	XORQ         DI, DI
 	MOVQ         $+8, SI
 	SUBQ         BX, SI
@@ -5412,7 +5857,7 @@ tail349:
 	VORPD        Y7, Y5, Y7
 	VMOVMSKPD    Y7, SI
 	TESTL        SI, SI
-	JEQ          within352
+	JEQ          within371
 	VMINPD       Y1, Y6, Y5
 	VMAXPD       Y2, Y5, Y5
 	VCMPPD       $0x04, Y6, Y5, Y7
@@ -5430,7 +5875,7 @@ tail349:
 	POPCNTQ      SI, SI
 	ADDQ         SI, AX
 
-within352:
+within371:
 	VCVTPD2DQY  Y6, X6
 	VINSERTF128 $0x00, X6, Y4, Y4
 	VCVTPD2DQY  Y8, X8
@@ -5439,9 +5884,9 @@ within352:
 	ADDQ        $+32, CX
 	ADDQ        $+32, DX
 	SUBQ        $+8, BX
-	JGT         tail349
+	JGT         tail368
 
-done350:
+done369:
 	MOVQ AX, ret+64(FP)
 	VZEROUPPER
 	RET
@@ -5468,9 +5913,9 @@ TEXT ·toFixedRandomlyAVX2(SB), NOSPLIT, $0-96
 	MOVQ         random_base+48(FP), BX
 	MOVQ         q_len+8(FP), SI
 	SUBQ         $+8, SI
-	JLT          rest354
+	JLT          rest373
 
-loop353:
+loop372:
 	VMOVUPS      (DX), Y3
 	VMOVUPS      (BX), Y4
 	VEXTRACTF128 $0x00, Y3, X6
@@ -5486,7 +5931,7 @@ loop353:
 	VORPD        Y7, Y5, Y7
 	VMOVMSKPD    Y7, DI
 	TESTL        DI, DI
-	JEQ          within357
+	JEQ          within376
 	VMINPD       Y1, Y6, Y5
 	VMAXPD       Y2, Y5, Y5
 	VCMPPD       $0x04, Y6, Y5, Y7
@@ -5504,7 +5949,7 @@ loop353:
 	POPCNTQ      DI, DI
 	ADDQ         DI, AX
 
-within357:
+within376:
 	VBROADCASTSD long3ff0000000000000AVX2<>+0(SB), Y9
 	VEXTRACTF128 $0x00, Y4, X5
 	VBROADCASTSS word80000000AVX2<>+0(SB), Y7
@@ -5546,13 +5991,13 @@ within357:
 	ADDQ         $+32, DX
 	ADDQ         $+32, BX
 	SUBQ         $+8, SI
-	JGE          loop353
+	JGE          loop372
 
-rest354:
+rest373:
 	ADDQ $+8, SI
-	JLE  done356
+	JLE  done375
 
-tail355:
+tail374:
 	XORQ         R8, R8
 	MOVQ         $+8, DI
 	SUBQ         SI, DI
@@ -5574,7 +6019,7 @@ tail355:
 	VORPD        Y8, Y6, Y8
 	VMOVMSKPD    Y8, DI
 	TESTL        DI, DI
-	JEQ          within358
+	JEQ          within377
 	VMINPD       Y1, Y7, Y6
 	VMAXPD       Y2, Y6, Y6
 	VCMPPD       $0x04, Y7, Y6, Y8
@@ -5592,7 +6037,7 @@ tail355:
 	POPCNTQ      DI, DI
 	ADDQ         DI, AX
 
-within358:
+within377:
 	VBROADCASTSD long3ff0000000000000AVX2<>+0(SB), Y10
 	VEXTRACTF128 $0x00, Y5, X6
 	VBROADCASTSS word80000000AVX2<>+0(SB), Y8
@@ -5634,9 +6079,9 @@ within358:
 	ADDQ         $+32, DX
 	ADDQ         $+32, BX
 	SUBQ         $+8, SI
-	JGT          tail355
+	JGT          tail374
 
-done356:
+done375:
 	MOVQ AX, ret+88(FP)
 	VZEROUPPER
 	RET
@@ -5660,9 +6105,9 @@ TEXT ·quantiseAVX2(SB), NOSPLIT, $0-52
 	MOVQ         x_base+24(FP), CX
 	MOVQ         q_len+8(FP), DX
 	SUBQ         $+8, DX
-	JLT          rest360
+	JLT          rest379
 
-loop359:
+loop378:
 	VMOVUPS      (CX), Y3
 	VMULPS       Y0, Y3, Y3
 	VCMPPS       $0x07, Y3, Y3, Y4
@@ -5677,13 +6122,13 @@ loop359:
 	ADDQ         $+8, AX
 	ADDQ         $+32, CX
 	SUBQ         $+8, DX
-	JGE          loop359
+	JGE          loop378
 
-rest360:
+rest379:
 	ADDQ $+8, DX
-	JLE  done362
+	JLE  done381
 
-tail361:
+tail380:
 	XORQ         SI, SI
 	MOVQ         $+8, BX
 	SUBQ         DX, BX
@@ -5704,9 +6149,9 @@ tail361:
 	ADDQ         $+8, AX
 	ADDQ         $+32, CX
 	SUBQ         $+8, DX
-	JGT          tail361
+	JGT          tail380
 
-done362:
+done381:
 	VZEROUPPER
 	RET
 
@@ -5724,9 +6169,9 @@ TEXT ·axpyInt8AVX2(SB), NOSPLIT, $0-52
 	MOVQ         q_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+8, DX
-	JLT          rest364
+	JLT          rest383
 
-loop363:
+loop382:
 	VPMOVSXBD   (CX), Y1
 	VCVTDQ2PS   Y1, Y1
 	VMOVUPS     (AX), Y2
@@ -5735,13 +6180,13 @@ loop363:
 	ADDQ        $+32, AX
 	ADDQ        $+8, CX
 	SUBQ        $+8, DX
-	JGE         loop363
+	JGE         loop382
 
-rest364:
+rest383:
 	ADDQ $+8, DX
-	JLE  done366
+	JLE  done385
 
-tail365:
+tail384:
 	XORQ        SI, SI
 	MOVQ        $+8, BX
 	SUBQ        DX, BX
@@ -5756,496 +6201,4649 @@ tail365:
 	ADDQ        $+32, AX
 	ADDQ        $+8, CX
 	SUBQ        $+8, DX
-	JGT         tail365
+	JGT         tail384
 
-done366:
+done385:
 	VZEROUPPER
 	RET
 
-// func tile1x1MaskInt8AVX2(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
-// Requires: AVX, AVX2, CMOV
-TEXT ·tile1x1MaskInt8AVX2(SB), NOSPLIT, $0-64
-	MOVQ         count+56(FP), AX
-	XORQ         DX, DX
-	MOVQ         $+8, CX
-	SUBQ         AX, CX
-	CMOVQLT      DX, CX
-	LEAQ         signsAVX2<>+0(SB), AX
-	VMOVUPS      (AX)(CX*4), Y0
-	MOVQ         a+16(FP), AX
-	MOVQ         aRow+24(FP), CX
-	MOVQ         packed+32(FP), CX
-	MOVQ         packedStride+40(FP), DX
-	MOVQ         k+48(FP), BX
-	VXORPS       Y1, Y1, Y1
-	ADDQ         DX, CX
-	VBROADCASTSS word80808080AVX2<>+0(SB), Y2
-	TESTQ        BX, BX
-	JEQ          done369
+// func signs8AVX2(x []int8) int
+// Requires: AVX, AVX2
+TEXT ·signs8AVX2(SB), NOSPLIT, $0-32
+	VXORPS Y0, Y0, Y0
+	MOVQ   x_base+0(FP), AX
+	MOVQ   x_len+8(FP), CX
+	JMP    test387
 
-loop368:
-	VMASKMOVPS   (CX), Y0, Y2
-	VPSLLW       $0x08, Y2, Y3
-	VPSRAW       $0x08, Y3, Y3
-	VPSRAW       $0x08, Y2, Y2
-	VPBROADCASTD (AX), Y4
-	VPSLLW       $0x08, Y4, Y5
-	VPSRAW       $0x08, Y5, Y5
-	VPSRAW       $0x08, Y4, Y4
-	VPMADDWD     Y3, Y5, Y5
-	VPMADDWD     Y2, Y4, Y4
-	VPADDD       Y5, Y1, Y1
-	VPADDD       Y4, Y1, Y1
-	ADDQ         $0x04, AX
-	ADDQ         DX, CX
-	DECQ         BX
-	JNZ          loop368
+loop386:
+	VPOR (AX), Y0, Y0
+	ADDQ $+32, AX
 
-done369:
-	MOVQ       dst+0(FP), AX
-	MOVQ       dstStride+8(FP), CX
-	VMASKMOVPS Y1, Y0, (AX)
+test387:
+	SUBQ      $+32, CX
+	JGE       loop386
+	VPMOVMSKB Y0, AX
+	MOVQ      AX, ret+24(FP)
+	VZEROUPPER
+	RET
+
+// func flipSignsAVX2(x []int8)
+// Requires: AVX, AVX2
+TEXT ·flipSignsAVX2(SB), NOSPLIT, $0-24
+	VBROADCASTSS word80808080AVX2<>+0(SB), Y0
+	MOVQ         x_base+0(FP), AX
+	MOVQ         x_len+8(FP), CX
+	JMP          test389
+
+loop388:
+	VPXOR   (AX), Y0, Y1
+	VMOVDQU Y1, (AX)
+	ADDQ    $+32, AX
+
+test389:
+	SUBQ $+32, CX
+	JGE  loop388
 	VZEROUPPER
 	RET
 
 DATA word80808080AVX2<>+0(SB)/4, $0x80808080
 GLOBL word80808080AVX2<>(SB), RODATA|NOPTR, $4
 
-// func tile1x1Int8AVX2(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
-// Requires: AVX, AVX2
-TEXT ·tile1x1Int8AVX2(SB), NOSPLIT, $0-64
-next370:
-	MOVQ         a+16(FP), AX
-	MOVQ         aRow+24(FP), CX
-	MOVQ         packed+32(FP), CX
-	MOVQ         packedStride+40(FP), DX
-	MOVQ         k+48(FP), BX
-	VXORPS       Y0, Y0, Y0
-	ADDQ         DX, CX
-	VBROADCASTSS word80808080AVX2<>+0(SB), Y1
+// func tile1x1MaskSignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, CMOV, FMA3, MMX+
+TEXT ·tile1x1MaskSignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe390:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest392
+
+loop391:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y2
+	VPBROADCASTD (BX), Y3
+	VPABSB       Y3, Y4
+	VPSIGNB      Y3, Y2, Y2
+	VPMADDUBSW   Y2, Y4, Y2
+	VPMADDWD     Y0, Y2, Y2
+	VPADDD       Y2, Y1, Y1
+	VMOVUPS      128(R9), Y2
+	VPBROADCASTD 4(BX), Y3
+	VPABSB       Y3, Y4
+	VPSIGNB      Y3, Y2, Y2
+	VPMADDUBSW   Y2, Y4, Y2
+	VPMADDWD     Y0, Y2, Y2
+	VPADDD       Y2, Y1, Y1
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop391
+
+rest392:
+	CMPQ         R10, $-4
+	JNE          done393
+	VMOVUPS      64(R9), Y2
+	VPBROADCASTD (BX), Y3
+	VPABSB       Y3, Y4
+	VPSIGNB      Y3, Y2, Y2
+	VPMADDUBSW   Y2, Y4, Y2
+	VPMADDWD     Y0, Y2, Y2
+	VPADDD       Y2, Y1, Y1
+
+done393:
+	MOVQ         c_columns+48(FP), BX
+	XORQ         R10, R10
+	MOVQ         $+8, R9
+	SUBQ         BX, R9
+	CMOVQLT      R10, R9
+	LEAQ         signsAVX2<>+0(SB), BX
+	VMOVUPS      (BX)(R9*4), Y2
+	MOVQ         c_rowScales+72(FP), BX
 	TESTQ        BX, BX
-	JEQ          done372
+	JEQ          store394
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y3
+	VBROADCASTSS c_high+100(FP), Y4
+	VMASKMOVPS   (R9), Y2, Y5
+	VMASKMOVPS   (R10), Y2, Y6
+	VBROADCASTSS (BX), Y7
+	VMULPS       Y5, Y7, Y7
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y6, Y7, Y1
+	VMAXPS       Y1, Y3, Y1
+	VMINPS       Y1, Y4, Y1
+	ADDQ         $0x04, c_rowScales+72(FP)
 
-loop371:
-	VMOVUPS      (CX), Y1
-	VPSLLW       $0x08, Y1, Y2
-	VPSRAW       $0x08, Y2, Y2
-	VPSRAW       $0x08, Y1, Y1
-	VPBROADCASTD (AX), Y3
-	VPSLLW       $0x08, Y3, Y4
-	VPSRAW       $0x08, Y4, Y4
-	VPSRAW       $0x08, Y3, Y3
-	VPMADDWD     Y2, Y4, Y4
-	VPMADDWD     Y1, Y3, Y3
-	VPADDD       Y4, Y0, Y0
-	VPADDD       Y3, Y0, Y0
-	ADDQ         $0x04, AX
-	ADDQ         DX, CX
-	DECQ         BX
-	JNZ          loop371
-
-done372:
-	MOVQ    dst+0(FP), AX
-	MOVQ    dstStride+8(FP), CX
-	VMOVUPS Y0, (AX)
-	ADDQ    $+32, dst+0(FP)
-	ADDQ    $+32, packed+32(FP)
-	DECQ    count+56(FP)
-	JNZ     next370
+store394:
+	VMASKMOVPS Y1, Y2, (DI)
+	LEAQ       (DX)(SI*4), DX
+	LEAQ       (DI)(R8*4), DI
+	DECQ       c_stripes+40(FP)
+	JNZ        stripe390
 	VZEROUPPER
 	RET
 
-// func tile2x1MaskInt8AVX2(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
-// Requires: AVX, AVX2, CMOV
-TEXT ·tile2x1MaskInt8AVX2(SB), NOSPLIT, $0-64
-	MOVQ         count+56(FP), AX
-	XORQ         DX, DX
-	MOVQ         $+8, CX
-	SUBQ         AX, CX
-	CMOVQLT      DX, CX
-	LEAQ         signsAVX2<>+0(SB), AX
-	VMOVUPS      (AX)(CX*4), Y0
-	MOVQ         a+16(FP), AX
-	MOVQ         aRow+24(FP), CX
-	MOVQ         packed+32(FP), DX
-	MOVQ         packedStride+40(FP), BX
-	MOVQ         k+48(FP), SI
-	VXORPS       Y1, Y1, Y1
-	VXORPS       Y2, Y2, Y2
-	ADDQ         BX, DX
-	VBROADCASTSS word80808080AVX2<>+0(SB), Y3
-	TESTQ        SI, SI
-	JEQ          done375
+DATA data00010001AVX2<>+0(SB)/4, $0x00010001
+DATA data00010001AVX2<>+4(SB)/4, $0x00010001
+DATA data00010001AVX2<>+8(SB)/4, $0x00010001
+DATA data00010001AVX2<>+12(SB)/4, $0x00010001
+DATA data00010001AVX2<>+16(SB)/4, $0x00010001
+DATA data00010001AVX2<>+20(SB)/4, $0x00010001
+DATA data00010001AVX2<>+24(SB)/4, $0x00010001
+DATA data00010001AVX2<>+28(SB)/4, $0x00010001
+GLOBL data00010001AVX2<>(SB), RODATA|NOPTR, $32
 
-loop374:
-	VMASKMOVPS   (DX), Y0, Y3
-	VPSLLW       $0x08, Y3, Y4
-	VPSRAW       $0x08, Y4, Y4
-	VPSRAW       $0x08, Y3, Y3
-	VPBROADCASTD (AX), Y5
-	VPSLLW       $0x08, Y5, Y6
-	VPSRAW       $0x08, Y6, Y6
-	VPSRAW       $0x08, Y5, Y5
-	VPMADDWD     Y4, Y6, Y6
-	VPMADDWD     Y3, Y5, Y5
-	VPADDD       Y6, Y1, Y1
-	VPADDD       Y5, Y1, Y1
-	VPBROADCASTD (AX)(CX*1), Y5
-	VPSLLW       $0x08, Y5, Y6
-	VPSRAW       $0x08, Y6, Y6
-	VPSRAW       $0x08, Y5, Y5
-	VPMADDWD     Y4, Y6, Y6
-	VPMADDWD     Y3, Y5, Y5
-	VPADDD       Y6, Y2, Y2
-	VPADDD       Y5, Y2, Y2
-	ADDQ         $0x04, AX
-	ADDQ         BX, DX
-	DECQ         SI
-	JNZ          loop374
+DATA word00010001AVX2<>+0(SB)/4, $0x00010001
+GLOBL word00010001AVX2<>(SB), RODATA|NOPTR, $4
 
-done375:
-	MOVQ       dst+0(FP), AX
-	MOVQ       dstStride+8(FP), CX
-	VMASKMOVPS Y1, Y0, (AX)
-	VMASKMOVPS Y2, Y0, (AX)(CX*1)
+// func tile1x1SignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile1x1SignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe395:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest397
+
+loop396:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y2
+	VPBROADCASTD (BX), Y3
+	VPABSB       Y3, Y4
+	VPSIGNB      Y3, Y2, Y2
+	VPMADDUBSW   Y2, Y4, Y2
+	VPMADDWD     Y0, Y2, Y2
+	VPADDD       Y2, Y1, Y1
+	VMOVUPS      128(R9), Y2
+	VPBROADCASTD 4(BX), Y3
+	VPABSB       Y3, Y4
+	VPSIGNB      Y3, Y2, Y2
+	VPMADDUBSW   Y2, Y4, Y2
+	VPMADDWD     Y0, Y2, Y2
+	VPADDD       Y2, Y1, Y1
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop396
+
+rest397:
+	CMPQ         R10, $-4
+	JNE          done398
+	VMOVUPS      64(R9), Y2
+	VPBROADCASTD (BX), Y3
+	VPABSB       Y3, Y4
+	VPSIGNB      Y3, Y2, Y2
+	VPMADDUBSW   Y2, Y4, Y2
+	VPMADDWD     Y0, Y2, Y2
+	VPADDD       Y2, Y1, Y1
+
+done398:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store399
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y2
+	VBROADCASTSS c_high+100(FP), Y3
+	VMOVUPS      (R9), Y4
+	VMOVUPS      (R10), Y5
+	VBROADCASTSS (BX), Y6
+	VMULPS       Y4, Y6, Y6
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y5, Y6, Y1
+	VMAXPS       Y1, Y2, Y1
+	VMINPS       Y1, Y3, Y1
+	ADDQ         $0x04, c_rowScales+72(FP)
+
+store399:
+	VMOVUPS Y1, (DI)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe395
 	VZEROUPPER
 	RET
 
-// func tile2x1Int8AVX2(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
-// Requires: AVX, AVX2
-TEXT ·tile2x1Int8AVX2(SB), NOSPLIT, $0-64
-next376:
-	MOVQ         a+16(FP), AX
-	MOVQ         aRow+24(FP), CX
-	MOVQ         packed+32(FP), DX
-	MOVQ         packedStride+40(FP), BX
-	MOVQ         k+48(FP), SI
-	VXORPS       Y0, Y0, Y0
-	VXORPS       Y1, Y1, Y1
-	ADDQ         BX, DX
-	VBROADCASTSS word80808080AVX2<>+0(SB), Y2
-	TESTQ        SI, SI
-	JEQ          done378
+// func tile1x2SignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile1x2SignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
 
-loop377:
-	VMOVUPS      (DX), Y2
-	VPSLLW       $0x08, Y2, Y3
-	VPSRAW       $0x08, Y3, Y3
-	VPSRAW       $0x08, Y2, Y2
-	VPBROADCASTD (AX), Y4
-	VPSLLW       $0x08, Y4, Y5
-	VPSRAW       $0x08, Y5, Y5
-	VPSRAW       $0x08, Y4, Y4
-	VPMADDWD     Y3, Y5, Y5
-	VPMADDWD     Y2, Y4, Y4
-	VPADDD       Y5, Y0, Y0
-	VPADDD       Y4, Y0, Y0
-	VPBROADCASTD (AX)(CX*1), Y4
-	VPSLLW       $0x08, Y4, Y5
-	VPSRAW       $0x08, Y5, Y5
-	VPSRAW       $0x08, Y4, Y4
-	VPMADDWD     Y3, Y5, Y5
-	VPMADDWD     Y2, Y4, Y4
-	VPADDD       Y5, Y1, Y1
+stripe400:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest402
+
+loop401:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y3
+	VMOVUPS      96(R9), Y4
+	VPBROADCASTD (BX), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y3, Y3
+	VPMADDUBSW   Y3, Y6, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y1, Y1
+	VPSIGNB      Y5, Y4, Y3
+	VPMADDUBSW   Y3, Y6, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+	VMOVUPS      128(R9), Y3
+	VMOVUPS      160(R9), Y4
+	VPBROADCASTD 4(BX), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y3, Y3
+	VPMADDUBSW   Y3, Y6, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y1, Y1
+	VPSIGNB      Y5, Y4, Y3
+	VPMADDUBSW   Y3, Y6, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop401
+
+rest402:
+	CMPQ         R10, $-4
+	JNE          done403
+	VMOVUPS      64(R9), Y3
+	VMOVUPS      96(R9), Y4
+	VPBROADCASTD (BX), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y3, Y3
+	VPMADDUBSW   Y3, Y6, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y1, Y1
+	VPSIGNB      Y5, Y4, Y3
+	VPMADDUBSW   Y3, Y6, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+
+done403:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store404
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y3
+	VBROADCASTSS c_high+100(FP), Y4
+	VMOVUPS      (R9), Y5
+	VMOVUPS      (R10), Y6
+	VBROADCASTSS (BX), Y7
+	VMULPS       Y5, Y7, Y7
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y6, Y7, Y1
+	VMAXPS       Y1, Y3, Y1
+	VMINPS       Y1, Y4, Y1
+	VMOVUPS      32(R9), Y5
+	VMOVUPS      32(R10), Y6
+	VBROADCASTSS (BX), Y7
+	VMULPS       Y5, Y7, Y7
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y6, Y7, Y2
+	VMAXPS       Y2, Y3, Y2
+	VMINPS       Y2, Y4, Y2
+	ADDQ         $0x04, c_rowScales+72(FP)
+
+store404:
+	VMOVUPS Y1, (DI)
+	VMOVUPS Y2, 32(DI)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe400
+	VZEROUPPER
+	RET
+
+// func tile2x1MaskSignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, CMOV, FMA3, MMX+
+TEXT ·tile2x1MaskSignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe405:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest407
+
+loop406:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y3
+	VPBROADCASTD (BX), Y4
+	VPABSB       Y4, Y5
+	VPSIGNB      Y4, Y3, Y4
+	VPMADDUBSW   Y4, Y5, Y4
+	VPMADDWD     Y0, Y4, Y4
 	VPADDD       Y4, Y1, Y1
-	ADDQ         $0x04, AX
-	ADDQ         BX, DX
-	DECQ         SI
-	JNZ          loop377
+	VPBROADCASTD (BX)(SI*1), Y4
+	VPABSB       Y4, Y5
+	VPSIGNB      Y4, Y3, Y3
+	VPMADDUBSW   Y3, Y5, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+	VMOVUPS      128(R9), Y3
+	VPBROADCASTD 4(BX), Y4
+	VPABSB       Y4, Y5
+	VPSIGNB      Y4, Y3, Y4
+	VPMADDUBSW   Y4, Y5, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y1, Y1
+	VPBROADCASTD 4(BX)(SI*1), Y4
+	VPABSB       Y4, Y5
+	VPSIGNB      Y4, Y3, Y3
+	VPMADDUBSW   Y3, Y5, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop406
 
-done378:
-	MOVQ    dst+0(FP), AX
-	MOVQ    dstStride+8(FP), CX
-	VMOVUPS Y0, (AX)
-	VMOVUPS Y1, (AX)(CX*1)
-	ADDQ    $+32, dst+0(FP)
-	ADDQ    $+32, packed+32(FP)
-	DECQ    count+56(FP)
-	JNZ     next376
+rest407:
+	CMPQ         R10, $-4
+	JNE          done408
+	VMOVUPS      64(R9), Y3
+	VPBROADCASTD (BX), Y4
+	VPABSB       Y4, Y5
+	VPSIGNB      Y4, Y3, Y4
+	VPMADDUBSW   Y4, Y5, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y4
+	VPABSB       Y4, Y5
+	VPSIGNB      Y4, Y3, Y3
+	VPMADDUBSW   Y3, Y5, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+
+done408:
+	MOVQ         c_columns+48(FP), BX
+	XORQ         R10, R10
+	MOVQ         $+8, R9
+	SUBQ         BX, R9
+	CMOVQLT      R10, R9
+	LEAQ         signsAVX2<>+0(SB), BX
+	VMOVUPS      (BX)(R9*4), Y3
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store409
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y4
+	VBROADCASTSS c_high+100(FP), Y5
+	VMASKMOVPS   (R9), Y3, Y6
+	VMASKMOVPS   (R10), Y3, Y7
+	VBROADCASTSS (BX), Y8
+	VMULPS       Y6, Y8, Y8
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y7, Y8, Y1
+	VMAXPS       Y1, Y4, Y1
+	VMINPS       Y1, Y5, Y1
+	VBROADCASTSS 4(BX), Y8
+	VMULPS       Y6, Y8, Y8
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y7, Y8, Y2
+	VMAXPS       Y2, Y4, Y2
+	VMINPS       Y2, Y5, Y2
+	ADDQ         $0x08, c_rowScales+72(FP)
+
+store409:
+	VMASKMOVPS Y1, Y3, (DI)
+	VMASKMOVPS Y2, Y3, (DI)(R8*1)
+	LEAQ       (DX)(SI*4), DX
+	LEAQ       (DI)(R8*4), DI
+	DECQ       c_stripes+40(FP)
+	JNZ        stripe405
 	VZEROUPPER
 	RET
 
-// func tile3x1MaskInt8AVX2(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
-// Requires: AVX, AVX2, CMOV
-TEXT ·tile3x1MaskInt8AVX2(SB), NOSPLIT, $0-64
-	MOVQ         count+56(FP), AX
-	XORQ         DX, DX
-	MOVQ         $+8, CX
-	SUBQ         AX, CX
-	CMOVQLT      DX, CX
-	LEAQ         signsAVX2<>+0(SB), AX
-	VMOVUPS      (AX)(CX*4), Y0
-	MOVQ         a+16(FP), AX
-	MOVQ         aRow+24(FP), CX
-	MOVQ         packed+32(FP), DX
-	MOVQ         packedStride+40(FP), BX
-	MOVQ         k+48(FP), SI
-	VXORPS       Y1, Y1, Y1
-	VXORPS       Y2, Y2, Y2
-	VXORPS       Y3, Y3, Y3
-	ADDQ         BX, DX
-	VBROADCASTSS word80808080AVX2<>+0(SB), Y4
-	TESTQ        SI, SI
-	JEQ          done381
+// func tile2x1SignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile2x1SignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
 
-loop380:
-	VMASKMOVPS   (DX), Y0, Y4
-	VPSLLW       $0x08, Y4, Y5
-	VPSRAW       $0x08, Y5, Y5
-	VPSRAW       $0x08, Y4, Y4
-	VPBROADCASTD (AX), Y6
-	VPSLLW       $0x08, Y6, Y7
-	VPSRAW       $0x08, Y7, Y7
-	VPSRAW       $0x08, Y6, Y6
-	VPMADDWD     Y5, Y7, Y7
-	VPMADDWD     Y4, Y6, Y6
-	VPADDD       Y7, Y1, Y1
-	VPADDD       Y6, Y1, Y1
-	VPBROADCASTD (AX)(CX*1), Y6
-	VPSLLW       $0x08, Y6, Y7
-	VPSRAW       $0x08, Y7, Y7
-	VPSRAW       $0x08, Y6, Y6
-	VPMADDWD     Y5, Y7, Y7
-	VPMADDWD     Y4, Y6, Y6
+stripe410:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest412
+
+loop411:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y3
+	VPBROADCASTD (BX), Y4
+	VPABSB       Y4, Y5
+	VPSIGNB      Y4, Y3, Y4
+	VPMADDUBSW   Y4, Y5, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y4
+	VPABSB       Y4, Y5
+	VPSIGNB      Y4, Y3, Y3
+	VPMADDUBSW   Y3, Y5, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+	VMOVUPS      128(R9), Y3
+	VPBROADCASTD 4(BX), Y4
+	VPABSB       Y4, Y5
+	VPSIGNB      Y4, Y3, Y4
+	VPMADDUBSW   Y4, Y5, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y1, Y1
+	VPBROADCASTD 4(BX)(SI*1), Y4
+	VPABSB       Y4, Y5
+	VPSIGNB      Y4, Y3, Y3
+	VPMADDUBSW   Y3, Y5, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop411
+
+rest412:
+	CMPQ         R10, $-4
+	JNE          done413
+	VMOVUPS      64(R9), Y3
+	VPBROADCASTD (BX), Y4
+	VPABSB       Y4, Y5
+	VPSIGNB      Y4, Y3, Y4
+	VPMADDUBSW   Y4, Y5, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y4
+	VPABSB       Y4, Y5
+	VPSIGNB      Y4, Y3, Y3
+	VPMADDUBSW   Y3, Y5, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+
+done413:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store414
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y3
+	VBROADCASTSS c_high+100(FP), Y4
+	VMOVUPS      (R9), Y5
+	VMOVUPS      (R10), Y6
+	VBROADCASTSS (BX), Y7
+	VMULPS       Y5, Y7, Y7
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y6, Y7, Y1
+	VMAXPS       Y1, Y3, Y1
+	VMINPS       Y1, Y4, Y1
+	VBROADCASTSS 4(BX), Y7
+	VMULPS       Y5, Y7, Y7
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y6, Y7, Y2
+	VMAXPS       Y2, Y3, Y2
+	VMINPS       Y2, Y4, Y2
+	ADDQ         $0x08, c_rowScales+72(FP)
+
+store414:
+	VMOVUPS Y1, (DI)
+	VMOVUPS Y2, (DI)(R8*1)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe410
+	VZEROUPPER
+	RET
+
+// func tile2x2SignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile2x2SignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe415:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	VXORPS Y4, Y4, Y4
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest417
+
+loop416:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y5
+	VMOVUPS      96(R9), Y6
+	VPBROADCASTD (BX), Y7
+	VPABSB       Y7, Y8
+	VPSIGNB      Y7, Y5, Y9
+	VPMADDUBSW   Y9, Y8, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y1, Y1
+	VPSIGNB      Y7, Y6, Y7
+	VPMADDUBSW   Y7, Y8, Y7
+	VPMADDWD     Y0, Y7, Y7
 	VPADDD       Y7, Y2, Y2
-	VPADDD       Y6, Y2, Y2
-	VPBROADCASTD (AX)(CX*2), Y6
-	VPSLLW       $0x08, Y6, Y7
-	VPSRAW       $0x08, Y7, Y7
-	VPSRAW       $0x08, Y6, Y6
-	VPMADDWD     Y5, Y7, Y7
-	VPMADDWD     Y4, Y6, Y6
-	VPADDD       Y7, Y3, Y3
-	VPADDD       Y6, Y3, Y3
-	ADDQ         $0x04, AX
-	ADDQ         BX, DX
-	DECQ         SI
-	JNZ          loop380
+	VPBROADCASTD (BX)(SI*1), Y7
+	VPABSB       Y7, Y8
+	VPSIGNB      Y7, Y5, Y5
+	VPMADDUBSW   Y5, Y8, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y3, Y3
+	VPSIGNB      Y7, Y6, Y5
+	VPMADDUBSW   Y5, Y8, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+	VMOVUPS      128(R9), Y5
+	VMOVUPS      160(R9), Y6
+	VPBROADCASTD 4(BX), Y7
+	VPABSB       Y7, Y8
+	VPSIGNB      Y7, Y5, Y9
+	VPMADDUBSW   Y9, Y8, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y1, Y1
+	VPSIGNB      Y7, Y6, Y7
+	VPMADDUBSW   Y7, Y8, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y2, Y2
+	VPBROADCASTD 4(BX)(SI*1), Y7
+	VPABSB       Y7, Y8
+	VPSIGNB      Y7, Y5, Y5
+	VPMADDUBSW   Y5, Y8, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y3, Y3
+	VPSIGNB      Y7, Y6, Y5
+	VPMADDUBSW   Y5, Y8, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop416
 
-done381:
-	MOVQ       dst+0(FP), AX
-	MOVQ       dstStride+8(FP), CX
-	VMASKMOVPS Y1, Y0, (AX)
-	VMASKMOVPS Y2, Y0, (AX)(CX*1)
-	VMASKMOVPS Y3, Y0, (AX)(CX*2)
+rest417:
+	CMPQ         R10, $-4
+	JNE          done418
+	VMOVUPS      64(R9), Y5
+	VMOVUPS      96(R9), Y6
+	VPBROADCASTD (BX), Y7
+	VPABSB       Y7, Y8
+	VPSIGNB      Y7, Y5, Y9
+	VPMADDUBSW   Y9, Y8, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y1, Y1
+	VPSIGNB      Y7, Y6, Y7
+	VPMADDUBSW   Y7, Y8, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y2, Y2
+	VPBROADCASTD (BX)(SI*1), Y7
+	VPABSB       Y7, Y8
+	VPSIGNB      Y7, Y5, Y5
+	VPMADDUBSW   Y5, Y8, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y3, Y3
+	VPSIGNB      Y7, Y6, Y5
+	VPMADDUBSW   Y5, Y8, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+
+done418:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store419
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y5
+	VBROADCASTSS c_high+100(FP), Y6
+	VMOVUPS      (R9), Y7
+	VMOVUPS      (R10), Y8
+	VBROADCASTSS (BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y8, Y9, Y1
+	VMAXPS       Y1, Y5, Y1
+	VMINPS       Y1, Y6, Y1
+	VBROADCASTSS 4(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y8, Y9, Y3
+	VMAXPS       Y3, Y5, Y3
+	VMINPS       Y3, Y6, Y3
+	VMOVUPS      32(R9), Y7
+	VMOVUPS      32(R10), Y8
+	VBROADCASTSS (BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y8, Y9, Y2
+	VMAXPS       Y2, Y5, Y2
+	VMINPS       Y2, Y6, Y2
+	VBROADCASTSS 4(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y4, Y4
+	VFMADD213PS  Y8, Y9, Y4
+	VMAXPS       Y4, Y5, Y4
+	VMINPS       Y4, Y6, Y4
+	ADDQ         $0x08, c_rowScales+72(FP)
+
+store419:
+	VMOVUPS Y1, (DI)
+	VMOVUPS Y2, 32(DI)
+	VMOVUPS Y3, (DI)(R8*1)
+	VMOVUPS Y4, 32(DI)(R8*1)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe415
 	VZEROUPPER
 	RET
 
-// func tile3x1Int8AVX2(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
-// Requires: AVX, AVX2
-TEXT ·tile3x1Int8AVX2(SB), NOSPLIT, $0-64
-next382:
-	MOVQ         a+16(FP), AX
-	MOVQ         aRow+24(FP), CX
-	MOVQ         packed+32(FP), DX
-	MOVQ         packedStride+40(FP), BX
-	MOVQ         k+48(FP), SI
-	VXORPS       Y0, Y0, Y0
-	VXORPS       Y1, Y1, Y1
-	VXORPS       Y2, Y2, Y2
-	ADDQ         BX, DX
-	VBROADCASTSS word80808080AVX2<>+0(SB), Y3
-	TESTQ        SI, SI
-	JEQ          done384
+// func tile3x1MaskSignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, CMOV, FMA3, MMX+
+TEXT ·tile3x1MaskSignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
 
-loop383:
-	VMOVUPS      (DX), Y3
-	VPSLLW       $0x08, Y3, Y4
-	VPSRAW       $0x08, Y4, Y4
-	VPSRAW       $0x08, Y3, Y3
-	VPBROADCASTD (AX), Y5
-	VPSLLW       $0x08, Y5, Y6
-	VPSRAW       $0x08, Y6, Y6
-	VPSRAW       $0x08, Y5, Y5
-	VPMADDWD     Y4, Y6, Y6
-	VPMADDWD     Y3, Y5, Y5
-	VPADDD       Y6, Y0, Y0
-	VPADDD       Y5, Y0, Y0
-	VPBROADCASTD (AX)(CX*1), Y5
-	VPSLLW       $0x08, Y5, Y6
-	VPSRAW       $0x08, Y6, Y6
-	VPSRAW       $0x08, Y5, Y5
-	VPMADDWD     Y4, Y6, Y6
-	VPMADDWD     Y3, Y5, Y5
-	VPADDD       Y6, Y1, Y1
+stripe420:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest422
+
+loop421:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y4
+	VPBROADCASTD (BX), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y5
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
 	VPADDD       Y5, Y1, Y1
-	VPBROADCASTD (AX)(CX*2), Y5
-	VPSLLW       $0x08, Y5, Y6
-	VPSRAW       $0x08, Y6, Y6
-	VPSRAW       $0x08, Y5, Y5
-	VPMADDWD     Y4, Y6, Y6
-	VPMADDWD     Y3, Y5, Y5
-	VPADDD       Y6, Y2, Y2
+	VPBROADCASTD (BX)(SI*1), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y5
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
 	VPADDD       Y5, Y2, Y2
-	ADDQ         $0x04, AX
-	ADDQ         BX, DX
-	DECQ         SI
-	JNZ          loop383
+	VPBROADCASTD (BX)(SI*2), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y4
+	VPMADDUBSW   Y4, Y6, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y3, Y3
+	VMOVUPS      128(R9), Y4
+	VPBROADCASTD 4(BX), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y5
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPBROADCASTD 4(BX)(SI*1), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y5
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y2, Y2
+	VPBROADCASTD 4(BX)(SI*2), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y4
+	VPMADDUBSW   Y4, Y6, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y3, Y3
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop421
 
-done384:
-	MOVQ    dst+0(FP), AX
-	MOVQ    dstStride+8(FP), CX
-	VMOVUPS Y0, (AX)
-	VMOVUPS Y1, (AX)(CX*1)
-	VMOVUPS Y2, (AX)(CX*2)
-	ADDQ    $+32, dst+0(FP)
-	ADDQ    $+32, packed+32(FP)
-	DECQ    count+56(FP)
-	JNZ     next382
+rest422:
+	CMPQ         R10, $-4
+	JNE          done423
+	VMOVUPS      64(R9), Y4
+	VPBROADCASTD (BX), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y5
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y5
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y4
+	VPMADDUBSW   Y4, Y6, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y3, Y3
+
+done423:
+	MOVQ         c_columns+48(FP), BX
+	XORQ         R10, R10
+	MOVQ         $+8, R9
+	SUBQ         BX, R9
+	CMOVQLT      R10, R9
+	LEAQ         signsAVX2<>+0(SB), BX
+	VMOVUPS      (BX)(R9*4), Y4
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store424
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y5
+	VBROADCASTSS c_high+100(FP), Y6
+	VMASKMOVPS   (R9), Y4, Y7
+	VMASKMOVPS   (R10), Y4, Y8
+	VBROADCASTSS (BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y8, Y9, Y1
+	VMAXPS       Y1, Y5, Y1
+	VMINPS       Y1, Y6, Y1
+	VBROADCASTSS 4(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y8, Y9, Y2
+	VMAXPS       Y2, Y5, Y2
+	VMINPS       Y2, Y6, Y2
+	VBROADCASTSS 8(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y8, Y9, Y3
+	VMAXPS       Y3, Y5, Y3
+	VMINPS       Y3, Y6, Y3
+	ADDQ         $0x0c, c_rowScales+72(FP)
+
+store424:
+	VMASKMOVPS Y1, Y4, (DI)
+	VMASKMOVPS Y2, Y4, (DI)(R8*1)
+	VMASKMOVPS Y3, Y4, (DI)(R8*2)
+	LEAQ       (DX)(SI*4), DX
+	LEAQ       (DI)(R8*4), DI
+	DECQ       c_stripes+40(FP)
+	JNZ        stripe420
 	VZEROUPPER
 	RET
 
-// func tile4x1MaskInt8AVX2(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
-// Requires: AVX, AVX2, CMOV
-TEXT ·tile4x1MaskInt8AVX2(SB), NOSPLIT, $0-64
-	MOVQ         count+56(FP), AX
-	XORQ         DX, DX
-	MOVQ         $+8, CX
-	SUBQ         AX, CX
-	CMOVQLT      DX, CX
-	LEAQ         signsAVX2<>+0(SB), AX
-	VMOVUPS      (AX)(CX*4), Y0
-	MOVQ         a+16(FP), AX
-	MOVQ         aRow+24(FP), CX
-	LEAQ         (CX)(CX*2), DX
-	MOVQ         packed+32(FP), BX
-	MOVQ         packedStride+40(FP), SI
-	MOVQ         k+48(FP), DI
-	VXORPS       Y1, Y1, Y1
-	VXORPS       Y2, Y2, Y2
-	VXORPS       Y3, Y3, Y3
-	VXORPS       Y4, Y4, Y4
-	ADDQ         SI, BX
-	VBROADCASTSS word80808080AVX2<>+0(SB), Y5
-	TESTQ        DI, DI
-	JEQ          done387
+// func tile3x1SignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile3x1SignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
 
-loop386:
-	VMASKMOVPS   (BX), Y0, Y5
-	VPSLLW       $0x08, Y5, Y6
-	VPSRAW       $0x08, Y6, Y6
-	VPSRAW       $0x08, Y5, Y5
-	VPBROADCASTD (AX), Y7
-	VPSLLW       $0x08, Y7, Y8
-	VPSRAW       $0x08, Y8, Y8
-	VPSRAW       $0x08, Y7, Y7
-	VPMADDWD     Y6, Y8, Y8
-	VPMADDWD     Y5, Y7, Y7
-	VPADDD       Y8, Y1, Y1
-	VPADDD       Y7, Y1, Y1
-	VPBROADCASTD (AX)(CX*1), Y7
-	VPSLLW       $0x08, Y7, Y8
-	VPSRAW       $0x08, Y8, Y8
-	VPSRAW       $0x08, Y7, Y7
-	VPMADDWD     Y6, Y8, Y8
-	VPMADDWD     Y5, Y7, Y7
-	VPADDD       Y8, Y2, Y2
-	VPADDD       Y7, Y2, Y2
-	VPBROADCASTD (AX)(CX*2), Y7
-	VPSLLW       $0x08, Y7, Y8
-	VPSRAW       $0x08, Y8, Y8
-	VPSRAW       $0x08, Y7, Y7
-	VPMADDWD     Y6, Y8, Y8
-	VPMADDWD     Y5, Y7, Y7
-	VPADDD       Y8, Y3, Y3
-	VPADDD       Y7, Y3, Y3
-	VPBROADCASTD (AX)(DX*1), Y7
-	VPSLLW       $0x08, Y7, Y8
-	VPSRAW       $0x08, Y8, Y8
-	VPSRAW       $0x08, Y7, Y7
-	VPMADDWD     Y6, Y8, Y8
-	VPMADDWD     Y5, Y7, Y7
-	VPADDD       Y8, Y4, Y4
-	VPADDD       Y7, Y4, Y4
-	ADDQ         $0x04, AX
-	ADDQ         SI, BX
-	DECQ         DI
-	JNZ          loop386
+stripe425:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest427
 
-done387:
-	MOVQ       dst+0(FP), AX
-	MOVQ       dstStride+8(FP), CX
-	LEAQ       (CX)(CX*2), DX
-	VMASKMOVPS Y1, Y0, (AX)
-	VMASKMOVPS Y2, Y0, (AX)(CX*1)
-	VMASKMOVPS Y3, Y0, (AX)(CX*2)
-	VMASKMOVPS Y4, Y0, (AX)(DX*1)
+loop426:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y4
+	VPBROADCASTD (BX), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y5
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y5
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y4
+	VPMADDUBSW   Y4, Y6, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y3, Y3
+	VMOVUPS      128(R9), Y4
+	VPBROADCASTD 4(BX), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y5
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPBROADCASTD 4(BX)(SI*1), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y5
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y2, Y2
+	VPBROADCASTD 4(BX)(SI*2), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y4
+	VPMADDUBSW   Y4, Y6, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y3, Y3
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop426
+
+rest427:
+	CMPQ         R10, $-4
+	JNE          done428
+	VMOVUPS      64(R9), Y4
+	VPBROADCASTD (BX), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y5
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y5
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y5
+	VPABSB       Y5, Y6
+	VPSIGNB      Y5, Y4, Y4
+	VPMADDUBSW   Y4, Y6, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y3, Y3
+
+done428:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store429
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y4
+	VBROADCASTSS c_high+100(FP), Y5
+	VMOVUPS      (R9), Y6
+	VMOVUPS      (R10), Y7
+	VBROADCASTSS (BX), Y8
+	VMULPS       Y6, Y8, Y8
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y7, Y8, Y1
+	VMAXPS       Y1, Y4, Y1
+	VMINPS       Y1, Y5, Y1
+	VBROADCASTSS 4(BX), Y8
+	VMULPS       Y6, Y8, Y8
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y7, Y8, Y2
+	VMAXPS       Y2, Y4, Y2
+	VMINPS       Y2, Y5, Y2
+	VBROADCASTSS 8(BX), Y8
+	VMULPS       Y6, Y8, Y8
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y7, Y8, Y3
+	VMAXPS       Y3, Y4, Y3
+	VMINPS       Y3, Y5, Y3
+	ADDQ         $0x0c, c_rowScales+72(FP)
+
+store429:
+	VMOVUPS Y1, (DI)
+	VMOVUPS Y2, (DI)(R8*1)
+	VMOVUPS Y3, (DI)(R8*2)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe425
 	VZEROUPPER
 	RET
 
-// func tile4x1Int8AVX2(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
-// Requires: AVX, AVX2
-TEXT ·tile4x1Int8AVX2(SB), NOSPLIT, $0-64
-next388:
-	MOVQ         a+16(FP), AX
-	MOVQ         aRow+24(FP), CX
-	LEAQ         (CX)(CX*2), DX
-	MOVQ         packed+32(FP), BX
-	MOVQ         packedStride+40(FP), SI
-	MOVQ         k+48(FP), DI
-	VXORPS       Y0, Y0, Y0
-	VXORPS       Y1, Y1, Y1
-	VXORPS       Y2, Y2, Y2
-	VXORPS       Y3, Y3, Y3
-	ADDQ         SI, BX
-	VBROADCASTSS word80808080AVX2<>+0(SB), Y4
-	TESTQ        DI, DI
-	JEQ          done390
+// func tile3x2SignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile3x2SignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
 
-loop389:
-	VMOVUPS      (BX), Y4
-	VPSLLW       $0x08, Y4, Y5
-	VPSRAW       $0x08, Y5, Y5
-	VPSRAW       $0x08, Y4, Y4
-	VPBROADCASTD (AX), Y6
-	VPSLLW       $0x08, Y6, Y7
-	VPSRAW       $0x08, Y7, Y7
-	VPSRAW       $0x08, Y6, Y6
-	VPMADDWD     Y5, Y7, Y7
-	VPMADDWD     Y4, Y6, Y6
-	VPADDD       Y7, Y0, Y0
-	VPADDD       Y6, Y0, Y0
-	VPBROADCASTD (AX)(CX*1), Y6
-	VPSLLW       $0x08, Y6, Y7
-	VPSRAW       $0x08, Y7, Y7
-	VPSRAW       $0x08, Y6, Y6
-	VPMADDWD     Y5, Y7, Y7
-	VPMADDWD     Y4, Y6, Y6
-	VPADDD       Y7, Y1, Y1
+stripe430:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	VXORPS Y4, Y4, Y4
+	VXORPS Y5, Y5, Y5
+	VXORPS Y6, Y6, Y6
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest432
+
+loop431:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y7
+	VMOVUPS      96(R9), Y8
+	VPBROADCASTD (BX), Y9
+	VPABSB       Y9, Y10
+	VPSIGNB      Y9, Y7, Y11
+	VPMADDUBSW   Y11, Y10, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y1, Y1
+	VPSIGNB      Y9, Y8, Y9
+	VPMADDUBSW   Y9, Y10, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y2, Y2
+	VPBROADCASTD (BX)(SI*1), Y9
+	VPABSB       Y9, Y10
+	VPSIGNB      Y9, Y7, Y11
+	VPMADDUBSW   Y11, Y10, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y3, Y3
+	VPSIGNB      Y9, Y8, Y9
+	VPMADDUBSW   Y9, Y10, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y4, Y4
+	VPBROADCASTD (BX)(SI*2), Y9
+	VPABSB       Y9, Y10
+	VPSIGNB      Y9, Y7, Y7
+	VPMADDUBSW   Y7, Y10, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y5, Y5
+	VPSIGNB      Y9, Y8, Y7
+	VPMADDUBSW   Y7, Y10, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y6, Y6
+	VMOVUPS      128(R9), Y7
+	VMOVUPS      160(R9), Y8
+	VPBROADCASTD 4(BX), Y9
+	VPABSB       Y9, Y10
+	VPSIGNB      Y9, Y7, Y11
+	VPMADDUBSW   Y11, Y10, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y1, Y1
+	VPSIGNB      Y9, Y8, Y9
+	VPMADDUBSW   Y9, Y10, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y2, Y2
+	VPBROADCASTD 4(BX)(SI*1), Y9
+	VPABSB       Y9, Y10
+	VPSIGNB      Y9, Y7, Y11
+	VPMADDUBSW   Y11, Y10, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y3, Y3
+	VPSIGNB      Y9, Y8, Y9
+	VPMADDUBSW   Y9, Y10, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y4, Y4
+	VPBROADCASTD 4(BX)(SI*2), Y9
+	VPABSB       Y9, Y10
+	VPSIGNB      Y9, Y7, Y7
+	VPMADDUBSW   Y7, Y10, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y5, Y5
+	VPSIGNB      Y9, Y8, Y7
+	VPMADDUBSW   Y7, Y10, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y6, Y6
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop431
+
+rest432:
+	CMPQ         R10, $-4
+	JNE          done433
+	VMOVUPS      64(R9), Y7
+	VMOVUPS      96(R9), Y8
+	VPBROADCASTD (BX), Y9
+	VPABSB       Y9, Y10
+	VPSIGNB      Y9, Y7, Y11
+	VPMADDUBSW   Y11, Y10, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y1, Y1
+	VPSIGNB      Y9, Y8, Y9
+	VPMADDUBSW   Y9, Y10, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y2, Y2
+	VPBROADCASTD (BX)(SI*1), Y9
+	VPABSB       Y9, Y10
+	VPSIGNB      Y9, Y7, Y11
+	VPMADDUBSW   Y11, Y10, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y3, Y3
+	VPSIGNB      Y9, Y8, Y9
+	VPMADDUBSW   Y9, Y10, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y4, Y4
+	VPBROADCASTD (BX)(SI*2), Y9
+	VPABSB       Y9, Y10
+	VPSIGNB      Y9, Y7, Y7
+	VPMADDUBSW   Y7, Y10, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y5, Y5
+	VPSIGNB      Y9, Y8, Y7
+	VPMADDUBSW   Y7, Y10, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y6, Y6
+
+done433:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store434
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y7
+	VBROADCASTSS c_high+100(FP), Y8
+	VMOVUPS      (R9), Y9
+	VMOVUPS      (R10), Y10
+	VBROADCASTSS (BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y10, Y11, Y1
+	VMAXPS       Y1, Y7, Y1
+	VMINPS       Y1, Y8, Y1
+	VBROADCASTSS 4(BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y10, Y11, Y3
+	VMAXPS       Y3, Y7, Y3
+	VMINPS       Y3, Y8, Y3
+	VBROADCASTSS 8(BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y5, Y5
+	VFMADD213PS  Y10, Y11, Y5
+	VMAXPS       Y5, Y7, Y5
+	VMINPS       Y5, Y8, Y5
+	VMOVUPS      32(R9), Y9
+	VMOVUPS      32(R10), Y10
+	VBROADCASTSS (BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y10, Y11, Y2
+	VMAXPS       Y2, Y7, Y2
+	VMINPS       Y2, Y8, Y2
+	VBROADCASTSS 4(BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y4, Y4
+	VFMADD213PS  Y10, Y11, Y4
+	VMAXPS       Y4, Y7, Y4
+	VMINPS       Y4, Y8, Y4
+	VBROADCASTSS 8(BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y6, Y6
+	VFMADD213PS  Y10, Y11, Y6
+	VMAXPS       Y6, Y7, Y6
+	VMINPS       Y6, Y8, Y6
+	ADDQ         $0x0c, c_rowScales+72(FP)
+
+store434:
+	VMOVUPS Y1, (DI)
+	VMOVUPS Y2, 32(DI)
+	VMOVUPS Y3, (DI)(R8*1)
+	VMOVUPS Y4, 32(DI)(R8*1)
+	VMOVUPS Y5, (DI)(R8*2)
+	VMOVUPS Y6, 32(DI)(R8*2)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe430
+	VZEROUPPER
+	RET
+
+// func tile4x1MaskSignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, CMOV, FMA3, MMX+
+TEXT ·tile4x1MaskSignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	LEAQ         (SI)(SI*2), DI
+	MOVQ         c_dst+0(FP), R8
+	MOVQ         c_dstStride+8(FP), R9
+	LEAQ         (R9)(R9*2), R10
+
+stripe435:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R11
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	VXORPS Y4, Y4, Y4
+	MOVQ   SI, R12
+	SUBQ   $0x08, R12
+	JLT    rest437
+
+loop436:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R11), Y5
+	VPBROADCASTD (BX), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
 	VPADDD       Y6, Y1, Y1
-	VPBROADCASTD (AX)(CX*2), Y6
-	VPSLLW       $0x08, Y6, Y7
-	VPSRAW       $0x08, Y7, Y7
-	VPSRAW       $0x08, Y6, Y6
-	VPMADDWD     Y5, Y7, Y7
-	VPMADDWD     Y4, Y6, Y6
-	VPADDD       Y7, Y2, Y2
+	VPBROADCASTD (BX)(SI*1), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
 	VPADDD       Y6, Y2, Y2
-	VPBROADCASTD (AX)(DX*1), Y6
-	VPSLLW       $0x08, Y6, Y7
-	VPSRAW       $0x08, Y7, Y7
-	VPSRAW       $0x08, Y6, Y6
-	VPMADDWD     Y5, Y7, Y7
-	VPMADDWD     Y4, Y6, Y6
-	VPADDD       Y7, Y3, Y3
+	VPBROADCASTD (BX)(SI*2), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
 	VPADDD       Y6, Y3, Y3
-	ADDQ         $0x04, AX
-	ADDQ         SI, BX
-	DECQ         DI
-	JNZ          loop389
+	VPBROADCASTD (BX)(DI*1), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y5
+	VPMADDUBSW   Y5, Y7, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+	VMOVUPS      128(R11), Y5
+	VPBROADCASTD 4(BX), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y1, Y1
+	VPBROADCASTD 4(BX)(SI*1), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPBROADCASTD 4(BX)(SI*2), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y3, Y3
+	VPBROADCASTD 4(BX)(DI*1), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y5
+	VPMADDUBSW   Y5, Y7, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R11
+	SUBQ         $0x08, R12
+	JGE          loop436
 
-done390:
-	MOVQ    dst+0(FP), AX
-	MOVQ    dstStride+8(FP), CX
-	LEAQ    (CX)(CX*2), DX
-	VMOVUPS Y0, (AX)
-	VMOVUPS Y1, (AX)(CX*1)
-	VMOVUPS Y2, (AX)(CX*2)
-	VMOVUPS Y3, (AX)(DX*1)
-	ADDQ    $+32, dst+0(FP)
-	ADDQ    $+32, packed+32(FP)
-	DECQ    count+56(FP)
-	JNZ     next388
+rest437:
+	CMPQ         R12, $-4
+	JNE          done438
+	VMOVUPS      64(R11), Y5
+	VPBROADCASTD (BX), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y3, Y3
+	VPBROADCASTD (BX)(DI*1), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y5
+	VPMADDUBSW   Y5, Y7, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+
+done438:
+	MOVQ         c_columns+48(FP), BX
+	XORQ         R12, R12
+	MOVQ         $+8, R11
+	SUBQ         BX, R11
+	CMOVQLT      R12, R11
+	LEAQ         signsAVX2<>+0(SB), BX
+	VMOVUPS      (BX)(R11*4), Y5
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store439
+	MOVQ         c_scales+80(FP), R11
+	MOVQ         c_bias+88(FP), R12
+	VBROADCASTSS c_low+96(FP), Y6
+	VBROADCASTSS c_high+100(FP), Y7
+	VMASKMOVPS   (R11), Y5, Y8
+	VMASKMOVPS   (R12), Y5, Y9
+	VBROADCASTSS (BX), Y10
+	VMULPS       Y8, Y10, Y10
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y9, Y10, Y1
+	VMAXPS       Y1, Y6, Y1
+	VMINPS       Y1, Y7, Y1
+	VBROADCASTSS 4(BX), Y10
+	VMULPS       Y8, Y10, Y10
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y9, Y10, Y2
+	VMAXPS       Y2, Y6, Y2
+	VMINPS       Y2, Y7, Y2
+	VBROADCASTSS 8(BX), Y10
+	VMULPS       Y8, Y10, Y10
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y9, Y10, Y3
+	VMAXPS       Y3, Y6, Y3
+	VMINPS       Y3, Y7, Y3
+	VBROADCASTSS 12(BX), Y10
+	VMULPS       Y8, Y10, Y10
+	VCVTDQ2PS    Y4, Y4
+	VFMADD213PS  Y9, Y10, Y4
+	VMAXPS       Y4, Y6, Y4
+	VMINPS       Y4, Y7, Y4
+	ADDQ         $0x10, c_rowScales+72(FP)
+
+store439:
+	VMASKMOVPS Y1, Y5, (R8)
+	VMASKMOVPS Y2, Y5, (R8)(R9*1)
+	VMASKMOVPS Y3, Y5, (R8)(R9*2)
+	VMASKMOVPS Y4, Y5, (R8)(R10*1)
+	LEAQ       (DX)(SI*4), DX
+	LEAQ       (R8)(R9*4), R8
+	DECQ       c_stripes+40(FP)
+	JNZ        stripe435
+	VZEROUPPER
+	RET
+
+// func tile4x1SignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile4x1SignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	LEAQ         (SI)(SI*2), DI
+	MOVQ         c_dst+0(FP), R8
+	MOVQ         c_dstStride+8(FP), R9
+	LEAQ         (R9)(R9*2), R10
+
+stripe440:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R11
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	VXORPS Y4, Y4, Y4
+	MOVQ   SI, R12
+	SUBQ   $0x08, R12
+	JLT    rest442
+
+loop441:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R11), Y5
+	VPBROADCASTD (BX), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y3, Y3
+	VPBROADCASTD (BX)(DI*1), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y5
+	VPMADDUBSW   Y5, Y7, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+	VMOVUPS      128(R11), Y5
+	VPBROADCASTD 4(BX), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y1, Y1
+	VPBROADCASTD 4(BX)(SI*1), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPBROADCASTD 4(BX)(SI*2), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y3, Y3
+	VPBROADCASTD 4(BX)(DI*1), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y5
+	VPMADDUBSW   Y5, Y7, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R11
+	SUBQ         $0x08, R12
+	JGE          loop441
+
+rest442:
+	CMPQ         R12, $-4
+	JNE          done443
+	VMOVUPS      64(R11), Y5
+	VPBROADCASTD (BX), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y6
+	VPMADDUBSW   Y6, Y7, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y3, Y3
+	VPBROADCASTD (BX)(DI*1), Y6
+	VPABSB       Y6, Y7
+	VPSIGNB      Y6, Y5, Y5
+	VPMADDUBSW   Y5, Y7, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+
+done443:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store444
+	MOVQ         c_scales+80(FP), R11
+	MOVQ         c_bias+88(FP), R12
+	VBROADCASTSS c_low+96(FP), Y5
+	VBROADCASTSS c_high+100(FP), Y6
+	VMOVUPS      (R11), Y7
+	VMOVUPS      (R12), Y8
+	VBROADCASTSS (BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y8, Y9, Y1
+	VMAXPS       Y1, Y5, Y1
+	VMINPS       Y1, Y6, Y1
+	VBROADCASTSS 4(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y8, Y9, Y2
+	VMAXPS       Y2, Y5, Y2
+	VMINPS       Y2, Y6, Y2
+	VBROADCASTSS 8(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y8, Y9, Y3
+	VMAXPS       Y3, Y5, Y3
+	VMINPS       Y3, Y6, Y3
+	VBROADCASTSS 12(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y4, Y4
+	VFMADD213PS  Y8, Y9, Y4
+	VMAXPS       Y4, Y5, Y4
+	VMINPS       Y4, Y6, Y4
+	ADDQ         $0x10, c_rowScales+72(FP)
+
+store444:
+	VMOVUPS Y1, (R8)
+	VMOVUPS Y2, (R8)(R9*1)
+	VMOVUPS Y3, (R8)(R9*2)
+	VMOVUPS Y4, (R8)(R10*1)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (R8)(R9*4), R8
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe440
+	VZEROUPPER
+	RET
+
+// func tile4x2SignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile4x2SignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	LEAQ         (SI)(SI*2), DI
+	MOVQ         c_dst+0(FP), R8
+	MOVQ         c_dstStride+8(FP), R9
+	LEAQ         (R9)(R9*2), R10
+
+stripe445:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R11
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	VXORPS Y4, Y4, Y4
+	VXORPS Y5, Y5, Y5
+	VXORPS Y6, Y6, Y6
+	VXORPS Y7, Y7, Y7
+	VXORPS Y8, Y8, Y8
+	MOVQ   SI, R12
+	SUBQ   $0x08, R12
+	JLT    rest447
+
+loop446:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R11), Y9
+	VMOVUPS      96(R11), Y10
+	VPBROADCASTD (BX), Y11
+	VPABSB       Y11, Y12
+	VPSIGNB      Y11, Y9, Y13
+	VPMADDUBSW   Y13, Y12, Y13
+	VPMADDWD     Y0, Y13, Y13
+	VPADDD       Y13, Y1, Y1
+	VPSIGNB      Y11, Y10, Y11
+	VPMADDUBSW   Y11, Y12, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y2, Y2
+	VPBROADCASTD (BX)(SI*1), Y11
+	VPABSB       Y11, Y12
+	VPSIGNB      Y11, Y9, Y13
+	VPMADDUBSW   Y13, Y12, Y13
+	VPMADDWD     Y0, Y13, Y13
+	VPADDD       Y13, Y3, Y3
+	VPSIGNB      Y11, Y10, Y11
+	VPMADDUBSW   Y11, Y12, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y4, Y4
+	VPBROADCASTD (BX)(SI*2), Y11
+	VPABSB       Y11, Y12
+	VPSIGNB      Y11, Y9, Y13
+	VPMADDUBSW   Y13, Y12, Y13
+	VPMADDWD     Y0, Y13, Y13
+	VPADDD       Y13, Y5, Y5
+	VPSIGNB      Y11, Y10, Y11
+	VPMADDUBSW   Y11, Y12, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y6, Y6
+	VPBROADCASTD (BX)(DI*1), Y11
+	VPABSB       Y11, Y12
+	VPSIGNB      Y11, Y9, Y9
+	VPMADDUBSW   Y9, Y12, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y7, Y7
+	VPSIGNB      Y11, Y10, Y9
+	VPMADDUBSW   Y9, Y12, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y8, Y8
+	VMOVUPS      128(R11), Y9
+	VMOVUPS      160(R11), Y10
+	VPBROADCASTD 4(BX), Y11
+	VPABSB       Y11, Y12
+	VPSIGNB      Y11, Y9, Y13
+	VPMADDUBSW   Y13, Y12, Y13
+	VPMADDWD     Y0, Y13, Y13
+	VPADDD       Y13, Y1, Y1
+	VPSIGNB      Y11, Y10, Y11
+	VPMADDUBSW   Y11, Y12, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y2, Y2
+	VPBROADCASTD 4(BX)(SI*1), Y11
+	VPABSB       Y11, Y12
+	VPSIGNB      Y11, Y9, Y13
+	VPMADDUBSW   Y13, Y12, Y13
+	VPMADDWD     Y0, Y13, Y13
+	VPADDD       Y13, Y3, Y3
+	VPSIGNB      Y11, Y10, Y11
+	VPMADDUBSW   Y11, Y12, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y4, Y4
+	VPBROADCASTD 4(BX)(SI*2), Y11
+	VPABSB       Y11, Y12
+	VPSIGNB      Y11, Y9, Y13
+	VPMADDUBSW   Y13, Y12, Y13
+	VPMADDWD     Y0, Y13, Y13
+	VPADDD       Y13, Y5, Y5
+	VPSIGNB      Y11, Y10, Y11
+	VPMADDUBSW   Y11, Y12, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y6, Y6
+	VPBROADCASTD 4(BX)(DI*1), Y11
+	VPABSB       Y11, Y12
+	VPSIGNB      Y11, Y9, Y9
+	VPMADDUBSW   Y9, Y12, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y7, Y7
+	VPSIGNB      Y11, Y10, Y9
+	VPMADDUBSW   Y9, Y12, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y8, Y8
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R11
+	SUBQ         $0x08, R12
+	JGE          loop446
+
+rest447:
+	CMPQ         R12, $-4
+	JNE          done448
+	VMOVUPS      64(R11), Y9
+	VMOVUPS      96(R11), Y10
+	VPBROADCASTD (BX), Y11
+	VPABSB       Y11, Y12
+	VPSIGNB      Y11, Y9, Y13
+	VPMADDUBSW   Y13, Y12, Y13
+	VPMADDWD     Y0, Y13, Y13
+	VPADDD       Y13, Y1, Y1
+	VPSIGNB      Y11, Y10, Y11
+	VPMADDUBSW   Y11, Y12, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y2, Y2
+	VPBROADCASTD (BX)(SI*1), Y11
+	VPABSB       Y11, Y12
+	VPSIGNB      Y11, Y9, Y13
+	VPMADDUBSW   Y13, Y12, Y13
+	VPMADDWD     Y0, Y13, Y13
+	VPADDD       Y13, Y3, Y3
+	VPSIGNB      Y11, Y10, Y11
+	VPMADDUBSW   Y11, Y12, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y4, Y4
+	VPBROADCASTD (BX)(SI*2), Y11
+	VPABSB       Y11, Y12
+	VPSIGNB      Y11, Y9, Y13
+	VPMADDUBSW   Y13, Y12, Y13
+	VPMADDWD     Y0, Y13, Y13
+	VPADDD       Y13, Y5, Y5
+	VPSIGNB      Y11, Y10, Y11
+	VPMADDUBSW   Y11, Y12, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y6, Y6
+	VPBROADCASTD (BX)(DI*1), Y11
+	VPABSB       Y11, Y12
+	VPSIGNB      Y11, Y9, Y9
+	VPMADDUBSW   Y9, Y12, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y7, Y7
+	VPSIGNB      Y11, Y10, Y9
+	VPMADDUBSW   Y9, Y12, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y8, Y8
+
+done448:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store449
+	MOVQ         c_scales+80(FP), R11
+	MOVQ         c_bias+88(FP), R12
+	VBROADCASTSS c_low+96(FP), Y9
+	VBROADCASTSS c_high+100(FP), Y10
+	VMOVUPS      (R11), Y11
+	VMOVUPS      (R12), Y12
+	VBROADCASTSS (BX), Y13
+	VMULPS       Y11, Y13, Y13
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y12, Y13, Y1
+	VMAXPS       Y1, Y9, Y1
+	VMINPS       Y1, Y10, Y1
+	VBROADCASTSS 4(BX), Y13
+	VMULPS       Y11, Y13, Y13
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y12, Y13, Y3
+	VMAXPS       Y3, Y9, Y3
+	VMINPS       Y3, Y10, Y3
+	VBROADCASTSS 8(BX), Y13
+	VMULPS       Y11, Y13, Y13
+	VCVTDQ2PS    Y5, Y5
+	VFMADD213PS  Y12, Y13, Y5
+	VMAXPS       Y5, Y9, Y5
+	VMINPS       Y5, Y10, Y5
+	VBROADCASTSS 12(BX), Y13
+	VMULPS       Y11, Y13, Y13
+	VCVTDQ2PS    Y7, Y7
+	VFMADD213PS  Y12, Y13, Y7
+	VMAXPS       Y7, Y9, Y7
+	VMINPS       Y7, Y10, Y7
+	VMOVUPS      32(R11), Y11
+	VMOVUPS      32(R12), Y12
+	VBROADCASTSS (BX), Y13
+	VMULPS       Y11, Y13, Y13
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y12, Y13, Y2
+	VMAXPS       Y2, Y9, Y2
+	VMINPS       Y2, Y10, Y2
+	VBROADCASTSS 4(BX), Y13
+	VMULPS       Y11, Y13, Y13
+	VCVTDQ2PS    Y4, Y4
+	VFMADD213PS  Y12, Y13, Y4
+	VMAXPS       Y4, Y9, Y4
+	VMINPS       Y4, Y10, Y4
+	VBROADCASTSS 8(BX), Y13
+	VMULPS       Y11, Y13, Y13
+	VCVTDQ2PS    Y6, Y6
+	VFMADD213PS  Y12, Y13, Y6
+	VMAXPS       Y6, Y9, Y6
+	VMINPS       Y6, Y10, Y6
+	VBROADCASTSS 12(BX), Y13
+	VMULPS       Y11, Y13, Y13
+	VCVTDQ2PS    Y8, Y8
+	VFMADD213PS  Y12, Y13, Y8
+	VMAXPS       Y8, Y9, Y8
+	VMINPS       Y8, Y10, Y8
+	ADDQ         $0x10, c_rowScales+72(FP)
+
+store449:
+	VMOVUPS Y1, (R8)
+	VMOVUPS Y2, 32(R8)
+	VMOVUPS Y3, (R8)(R9*1)
+	VMOVUPS Y4, 32(R8)(R9*1)
+	VMOVUPS Y5, (R8)(R9*2)
+	VMOVUPS Y6, 32(R8)(R9*2)
+	VMOVUPS Y7, (R8)(R10*1)
+	VMOVUPS Y8, 32(R8)(R10*1)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (R8)(R9*4), R8
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe445
+	VZEROUPPER
+	RET
+
+// func tile1x1MaskUnsignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, CMOV, FMA3, MMX+
+TEXT ·tile1x1MaskUnsignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe450:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest452
+
+loop451:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y2
+	VPBROADCASTD (BX), Y3
+	VPMADDUBSW   Y2, Y3, Y2
+	VPMADDWD     Y0, Y2, Y2
+	VPADDD       Y2, Y1, Y1
+	VMOVUPS      128(R9), Y2
+	VPBROADCASTD 4(BX), Y3
+	VPMADDUBSW   Y2, Y3, Y2
+	VPMADDWD     Y0, Y2, Y2
+	VPADDD       Y2, Y1, Y1
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop451
+
+rest452:
+	CMPQ         R10, $-4
+	JNE          done453
+	VMOVUPS      64(R9), Y2
+	VPBROADCASTD (BX), Y3
+	VPMADDUBSW   Y2, Y3, Y2
+	VPMADDWD     Y0, Y2, Y2
+	VPADDD       Y2, Y1, Y1
+
+done453:
+	MOVQ         c_columns+48(FP), BX
+	XORQ         R10, R10
+	MOVQ         $+8, R9
+	SUBQ         BX, R9
+	CMOVQLT      R10, R9
+	LEAQ         signsAVX2<>+0(SB), BX
+	VMOVUPS      (BX)(R9*4), Y2
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store454
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y3
+	VBROADCASTSS c_high+100(FP), Y4
+	VMASKMOVPS   (R9), Y2, Y5
+	VMASKMOVPS   (R10), Y2, Y6
+	VBROADCASTSS (BX), Y7
+	VMULPS       Y5, Y7, Y7
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y6, Y7, Y1
+	VMAXPS       Y1, Y3, Y1
+	VMINPS       Y1, Y4, Y1
+	ADDQ         $0x04, c_rowScales+72(FP)
+
+store454:
+	VMASKMOVPS Y1, Y2, (DI)
+	LEAQ       (DX)(SI*4), DX
+	LEAQ       (DI)(R8*4), DI
+	DECQ       c_stripes+40(FP)
+	JNZ        stripe450
+	VZEROUPPER
+	RET
+
+// func tile1x1UnsignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile1x1UnsignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe455:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest457
+
+loop456:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y2
+	VPBROADCASTD (BX), Y3
+	VPMADDUBSW   Y2, Y3, Y2
+	VPMADDWD     Y0, Y2, Y2
+	VPADDD       Y2, Y1, Y1
+	VMOVUPS      128(R9), Y2
+	VPBROADCASTD 4(BX), Y3
+	VPMADDUBSW   Y2, Y3, Y2
+	VPMADDWD     Y0, Y2, Y2
+	VPADDD       Y2, Y1, Y1
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop456
+
+rest457:
+	CMPQ         R10, $-4
+	JNE          done458
+	VMOVUPS      64(R9), Y2
+	VPBROADCASTD (BX), Y3
+	VPMADDUBSW   Y2, Y3, Y2
+	VPMADDWD     Y0, Y2, Y2
+	VPADDD       Y2, Y1, Y1
+
+done458:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store459
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y2
+	VBROADCASTSS c_high+100(FP), Y3
+	VMOVUPS      (R9), Y4
+	VMOVUPS      (R10), Y5
+	VBROADCASTSS (BX), Y6
+	VMULPS       Y4, Y6, Y6
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y5, Y6, Y1
+	VMAXPS       Y1, Y2, Y1
+	VMINPS       Y1, Y3, Y1
+	ADDQ         $0x04, c_rowScales+72(FP)
+
+store459:
+	VMOVUPS Y1, (DI)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe455
+	VZEROUPPER
+	RET
+
+// func tile1x2UnsignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile1x2UnsignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe460:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest462
+
+loop461:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y3
+	VMOVUPS      96(R9), Y4
+	VPBROADCASTD (BX), Y5
+	VPMADDUBSW   Y3, Y5, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y1, Y1
+	VPMADDUBSW   Y4, Y5, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+	VMOVUPS      128(R9), Y3
+	VMOVUPS      160(R9), Y4
+	VPBROADCASTD 4(BX), Y5
+	VPMADDUBSW   Y3, Y5, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y1, Y1
+	VPMADDUBSW   Y4, Y5, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop461
+
+rest462:
+	CMPQ         R10, $-4
+	JNE          done463
+	VMOVUPS      64(R9), Y3
+	VMOVUPS      96(R9), Y4
+	VPBROADCASTD (BX), Y5
+	VPMADDUBSW   Y3, Y5, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y1, Y1
+	VPMADDUBSW   Y4, Y5, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+
+done463:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store464
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y3
+	VBROADCASTSS c_high+100(FP), Y4
+	VMOVUPS      (R9), Y5
+	VMOVUPS      (R10), Y6
+	VBROADCASTSS (BX), Y7
+	VMULPS       Y5, Y7, Y7
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y6, Y7, Y1
+	VMAXPS       Y1, Y3, Y1
+	VMINPS       Y1, Y4, Y1
+	VMOVUPS      32(R9), Y5
+	VMOVUPS      32(R10), Y6
+	VBROADCASTSS (BX), Y7
+	VMULPS       Y5, Y7, Y7
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y6, Y7, Y2
+	VMAXPS       Y2, Y3, Y2
+	VMINPS       Y2, Y4, Y2
+	ADDQ         $0x04, c_rowScales+72(FP)
+
+store464:
+	VMOVUPS Y1, (DI)
+	VMOVUPS Y2, 32(DI)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe460
+	VZEROUPPER
+	RET
+
+// func tile2x1MaskUnsignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, CMOV, FMA3, MMX+
+TEXT ·tile2x1MaskUnsignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe465:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest467
+
+loop466:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y3
+	VPBROADCASTD (BX), Y4
+	VPMADDUBSW   Y3, Y4, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y4
+	VPMADDUBSW   Y3, Y4, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+	VMOVUPS      128(R9), Y3
+	VPBROADCASTD 4(BX), Y4
+	VPMADDUBSW   Y3, Y4, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y1, Y1
+	VPBROADCASTD 4(BX)(SI*1), Y4
+	VPMADDUBSW   Y3, Y4, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop466
+
+rest467:
+	CMPQ         R10, $-4
+	JNE          done468
+	VMOVUPS      64(R9), Y3
+	VPBROADCASTD (BX), Y4
+	VPMADDUBSW   Y3, Y4, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y4
+	VPMADDUBSW   Y3, Y4, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+
+done468:
+	MOVQ         c_columns+48(FP), BX
+	XORQ         R10, R10
+	MOVQ         $+8, R9
+	SUBQ         BX, R9
+	CMOVQLT      R10, R9
+	LEAQ         signsAVX2<>+0(SB), BX
+	VMOVUPS      (BX)(R9*4), Y3
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store469
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y4
+	VBROADCASTSS c_high+100(FP), Y5
+	VMASKMOVPS   (R9), Y3, Y6
+	VMASKMOVPS   (R10), Y3, Y7
+	VBROADCASTSS (BX), Y8
+	VMULPS       Y6, Y8, Y8
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y7, Y8, Y1
+	VMAXPS       Y1, Y4, Y1
+	VMINPS       Y1, Y5, Y1
+	VBROADCASTSS 4(BX), Y8
+	VMULPS       Y6, Y8, Y8
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y7, Y8, Y2
+	VMAXPS       Y2, Y4, Y2
+	VMINPS       Y2, Y5, Y2
+	ADDQ         $0x08, c_rowScales+72(FP)
+
+store469:
+	VMASKMOVPS Y1, Y3, (DI)
+	VMASKMOVPS Y2, Y3, (DI)(R8*1)
+	LEAQ       (DX)(SI*4), DX
+	LEAQ       (DI)(R8*4), DI
+	DECQ       c_stripes+40(FP)
+	JNZ        stripe465
+	VZEROUPPER
+	RET
+
+// func tile2x1UnsignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile2x1UnsignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe470:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest472
+
+loop471:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y3
+	VPBROADCASTD (BX), Y4
+	VPMADDUBSW   Y3, Y4, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y4
+	VPMADDUBSW   Y3, Y4, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+	VMOVUPS      128(R9), Y3
+	VPBROADCASTD 4(BX), Y4
+	VPMADDUBSW   Y3, Y4, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y1, Y1
+	VPBROADCASTD 4(BX)(SI*1), Y4
+	VPMADDUBSW   Y3, Y4, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop471
+
+rest472:
+	CMPQ         R10, $-4
+	JNE          done473
+	VMOVUPS      64(R9), Y3
+	VPBROADCASTD (BX), Y4
+	VPMADDUBSW   Y3, Y4, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y4
+	VPMADDUBSW   Y3, Y4, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+
+done473:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store474
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y3
+	VBROADCASTSS c_high+100(FP), Y4
+	VMOVUPS      (R9), Y5
+	VMOVUPS      (R10), Y6
+	VBROADCASTSS (BX), Y7
+	VMULPS       Y5, Y7, Y7
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y6, Y7, Y1
+	VMAXPS       Y1, Y3, Y1
+	VMINPS       Y1, Y4, Y1
+	VBROADCASTSS 4(BX), Y7
+	VMULPS       Y5, Y7, Y7
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y6, Y7, Y2
+	VMAXPS       Y2, Y3, Y2
+	VMINPS       Y2, Y4, Y2
+	ADDQ         $0x08, c_rowScales+72(FP)
+
+store474:
+	VMOVUPS Y1, (DI)
+	VMOVUPS Y2, (DI)(R8*1)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe470
+	VZEROUPPER
+	RET
+
+// func tile2x2UnsignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile2x2UnsignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe475:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	VXORPS Y4, Y4, Y4
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest477
+
+loop476:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y5
+	VMOVUPS      96(R9), Y6
+	VPBROADCASTD (BX), Y7
+	VPMADDUBSW   Y5, Y7, Y8
+	VPMADDWD     Y0, Y8, Y8
+	VPADDD       Y8, Y1, Y1
+	VPMADDUBSW   Y6, Y7, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y2, Y2
+	VPBROADCASTD (BX)(SI*1), Y7
+	VPMADDUBSW   Y5, Y7, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y3, Y3
+	VPMADDUBSW   Y6, Y7, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+	VMOVUPS      128(R9), Y5
+	VMOVUPS      160(R9), Y6
+	VPBROADCASTD 4(BX), Y7
+	VPMADDUBSW   Y5, Y7, Y8
+	VPMADDWD     Y0, Y8, Y8
+	VPADDD       Y8, Y1, Y1
+	VPMADDUBSW   Y6, Y7, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y2, Y2
+	VPBROADCASTD 4(BX)(SI*1), Y7
+	VPMADDUBSW   Y5, Y7, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y3, Y3
+	VPMADDUBSW   Y6, Y7, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop476
+
+rest477:
+	CMPQ         R10, $-4
+	JNE          done478
+	VMOVUPS      64(R9), Y5
+	VMOVUPS      96(R9), Y6
+	VPBROADCASTD (BX), Y7
+	VPMADDUBSW   Y5, Y7, Y8
+	VPMADDWD     Y0, Y8, Y8
+	VPADDD       Y8, Y1, Y1
+	VPMADDUBSW   Y6, Y7, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y2, Y2
+	VPBROADCASTD (BX)(SI*1), Y7
+	VPMADDUBSW   Y5, Y7, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y3, Y3
+	VPMADDUBSW   Y6, Y7, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+
+done478:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store479
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y5
+	VBROADCASTSS c_high+100(FP), Y6
+	VMOVUPS      (R9), Y7
+	VMOVUPS      (R10), Y8
+	VBROADCASTSS (BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y8, Y9, Y1
+	VMAXPS       Y1, Y5, Y1
+	VMINPS       Y1, Y6, Y1
+	VBROADCASTSS 4(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y8, Y9, Y3
+	VMAXPS       Y3, Y5, Y3
+	VMINPS       Y3, Y6, Y3
+	VMOVUPS      32(R9), Y7
+	VMOVUPS      32(R10), Y8
+	VBROADCASTSS (BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y8, Y9, Y2
+	VMAXPS       Y2, Y5, Y2
+	VMINPS       Y2, Y6, Y2
+	VBROADCASTSS 4(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y4, Y4
+	VFMADD213PS  Y8, Y9, Y4
+	VMAXPS       Y4, Y5, Y4
+	VMINPS       Y4, Y6, Y4
+	ADDQ         $0x08, c_rowScales+72(FP)
+
+store479:
+	VMOVUPS Y1, (DI)
+	VMOVUPS Y2, 32(DI)
+	VMOVUPS Y3, (DI)(R8*1)
+	VMOVUPS Y4, 32(DI)(R8*1)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe475
+	VZEROUPPER
+	RET
+
+// func tile3x1MaskUnsignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, CMOV, FMA3, MMX+
+TEXT ·tile3x1MaskUnsignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe480:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest482
+
+loop481:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y4
+	VPBROADCASTD (BX), Y5
+	VPMADDUBSW   Y4, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y5
+	VPMADDUBSW   Y4, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y5
+	VPMADDUBSW   Y4, Y5, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y3, Y3
+	VMOVUPS      128(R9), Y4
+	VPBROADCASTD 4(BX), Y5
+	VPMADDUBSW   Y4, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPBROADCASTD 4(BX)(SI*1), Y5
+	VPMADDUBSW   Y4, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y2, Y2
+	VPBROADCASTD 4(BX)(SI*2), Y5
+	VPMADDUBSW   Y4, Y5, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y3, Y3
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop481
+
+rest482:
+	CMPQ         R10, $-4
+	JNE          done483
+	VMOVUPS      64(R9), Y4
+	VPBROADCASTD (BX), Y5
+	VPMADDUBSW   Y4, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y5
+	VPMADDUBSW   Y4, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y5
+	VPMADDUBSW   Y4, Y5, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y3, Y3
+
+done483:
+	MOVQ         c_columns+48(FP), BX
+	XORQ         R10, R10
+	MOVQ         $+8, R9
+	SUBQ         BX, R9
+	CMOVQLT      R10, R9
+	LEAQ         signsAVX2<>+0(SB), BX
+	VMOVUPS      (BX)(R9*4), Y4
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store484
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y5
+	VBROADCASTSS c_high+100(FP), Y6
+	VMASKMOVPS   (R9), Y4, Y7
+	VMASKMOVPS   (R10), Y4, Y8
+	VBROADCASTSS (BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y8, Y9, Y1
+	VMAXPS       Y1, Y5, Y1
+	VMINPS       Y1, Y6, Y1
+	VBROADCASTSS 4(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y8, Y9, Y2
+	VMAXPS       Y2, Y5, Y2
+	VMINPS       Y2, Y6, Y2
+	VBROADCASTSS 8(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y8, Y9, Y3
+	VMAXPS       Y3, Y5, Y3
+	VMINPS       Y3, Y6, Y3
+	ADDQ         $0x0c, c_rowScales+72(FP)
+
+store484:
+	VMASKMOVPS Y1, Y4, (DI)
+	VMASKMOVPS Y2, Y4, (DI)(R8*1)
+	VMASKMOVPS Y3, Y4, (DI)(R8*2)
+	LEAQ       (DX)(SI*4), DX
+	LEAQ       (DI)(R8*4), DI
+	DECQ       c_stripes+40(FP)
+	JNZ        stripe480
+	VZEROUPPER
+	RET
+
+// func tile3x1UnsignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile3x1UnsignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe485:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest487
+
+loop486:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y4
+	VPBROADCASTD (BX), Y5
+	VPMADDUBSW   Y4, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y5
+	VPMADDUBSW   Y4, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y5
+	VPMADDUBSW   Y4, Y5, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y3, Y3
+	VMOVUPS      128(R9), Y4
+	VPBROADCASTD 4(BX), Y5
+	VPMADDUBSW   Y4, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPBROADCASTD 4(BX)(SI*1), Y5
+	VPMADDUBSW   Y4, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y2, Y2
+	VPBROADCASTD 4(BX)(SI*2), Y5
+	VPMADDUBSW   Y4, Y5, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y3, Y3
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop486
+
+rest487:
+	CMPQ         R10, $-4
+	JNE          done488
+	VMOVUPS      64(R9), Y4
+	VPBROADCASTD (BX), Y5
+	VPMADDUBSW   Y4, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y5
+	VPMADDUBSW   Y4, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y5
+	VPMADDUBSW   Y4, Y5, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y3, Y3
+
+done488:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store489
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y4
+	VBROADCASTSS c_high+100(FP), Y5
+	VMOVUPS      (R9), Y6
+	VMOVUPS      (R10), Y7
+	VBROADCASTSS (BX), Y8
+	VMULPS       Y6, Y8, Y8
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y7, Y8, Y1
+	VMAXPS       Y1, Y4, Y1
+	VMINPS       Y1, Y5, Y1
+	VBROADCASTSS 4(BX), Y8
+	VMULPS       Y6, Y8, Y8
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y7, Y8, Y2
+	VMAXPS       Y2, Y4, Y2
+	VMINPS       Y2, Y5, Y2
+	VBROADCASTSS 8(BX), Y8
+	VMULPS       Y6, Y8, Y8
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y7, Y8, Y3
+	VMAXPS       Y3, Y4, Y3
+	VMINPS       Y3, Y5, Y3
+	ADDQ         $0x0c, c_rowScales+72(FP)
+
+store489:
+	VMOVUPS Y1, (DI)
+	VMOVUPS Y2, (DI)(R8*1)
+	VMOVUPS Y3, (DI)(R8*2)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe485
+	VZEROUPPER
+	RET
+
+// func tile3x2UnsignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile3x2UnsignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe490:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R9
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	VXORPS Y4, Y4, Y4
+	VXORPS Y5, Y5, Y5
+	VXORPS Y6, Y6, Y6
+	MOVQ   SI, R10
+	SUBQ   $0x08, R10
+	JLT    rest492
+
+loop491:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y7
+	VMOVUPS      96(R9), Y8
+	VPBROADCASTD (BX), Y9
+	VPMADDUBSW   Y7, Y9, Y10
+	VPMADDWD     Y0, Y10, Y10
+	VPADDD       Y10, Y1, Y1
+	VPMADDUBSW   Y8, Y9, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y2, Y2
+	VPBROADCASTD (BX)(SI*1), Y9
+	VPMADDUBSW   Y7, Y9, Y10
+	VPMADDWD     Y0, Y10, Y10
+	VPADDD       Y10, Y3, Y3
+	VPMADDUBSW   Y8, Y9, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y4, Y4
+	VPBROADCASTD (BX)(SI*2), Y9
+	VPMADDUBSW   Y7, Y9, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y5, Y5
+	VPMADDUBSW   Y8, Y9, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y6, Y6
+	VMOVUPS      128(R9), Y7
+	VMOVUPS      160(R9), Y8
+	VPBROADCASTD 4(BX), Y9
+	VPMADDUBSW   Y7, Y9, Y10
+	VPMADDWD     Y0, Y10, Y10
+	VPADDD       Y10, Y1, Y1
+	VPMADDUBSW   Y8, Y9, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y2, Y2
+	VPBROADCASTD 4(BX)(SI*1), Y9
+	VPMADDUBSW   Y7, Y9, Y10
+	VPMADDWD     Y0, Y10, Y10
+	VPADDD       Y10, Y3, Y3
+	VPMADDUBSW   Y8, Y9, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y4, Y4
+	VPBROADCASTD 4(BX)(SI*2), Y9
+	VPMADDUBSW   Y7, Y9, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y5, Y5
+	VPMADDUBSW   Y8, Y9, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y6, Y6
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop491
+
+rest492:
+	CMPQ         R10, $-4
+	JNE          done493
+	VMOVUPS      64(R9), Y7
+	VMOVUPS      96(R9), Y8
+	VPBROADCASTD (BX), Y9
+	VPMADDUBSW   Y7, Y9, Y10
+	VPMADDWD     Y0, Y10, Y10
+	VPADDD       Y10, Y1, Y1
+	VPMADDUBSW   Y8, Y9, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y2, Y2
+	VPBROADCASTD (BX)(SI*1), Y9
+	VPMADDUBSW   Y7, Y9, Y10
+	VPMADDWD     Y0, Y10, Y10
+	VPADDD       Y10, Y3, Y3
+	VPMADDUBSW   Y8, Y9, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y4, Y4
+	VPBROADCASTD (BX)(SI*2), Y9
+	VPMADDUBSW   Y7, Y9, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y5, Y5
+	VPMADDUBSW   Y8, Y9, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y6, Y6
+
+done493:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store494
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y7
+	VBROADCASTSS c_high+100(FP), Y8
+	VMOVUPS      (R9), Y9
+	VMOVUPS      (R10), Y10
+	VBROADCASTSS (BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y10, Y11, Y1
+	VMAXPS       Y1, Y7, Y1
+	VMINPS       Y1, Y8, Y1
+	VBROADCASTSS 4(BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y10, Y11, Y3
+	VMAXPS       Y3, Y7, Y3
+	VMINPS       Y3, Y8, Y3
+	VBROADCASTSS 8(BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y5, Y5
+	VFMADD213PS  Y10, Y11, Y5
+	VMAXPS       Y5, Y7, Y5
+	VMINPS       Y5, Y8, Y5
+	VMOVUPS      32(R9), Y9
+	VMOVUPS      32(R10), Y10
+	VBROADCASTSS (BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y10, Y11, Y2
+	VMAXPS       Y2, Y7, Y2
+	VMINPS       Y2, Y8, Y2
+	VBROADCASTSS 4(BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y4, Y4
+	VFMADD213PS  Y10, Y11, Y4
+	VMAXPS       Y4, Y7, Y4
+	VMINPS       Y4, Y8, Y4
+	VBROADCASTSS 8(BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y6, Y6
+	VFMADD213PS  Y10, Y11, Y6
+	VMAXPS       Y6, Y7, Y6
+	VMINPS       Y6, Y8, Y6
+	ADDQ         $0x0c, c_rowScales+72(FP)
+
+store494:
+	VMOVUPS Y1, (DI)
+	VMOVUPS Y2, 32(DI)
+	VMOVUPS Y3, (DI)(R8*1)
+	VMOVUPS Y4, 32(DI)(R8*1)
+	VMOVUPS Y5, (DI)(R8*2)
+	VMOVUPS Y6, 32(DI)(R8*2)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe490
+	VZEROUPPER
+	RET
+
+// func tile4x1MaskUnsignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, CMOV, FMA3, MMX+
+TEXT ·tile4x1MaskUnsignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	LEAQ         (SI)(SI*2), DI
+	MOVQ         c_dst+0(FP), R8
+	MOVQ         c_dstStride+8(FP), R9
+	LEAQ         (R9)(R9*2), R10
+
+stripe495:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R11
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	VXORPS Y4, Y4, Y4
+	MOVQ   SI, R12
+	SUBQ   $0x08, R12
+	JLT    rest497
+
+loop496:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R11), Y5
+	VPBROADCASTD (BX), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y3, Y3
+	VPBROADCASTD (BX)(DI*1), Y6
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+	VMOVUPS      128(R11), Y5
+	VPBROADCASTD 4(BX), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y1, Y1
+	VPBROADCASTD 4(BX)(SI*1), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPBROADCASTD 4(BX)(SI*2), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y3, Y3
+	VPBROADCASTD 4(BX)(DI*1), Y6
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R11
+	SUBQ         $0x08, R12
+	JGE          loop496
+
+rest497:
+	CMPQ         R12, $-4
+	JNE          done498
+	VMOVUPS      64(R11), Y5
+	VPBROADCASTD (BX), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y3, Y3
+	VPBROADCASTD (BX)(DI*1), Y6
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+
+done498:
+	MOVQ         c_columns+48(FP), BX
+	XORQ         R12, R12
+	MOVQ         $+8, R11
+	SUBQ         BX, R11
+	CMOVQLT      R12, R11
+	LEAQ         signsAVX2<>+0(SB), BX
+	VMOVUPS      (BX)(R11*4), Y5
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store499
+	MOVQ         c_scales+80(FP), R11
+	MOVQ         c_bias+88(FP), R12
+	VBROADCASTSS c_low+96(FP), Y6
+	VBROADCASTSS c_high+100(FP), Y7
+	VMASKMOVPS   (R11), Y5, Y8
+	VMASKMOVPS   (R12), Y5, Y9
+	VBROADCASTSS (BX), Y10
+	VMULPS       Y8, Y10, Y10
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y9, Y10, Y1
+	VMAXPS       Y1, Y6, Y1
+	VMINPS       Y1, Y7, Y1
+	VBROADCASTSS 4(BX), Y10
+	VMULPS       Y8, Y10, Y10
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y9, Y10, Y2
+	VMAXPS       Y2, Y6, Y2
+	VMINPS       Y2, Y7, Y2
+	VBROADCASTSS 8(BX), Y10
+	VMULPS       Y8, Y10, Y10
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y9, Y10, Y3
+	VMAXPS       Y3, Y6, Y3
+	VMINPS       Y3, Y7, Y3
+	VBROADCASTSS 12(BX), Y10
+	VMULPS       Y8, Y10, Y10
+	VCVTDQ2PS    Y4, Y4
+	VFMADD213PS  Y9, Y10, Y4
+	VMAXPS       Y4, Y6, Y4
+	VMINPS       Y4, Y7, Y4
+	ADDQ         $0x10, c_rowScales+72(FP)
+
+store499:
+	VMASKMOVPS Y1, Y5, (R8)
+	VMASKMOVPS Y2, Y5, (R8)(R9*1)
+	VMASKMOVPS Y3, Y5, (R8)(R9*2)
+	VMASKMOVPS Y4, Y5, (R8)(R10*1)
+	LEAQ       (DX)(SI*4), DX
+	LEAQ       (R8)(R9*4), R8
+	DECQ       c_stripes+40(FP)
+	JNZ        stripe495
+	VZEROUPPER
+	RET
+
+// func tile4x1UnsignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile4x1UnsignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	LEAQ         (SI)(SI*2), DI
+	MOVQ         c_dst+0(FP), R8
+	MOVQ         c_dstStride+8(FP), R9
+	LEAQ         (R9)(R9*2), R10
+
+stripe500:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R11
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	VXORPS Y4, Y4, Y4
+	MOVQ   SI, R12
+	SUBQ   $0x08, R12
+	JLT    rest502
+
+loop501:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R11), Y5
+	VPBROADCASTD (BX), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y3, Y3
+	VPBROADCASTD (BX)(DI*1), Y6
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+	VMOVUPS      128(R11), Y5
+	VPBROADCASTD 4(BX), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y1, Y1
+	VPBROADCASTD 4(BX)(SI*1), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPBROADCASTD 4(BX)(SI*2), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y3, Y3
+	VPBROADCASTD 4(BX)(DI*1), Y6
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R11
+	SUBQ         $0x08, R12
+	JGE          loop501
+
+rest502:
+	CMPQ         R12, $-4
+	JNE          done503
+	VMOVUPS      64(R11), Y5
+	VPBROADCASTD (BX), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y3, Y3
+	VPBROADCASTD (BX)(DI*1), Y6
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+
+done503:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store504
+	MOVQ         c_scales+80(FP), R11
+	MOVQ         c_bias+88(FP), R12
+	VBROADCASTSS c_low+96(FP), Y5
+	VBROADCASTSS c_high+100(FP), Y6
+	VMOVUPS      (R11), Y7
+	VMOVUPS      (R12), Y8
+	VBROADCASTSS (BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y8, Y9, Y1
+	VMAXPS       Y1, Y5, Y1
+	VMINPS       Y1, Y6, Y1
+	VBROADCASTSS 4(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y8, Y9, Y2
+	VMAXPS       Y2, Y5, Y2
+	VMINPS       Y2, Y6, Y2
+	VBROADCASTSS 8(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y8, Y9, Y3
+	VMAXPS       Y3, Y5, Y3
+	VMINPS       Y3, Y6, Y3
+	VBROADCASTSS 12(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y4, Y4
+	VFMADD213PS  Y8, Y9, Y4
+	VMAXPS       Y4, Y5, Y4
+	VMINPS       Y4, Y6, Y4
+	ADDQ         $0x10, c_rowScales+72(FP)
+
+store504:
+	VMOVUPS Y1, (R8)
+	VMOVUPS Y2, (R8)(R9*1)
+	VMOVUPS Y3, (R8)(R9*2)
+	VMOVUPS Y4, (R8)(R10*1)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (R8)(R9*4), R8
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe500
+	VZEROUPPER
+	RET
+
+// func tile4x2UnsignedAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile4x2UnsignedAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	LEAQ         (SI)(SI*2), DI
+	MOVQ         c_dst+0(FP), R8
+	MOVQ         c_dstStride+8(FP), R9
+	LEAQ         (R9)(R9*2), R10
+
+stripe505:
+	MOVQ   DX, BX
+	MOVQ   c_weights+32(FP), R11
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	VXORPS Y4, Y4, Y4
+	VXORPS Y5, Y5, Y5
+	VXORPS Y6, Y6, Y6
+	VXORPS Y7, Y7, Y7
+	VXORPS Y8, Y8, Y8
+	MOVQ   SI, R12
+	SUBQ   $0x08, R12
+	JLT    rest507
+
+loop506:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R11), Y9
+	VMOVUPS      96(R11), Y10
+	VPBROADCASTD (BX), Y11
+	VPMADDUBSW   Y9, Y11, Y12
+	VPMADDWD     Y0, Y12, Y12
+	VPADDD       Y12, Y1, Y1
+	VPMADDUBSW   Y10, Y11, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y2, Y2
+	VPBROADCASTD (BX)(SI*1), Y11
+	VPMADDUBSW   Y9, Y11, Y12
+	VPMADDWD     Y0, Y12, Y12
+	VPADDD       Y12, Y3, Y3
+	VPMADDUBSW   Y10, Y11, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y4, Y4
+	VPBROADCASTD (BX)(SI*2), Y11
+	VPMADDUBSW   Y9, Y11, Y12
+	VPMADDWD     Y0, Y12, Y12
+	VPADDD       Y12, Y5, Y5
+	VPMADDUBSW   Y10, Y11, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y6, Y6
+	VPBROADCASTD (BX)(DI*1), Y11
+	VPMADDUBSW   Y9, Y11, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y7, Y7
+	VPMADDUBSW   Y10, Y11, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y8, Y8
+	VMOVUPS      128(R11), Y9
+	VMOVUPS      160(R11), Y10
+	VPBROADCASTD 4(BX), Y11
+	VPMADDUBSW   Y9, Y11, Y12
+	VPMADDWD     Y0, Y12, Y12
+	VPADDD       Y12, Y1, Y1
+	VPMADDUBSW   Y10, Y11, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y2, Y2
+	VPBROADCASTD 4(BX)(SI*1), Y11
+	VPMADDUBSW   Y9, Y11, Y12
+	VPMADDWD     Y0, Y12, Y12
+	VPADDD       Y12, Y3, Y3
+	VPMADDUBSW   Y10, Y11, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y4, Y4
+	VPBROADCASTD 4(BX)(SI*2), Y11
+	VPMADDUBSW   Y9, Y11, Y12
+	VPMADDWD     Y0, Y12, Y12
+	VPADDD       Y12, Y5, Y5
+	VPMADDUBSW   Y10, Y11, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y6, Y6
+	VPBROADCASTD 4(BX)(DI*1), Y11
+	VPMADDUBSW   Y9, Y11, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y7, Y7
+	VPMADDUBSW   Y10, Y11, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y8, Y8
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R11
+	SUBQ         $0x08, R12
+	JGE          loop506
+
+rest507:
+	CMPQ         R12, $-4
+	JNE          done508
+	VMOVUPS      64(R11), Y9
+	VMOVUPS      96(R11), Y10
+	VPBROADCASTD (BX), Y11
+	VPMADDUBSW   Y9, Y11, Y12
+	VPMADDWD     Y0, Y12, Y12
+	VPADDD       Y12, Y1, Y1
+	VPMADDUBSW   Y10, Y11, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y2, Y2
+	VPBROADCASTD (BX)(SI*1), Y11
+	VPMADDUBSW   Y9, Y11, Y12
+	VPMADDWD     Y0, Y12, Y12
+	VPADDD       Y12, Y3, Y3
+	VPMADDUBSW   Y10, Y11, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y4, Y4
+	VPBROADCASTD (BX)(SI*2), Y11
+	VPMADDUBSW   Y9, Y11, Y12
+	VPMADDWD     Y0, Y12, Y12
+	VPADDD       Y12, Y5, Y5
+	VPMADDUBSW   Y10, Y11, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y6, Y6
+	VPBROADCASTD (BX)(DI*1), Y11
+	VPMADDUBSW   Y9, Y11, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y7, Y7
+	VPMADDUBSW   Y10, Y11, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y8, Y8
+
+done508:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store509
+	MOVQ         c_scales+80(FP), R11
+	MOVQ         c_bias+88(FP), R12
+	VBROADCASTSS c_low+96(FP), Y9
+	VBROADCASTSS c_high+100(FP), Y10
+	VMOVUPS      (R11), Y11
+	VMOVUPS      (R12), Y12
+	VBROADCASTSS (BX), Y13
+	VMULPS       Y11, Y13, Y13
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y12, Y13, Y1
+	VMAXPS       Y1, Y9, Y1
+	VMINPS       Y1, Y10, Y1
+	VBROADCASTSS 4(BX), Y13
+	VMULPS       Y11, Y13, Y13
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y12, Y13, Y3
+	VMAXPS       Y3, Y9, Y3
+	VMINPS       Y3, Y10, Y3
+	VBROADCASTSS 8(BX), Y13
+	VMULPS       Y11, Y13, Y13
+	VCVTDQ2PS    Y5, Y5
+	VFMADD213PS  Y12, Y13, Y5
+	VMAXPS       Y5, Y9, Y5
+	VMINPS       Y5, Y10, Y5
+	VBROADCASTSS 12(BX), Y13
+	VMULPS       Y11, Y13, Y13
+	VCVTDQ2PS    Y7, Y7
+	VFMADD213PS  Y12, Y13, Y7
+	VMAXPS       Y7, Y9, Y7
+	VMINPS       Y7, Y10, Y7
+	VMOVUPS      32(R11), Y11
+	VMOVUPS      32(R12), Y12
+	VBROADCASTSS (BX), Y13
+	VMULPS       Y11, Y13, Y13
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y12, Y13, Y2
+	VMAXPS       Y2, Y9, Y2
+	VMINPS       Y2, Y10, Y2
+	VBROADCASTSS 4(BX), Y13
+	VMULPS       Y11, Y13, Y13
+	VCVTDQ2PS    Y4, Y4
+	VFMADD213PS  Y12, Y13, Y4
+	VMAXPS       Y4, Y9, Y4
+	VMINPS       Y4, Y10, Y4
+	VBROADCASTSS 8(BX), Y13
+	VMULPS       Y11, Y13, Y13
+	VCVTDQ2PS    Y6, Y6
+	VFMADD213PS  Y12, Y13, Y6
+	VMAXPS       Y6, Y9, Y6
+	VMINPS       Y6, Y10, Y6
+	VBROADCASTSS 12(BX), Y13
+	VMULPS       Y11, Y13, Y13
+	VCVTDQ2PS    Y8, Y8
+	VFMADD213PS  Y12, Y13, Y8
+	VMAXPS       Y8, Y9, Y8
+	VMINPS       Y8, Y10, Y8
+	ADDQ         $0x10, c_rowScales+72(FP)
+
+store509:
+	VMOVUPS Y1, (R8)
+	VMOVUPS Y2, 32(R8)
+	VMOVUPS Y3, (R8)(R9*1)
+	VMOVUPS Y4, 32(R8)(R9*1)
+	VMOVUPS Y5, (R8)(R9*2)
+	VMOVUPS Y6, 32(R8)(R9*2)
+	VMOVUPS Y7, (R8)(R10*1)
+	VMOVUPS Y8, 32(R8)(R10*1)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (R8)(R9*4), R8
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe505
+	VZEROUPPER
+	RET
+
+// func tile1x1MaskNarrowAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, CMOV, FMA3, MMX+
+TEXT ·tile1x1MaskNarrowAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe510:
+	MOVQ    DX, BX
+	MOVQ    c_weights+32(FP), R9
+	VMOVUPS (R9), Y1
+	MOVQ    SI, R10
+	SUBQ    $0x08, R10
+	JLT     rest512
+
+loop511:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y2
+	VMOVUPS      128(R9), Y3
+	VPBROADCASTD (BX), Y4
+	VPBROADCASTD 4(BX), Y5
+	VPMADDUBSW   Y2, Y4, Y2
+	VPMADDUBSW   Y3, Y5, Y3
+	VPADDW       Y3, Y2, Y2
+	VPMADDWD     Y0, Y2, Y2
+	VPADDD       Y2, Y1, Y1
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop511
+
+rest512:
+	CMPQ         R10, $-4
+	JNE          done513
+	VMOVUPS      64(R9), Y2
+	VPBROADCASTD (BX), Y3
+	VPMADDUBSW   Y2, Y3, Y2
+	VPMADDWD     Y0, Y2, Y2
+	VPADDD       Y2, Y1, Y1
+
+done513:
+	MOVQ         c_columns+48(FP), BX
+	XORQ         R10, R10
+	MOVQ         $+8, R9
+	SUBQ         BX, R9
+	CMOVQLT      R10, R9
+	LEAQ         signsAVX2<>+0(SB), BX
+	VMOVUPS      (BX)(R9*4), Y2
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store514
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y3
+	VBROADCASTSS c_high+100(FP), Y4
+	VMASKMOVPS   (R9), Y2, Y5
+	VMASKMOVPS   (R10), Y2, Y6
+	VBROADCASTSS (BX), Y7
+	VMULPS       Y5, Y7, Y7
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y6, Y7, Y1
+	VMAXPS       Y1, Y3, Y1
+	VMINPS       Y1, Y4, Y1
+	ADDQ         $0x04, c_rowScales+72(FP)
+
+store514:
+	VMASKMOVPS Y1, Y2, (DI)
+	LEAQ       (DX)(SI*4), DX
+	LEAQ       (DI)(R8*4), DI
+	DECQ       c_stripes+40(FP)
+	JNZ        stripe510
+	VZEROUPPER
+	RET
+
+// func tile1x1NarrowAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile1x1NarrowAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe515:
+	MOVQ    DX, BX
+	MOVQ    c_weights+32(FP), R9
+	VMOVUPS (R9), Y1
+	MOVQ    SI, R10
+	SUBQ    $0x08, R10
+	JLT     rest517
+
+loop516:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y2
+	VMOVUPS      128(R9), Y3
+	VPBROADCASTD (BX), Y4
+	VPBROADCASTD 4(BX), Y5
+	VPMADDUBSW   Y2, Y4, Y2
+	VPMADDUBSW   Y3, Y5, Y3
+	VPADDW       Y3, Y2, Y2
+	VPMADDWD     Y0, Y2, Y2
+	VPADDD       Y2, Y1, Y1
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop516
+
+rest517:
+	CMPQ         R10, $-4
+	JNE          done518
+	VMOVUPS      64(R9), Y2
+	VPBROADCASTD (BX), Y3
+	VPMADDUBSW   Y2, Y3, Y2
+	VPMADDWD     Y0, Y2, Y2
+	VPADDD       Y2, Y1, Y1
+
+done518:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store519
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y2
+	VBROADCASTSS c_high+100(FP), Y3
+	VMOVUPS      (R9), Y4
+	VMOVUPS      (R10), Y5
+	VBROADCASTSS (BX), Y6
+	VMULPS       Y4, Y6, Y6
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y5, Y6, Y1
+	VMAXPS       Y1, Y2, Y1
+	VMINPS       Y1, Y3, Y1
+	ADDQ         $0x04, c_rowScales+72(FP)
+
+store519:
+	VMOVUPS Y1, (DI)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe515
+	VZEROUPPER
+	RET
+
+// func tile1x2NarrowAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile1x2NarrowAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe520:
+	MOVQ    DX, BX
+	MOVQ    c_weights+32(FP), R9
+	VMOVUPS (R9), Y1
+	VMOVUPS 32(R9), Y2
+	MOVQ    SI, R10
+	SUBQ    $0x08, R10
+	JLT     rest522
+
+loop521:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y3
+	VMOVUPS      96(R9), Y4
+	VMOVUPS      128(R9), Y5
+	VMOVUPS      160(R9), Y6
+	VPBROADCASTD (BX), Y7
+	VPBROADCASTD 4(BX), Y8
+	VPMADDUBSW   Y3, Y7, Y3
+	VPMADDUBSW   Y5, Y8, Y5
+	VPADDW       Y5, Y3, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y1, Y1
+	VPMADDUBSW   Y4, Y7, Y3
+	VPMADDUBSW   Y6, Y8, Y4
+	VPADDW       Y4, Y3, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop521
+
+rest522:
+	CMPQ         R10, $-4
+	JNE          done523
+	VMOVUPS      64(R9), Y3
+	VMOVUPS      96(R9), Y4
+	VPBROADCASTD (BX), Y5
+	VPMADDUBSW   Y3, Y5, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y1, Y1
+	VPMADDUBSW   Y4, Y5, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+
+done523:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store524
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y3
+	VBROADCASTSS c_high+100(FP), Y4
+	VMOVUPS      (R9), Y5
+	VMOVUPS      (R10), Y6
+	VBROADCASTSS (BX), Y7
+	VMULPS       Y5, Y7, Y7
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y6, Y7, Y1
+	VMAXPS       Y1, Y3, Y1
+	VMINPS       Y1, Y4, Y1
+	VMOVUPS      32(R9), Y5
+	VMOVUPS      32(R10), Y6
+	VBROADCASTSS (BX), Y7
+	VMULPS       Y5, Y7, Y7
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y6, Y7, Y2
+	VMAXPS       Y2, Y3, Y2
+	VMINPS       Y2, Y4, Y2
+	ADDQ         $0x04, c_rowScales+72(FP)
+
+store524:
+	VMOVUPS Y1, (DI)
+	VMOVUPS Y2, 32(DI)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe520
+	VZEROUPPER
+	RET
+
+// func tile2x1MaskNarrowAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, CMOV, FMA3, MMX+
+TEXT ·tile2x1MaskNarrowAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe525:
+	MOVQ    DX, BX
+	MOVQ    c_weights+32(FP), R9
+	VMOVUPS (R9), Y1
+	VMOVUPS (R9), Y2
+	MOVQ    SI, R10
+	SUBQ    $0x08, R10
+	JLT     rest527
+
+loop526:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y3
+	VMOVUPS      128(R9), Y4
+	VPBROADCASTD (BX), Y5
+	VPBROADCASTD 4(BX), Y6
+	VPMADDUBSW   Y3, Y5, Y5
+	VPMADDUBSW   Y4, Y6, Y6
+	VPADDW       Y6, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y5
+	VPBROADCASTD 4(BX)(SI*1), Y6
+	VPMADDUBSW   Y3, Y5, Y3
+	VPMADDUBSW   Y4, Y6, Y4
+	VPADDW       Y4, Y3, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop526
+
+rest527:
+	CMPQ         R10, $-4
+	JNE          done528
+	VMOVUPS      64(R9), Y3
+	VPBROADCASTD (BX), Y4
+	VPMADDUBSW   Y3, Y4, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y4
+	VPMADDUBSW   Y3, Y4, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+
+done528:
+	MOVQ         c_columns+48(FP), BX
+	XORQ         R10, R10
+	MOVQ         $+8, R9
+	SUBQ         BX, R9
+	CMOVQLT      R10, R9
+	LEAQ         signsAVX2<>+0(SB), BX
+	VMOVUPS      (BX)(R9*4), Y3
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store529
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y4
+	VBROADCASTSS c_high+100(FP), Y5
+	VMASKMOVPS   (R9), Y3, Y6
+	VMASKMOVPS   (R10), Y3, Y7
+	VBROADCASTSS (BX), Y8
+	VMULPS       Y6, Y8, Y8
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y7, Y8, Y1
+	VMAXPS       Y1, Y4, Y1
+	VMINPS       Y1, Y5, Y1
+	VBROADCASTSS 4(BX), Y8
+	VMULPS       Y6, Y8, Y8
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y7, Y8, Y2
+	VMAXPS       Y2, Y4, Y2
+	VMINPS       Y2, Y5, Y2
+	ADDQ         $0x08, c_rowScales+72(FP)
+
+store529:
+	VMASKMOVPS Y1, Y3, (DI)
+	VMASKMOVPS Y2, Y3, (DI)(R8*1)
+	LEAQ       (DX)(SI*4), DX
+	LEAQ       (DI)(R8*4), DI
+	DECQ       c_stripes+40(FP)
+	JNZ        stripe525
+	VZEROUPPER
+	RET
+
+// func tile2x1NarrowAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile2x1NarrowAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe530:
+	MOVQ    DX, BX
+	MOVQ    c_weights+32(FP), R9
+	VMOVUPS (R9), Y1
+	VMOVUPS (R9), Y2
+	MOVQ    SI, R10
+	SUBQ    $0x08, R10
+	JLT     rest532
+
+loop531:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y3
+	VMOVUPS      128(R9), Y4
+	VPBROADCASTD (BX), Y5
+	VPBROADCASTD 4(BX), Y6
+	VPMADDUBSW   Y3, Y5, Y5
+	VPMADDUBSW   Y4, Y6, Y6
+	VPADDW       Y6, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y5
+	VPBROADCASTD 4(BX)(SI*1), Y6
+	VPMADDUBSW   Y3, Y5, Y3
+	VPMADDUBSW   Y4, Y6, Y4
+	VPADDW       Y4, Y3, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop531
+
+rest532:
+	CMPQ         R10, $-4
+	JNE          done533
+	VMOVUPS      64(R9), Y3
+	VPBROADCASTD (BX), Y4
+	VPMADDUBSW   Y3, Y4, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y4
+	VPMADDUBSW   Y3, Y4, Y3
+	VPMADDWD     Y0, Y3, Y3
+	VPADDD       Y3, Y2, Y2
+
+done533:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store534
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y3
+	VBROADCASTSS c_high+100(FP), Y4
+	VMOVUPS      (R9), Y5
+	VMOVUPS      (R10), Y6
+	VBROADCASTSS (BX), Y7
+	VMULPS       Y5, Y7, Y7
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y6, Y7, Y1
+	VMAXPS       Y1, Y3, Y1
+	VMINPS       Y1, Y4, Y1
+	VBROADCASTSS 4(BX), Y7
+	VMULPS       Y5, Y7, Y7
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y6, Y7, Y2
+	VMAXPS       Y2, Y3, Y2
+	VMINPS       Y2, Y4, Y2
+	ADDQ         $0x08, c_rowScales+72(FP)
+
+store534:
+	VMOVUPS Y1, (DI)
+	VMOVUPS Y2, (DI)(R8*1)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe530
+	VZEROUPPER
+	RET
+
+// func tile2x2NarrowAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile2x2NarrowAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe535:
+	MOVQ    DX, BX
+	MOVQ    c_weights+32(FP), R9
+	VMOVUPS (R9), Y1
+	VMOVUPS 32(R9), Y2
+	VMOVUPS (R9), Y3
+	VMOVUPS 32(R9), Y4
+	MOVQ    SI, R10
+	SUBQ    $0x08, R10
+	JLT     rest537
+
+loop536:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y5
+	VMOVUPS      96(R9), Y6
+	VMOVUPS      128(R9), Y7
+	VMOVUPS      160(R9), Y8
+	VPBROADCASTD (BX), Y9
+	VPBROADCASTD 4(BX), Y10
+	VPMADDUBSW   Y5, Y9, Y11
+	VPMADDUBSW   Y7, Y10, Y12
+	VPADDW       Y12, Y11, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y1, Y1
+	VPMADDUBSW   Y6, Y9, Y9
+	VPMADDUBSW   Y8, Y10, Y10
+	VPADDW       Y10, Y9, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y2, Y2
+	VPBROADCASTD (BX)(SI*1), Y9
+	VPBROADCASTD 4(BX)(SI*1), Y10
+	VPMADDUBSW   Y5, Y9, Y5
+	VPMADDUBSW   Y7, Y10, Y7
+	VPADDW       Y7, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y3, Y3
+	VPMADDUBSW   Y6, Y9, Y5
+	VPMADDUBSW   Y8, Y10, Y6
+	VPADDW       Y6, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop536
+
+rest537:
+	CMPQ         R10, $-4
+	JNE          done538
+	VMOVUPS      64(R9), Y5
+	VMOVUPS      96(R9), Y6
+	VPBROADCASTD (BX), Y7
+	VPMADDUBSW   Y5, Y7, Y8
+	VPMADDWD     Y0, Y8, Y8
+	VPADDD       Y8, Y1, Y1
+	VPMADDUBSW   Y6, Y7, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y2, Y2
+	VPBROADCASTD (BX)(SI*1), Y7
+	VPMADDUBSW   Y5, Y7, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y3, Y3
+	VPMADDUBSW   Y6, Y7, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+
+done538:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store539
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y5
+	VBROADCASTSS c_high+100(FP), Y6
+	VMOVUPS      (R9), Y7
+	VMOVUPS      (R10), Y8
+	VBROADCASTSS (BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y8, Y9, Y1
+	VMAXPS       Y1, Y5, Y1
+	VMINPS       Y1, Y6, Y1
+	VBROADCASTSS 4(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y8, Y9, Y3
+	VMAXPS       Y3, Y5, Y3
+	VMINPS       Y3, Y6, Y3
+	VMOVUPS      32(R9), Y7
+	VMOVUPS      32(R10), Y8
+	VBROADCASTSS (BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y8, Y9, Y2
+	VMAXPS       Y2, Y5, Y2
+	VMINPS       Y2, Y6, Y2
+	VBROADCASTSS 4(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y4, Y4
+	VFMADD213PS  Y8, Y9, Y4
+	VMAXPS       Y4, Y5, Y4
+	VMINPS       Y4, Y6, Y4
+	ADDQ         $0x08, c_rowScales+72(FP)
+
+store539:
+	VMOVUPS Y1, (DI)
+	VMOVUPS Y2, 32(DI)
+	VMOVUPS Y3, (DI)(R8*1)
+	VMOVUPS Y4, 32(DI)(R8*1)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe535
+	VZEROUPPER
+	RET
+
+// func tile3x1MaskNarrowAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, CMOV, FMA3, MMX+
+TEXT ·tile3x1MaskNarrowAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe540:
+	MOVQ    DX, BX
+	MOVQ    c_weights+32(FP), R9
+	VMOVUPS (R9), Y1
+	VMOVUPS (R9), Y2
+	VMOVUPS (R9), Y3
+	MOVQ    SI, R10
+	SUBQ    $0x08, R10
+	JLT     rest542
+
+loop541:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y4
+	VMOVUPS      128(R9), Y5
+	VPBROADCASTD (BX), Y6
+	VPBROADCASTD 4(BX), Y7
+	VPMADDUBSW   Y4, Y6, Y6
+	VPMADDUBSW   Y5, Y7, Y7
+	VPADDW       Y7, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y6
+	VPBROADCASTD 4(BX)(SI*1), Y7
+	VPMADDUBSW   Y4, Y6, Y6
+	VPMADDUBSW   Y5, Y7, Y7
+	VPADDW       Y7, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y6
+	VPBROADCASTD 4(BX)(SI*2), Y7
+	VPMADDUBSW   Y4, Y6, Y4
+	VPMADDUBSW   Y5, Y7, Y5
+	VPADDW       Y5, Y4, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y3, Y3
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop541
+
+rest542:
+	CMPQ         R10, $-4
+	JNE          done543
+	VMOVUPS      64(R9), Y4
+	VPBROADCASTD (BX), Y5
+	VPMADDUBSW   Y4, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y5
+	VPMADDUBSW   Y4, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y5
+	VPMADDUBSW   Y4, Y5, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y3, Y3
+
+done543:
+	MOVQ         c_columns+48(FP), BX
+	XORQ         R10, R10
+	MOVQ         $+8, R9
+	SUBQ         BX, R9
+	CMOVQLT      R10, R9
+	LEAQ         signsAVX2<>+0(SB), BX
+	VMOVUPS      (BX)(R9*4), Y4
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store544
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y5
+	VBROADCASTSS c_high+100(FP), Y6
+	VMASKMOVPS   (R9), Y4, Y7
+	VMASKMOVPS   (R10), Y4, Y8
+	VBROADCASTSS (BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y8, Y9, Y1
+	VMAXPS       Y1, Y5, Y1
+	VMINPS       Y1, Y6, Y1
+	VBROADCASTSS 4(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y8, Y9, Y2
+	VMAXPS       Y2, Y5, Y2
+	VMINPS       Y2, Y6, Y2
+	VBROADCASTSS 8(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y8, Y9, Y3
+	VMAXPS       Y3, Y5, Y3
+	VMINPS       Y3, Y6, Y3
+	ADDQ         $0x0c, c_rowScales+72(FP)
+
+store544:
+	VMASKMOVPS Y1, Y4, (DI)
+	VMASKMOVPS Y2, Y4, (DI)(R8*1)
+	VMASKMOVPS Y3, Y4, (DI)(R8*2)
+	LEAQ       (DX)(SI*4), DX
+	LEAQ       (DI)(R8*4), DI
+	DECQ       c_stripes+40(FP)
+	JNZ        stripe540
+	VZEROUPPER
+	RET
+
+// func tile3x1NarrowAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile3x1NarrowAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe545:
+	MOVQ    DX, BX
+	MOVQ    c_weights+32(FP), R9
+	VMOVUPS (R9), Y1
+	VMOVUPS (R9), Y2
+	VMOVUPS (R9), Y3
+	MOVQ    SI, R10
+	SUBQ    $0x08, R10
+	JLT     rest547
+
+loop546:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y4
+	VMOVUPS      128(R9), Y5
+	VPBROADCASTD (BX), Y6
+	VPBROADCASTD 4(BX), Y7
+	VPMADDUBSW   Y4, Y6, Y6
+	VPMADDUBSW   Y5, Y7, Y7
+	VPADDW       Y7, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y6
+	VPBROADCASTD 4(BX)(SI*1), Y7
+	VPMADDUBSW   Y4, Y6, Y6
+	VPMADDUBSW   Y5, Y7, Y7
+	VPADDW       Y7, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y6
+	VPBROADCASTD 4(BX)(SI*2), Y7
+	VPMADDUBSW   Y4, Y6, Y4
+	VPMADDUBSW   Y5, Y7, Y5
+	VPADDW       Y5, Y4, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y3, Y3
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop546
+
+rest547:
+	CMPQ         R10, $-4
+	JNE          done548
+	VMOVUPS      64(R9), Y4
+	VPBROADCASTD (BX), Y5
+	VPMADDUBSW   Y4, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y5
+	VPMADDUBSW   Y4, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y5
+	VPMADDUBSW   Y4, Y5, Y4
+	VPMADDWD     Y0, Y4, Y4
+	VPADDD       Y4, Y3, Y3
+
+done548:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store549
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y4
+	VBROADCASTSS c_high+100(FP), Y5
+	VMOVUPS      (R9), Y6
+	VMOVUPS      (R10), Y7
+	VBROADCASTSS (BX), Y8
+	VMULPS       Y6, Y8, Y8
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y7, Y8, Y1
+	VMAXPS       Y1, Y4, Y1
+	VMINPS       Y1, Y5, Y1
+	VBROADCASTSS 4(BX), Y8
+	VMULPS       Y6, Y8, Y8
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y7, Y8, Y2
+	VMAXPS       Y2, Y4, Y2
+	VMINPS       Y2, Y5, Y2
+	VBROADCASTSS 8(BX), Y8
+	VMULPS       Y6, Y8, Y8
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y7, Y8, Y3
+	VMAXPS       Y3, Y4, Y3
+	VMINPS       Y3, Y5, Y3
+	ADDQ         $0x0c, c_rowScales+72(FP)
+
+store549:
+	VMOVUPS Y1, (DI)
+	VMOVUPS Y2, (DI)(R8*1)
+	VMOVUPS Y3, (DI)(R8*2)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe545
+	VZEROUPPER
+	RET
+
+// func tile3x2NarrowAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile3x2NarrowAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	MOVQ         c_dst+0(FP), DI
+	MOVQ         c_dstStride+8(FP), R8
+
+stripe550:
+	MOVQ    DX, BX
+	MOVQ    c_weights+32(FP), R9
+	VMOVUPS (R9), Y1
+	VMOVUPS 32(R9), Y2
+	VMOVUPS (R9), Y3
+	VMOVUPS 32(R9), Y4
+	VMOVUPS (R9), Y5
+	VMOVUPS 32(R9), Y6
+	MOVQ    SI, R10
+	SUBQ    $0x08, R10
+	JLT     rest552
+
+loop551:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R9), Y7
+	VMOVUPS      96(R9), Y8
+	VMOVUPS      128(R9), Y9
+	VMOVUPS      160(R9), Y10
+	VPBROADCASTD (BX), Y11
+	VPBROADCASTD 4(BX), Y12
+	VPMADDUBSW   Y7, Y11, Y13
+	VPMADDUBSW   Y9, Y12, Y14
+	VPADDW       Y14, Y13, Y13
+	VPMADDWD     Y0, Y13, Y13
+	VPADDD       Y13, Y1, Y1
+	VPMADDUBSW   Y8, Y11, Y11
+	VPMADDUBSW   Y10, Y12, Y12
+	VPADDW       Y12, Y11, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y2, Y2
+	VPBROADCASTD (BX)(SI*1), Y11
+	VPBROADCASTD 4(BX)(SI*1), Y12
+	VPMADDUBSW   Y7, Y11, Y13
+	VPMADDUBSW   Y9, Y12, Y14
+	VPADDW       Y14, Y13, Y13
+	VPMADDWD     Y0, Y13, Y13
+	VPADDD       Y13, Y3, Y3
+	VPMADDUBSW   Y8, Y11, Y11
+	VPMADDUBSW   Y10, Y12, Y12
+	VPADDW       Y12, Y11, Y11
+	VPMADDWD     Y0, Y11, Y11
+	VPADDD       Y11, Y4, Y4
+	VPBROADCASTD (BX)(SI*2), Y11
+	VPBROADCASTD 4(BX)(SI*2), Y12
+	VPMADDUBSW   Y7, Y11, Y7
+	VPMADDUBSW   Y9, Y12, Y9
+	VPADDW       Y9, Y7, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y5, Y5
+	VPMADDUBSW   Y8, Y11, Y7
+	VPMADDUBSW   Y10, Y12, Y8
+	VPADDW       Y8, Y7, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y6, Y6
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R9
+	SUBQ         $0x08, R10
+	JGE          loop551
+
+rest552:
+	CMPQ         R10, $-4
+	JNE          done553
+	VMOVUPS      64(R9), Y7
+	VMOVUPS      96(R9), Y8
+	VPBROADCASTD (BX), Y9
+	VPMADDUBSW   Y7, Y9, Y10
+	VPMADDWD     Y0, Y10, Y10
+	VPADDD       Y10, Y1, Y1
+	VPMADDUBSW   Y8, Y9, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y2, Y2
+	VPBROADCASTD (BX)(SI*1), Y9
+	VPMADDUBSW   Y7, Y9, Y10
+	VPMADDWD     Y0, Y10, Y10
+	VPADDD       Y10, Y3, Y3
+	VPMADDUBSW   Y8, Y9, Y9
+	VPMADDWD     Y0, Y9, Y9
+	VPADDD       Y9, Y4, Y4
+	VPBROADCASTD (BX)(SI*2), Y9
+	VPMADDUBSW   Y7, Y9, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y5, Y5
+	VPMADDUBSW   Y8, Y9, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y6, Y6
+
+done553:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store554
+	MOVQ         c_scales+80(FP), R9
+	MOVQ         c_bias+88(FP), R10
+	VBROADCASTSS c_low+96(FP), Y7
+	VBROADCASTSS c_high+100(FP), Y8
+	VMOVUPS      (R9), Y9
+	VMOVUPS      (R10), Y10
+	VBROADCASTSS (BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y10, Y11, Y1
+	VMAXPS       Y1, Y7, Y1
+	VMINPS       Y1, Y8, Y1
+	VBROADCASTSS 4(BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y10, Y11, Y3
+	VMAXPS       Y3, Y7, Y3
+	VMINPS       Y3, Y8, Y3
+	VBROADCASTSS 8(BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y5, Y5
+	VFMADD213PS  Y10, Y11, Y5
+	VMAXPS       Y5, Y7, Y5
+	VMINPS       Y5, Y8, Y5
+	VMOVUPS      32(R9), Y9
+	VMOVUPS      32(R10), Y10
+	VBROADCASTSS (BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y10, Y11, Y2
+	VMAXPS       Y2, Y7, Y2
+	VMINPS       Y2, Y8, Y2
+	VBROADCASTSS 4(BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y4, Y4
+	VFMADD213PS  Y10, Y11, Y4
+	VMAXPS       Y4, Y7, Y4
+	VMINPS       Y4, Y8, Y4
+	VBROADCASTSS 8(BX), Y11
+	VMULPS       Y9, Y11, Y11
+	VCVTDQ2PS    Y6, Y6
+	VFMADD213PS  Y10, Y11, Y6
+	VMAXPS       Y6, Y7, Y6
+	VMINPS       Y6, Y8, Y6
+	ADDQ         $0x0c, c_rowScales+72(FP)
+
+store554:
+	VMOVUPS Y1, (DI)
+	VMOVUPS Y2, 32(DI)
+	VMOVUPS Y3, (DI)(R8*1)
+	VMOVUPS Y4, 32(DI)(R8*1)
+	VMOVUPS Y5, (DI)(R8*2)
+	VMOVUPS Y6, 32(DI)(R8*2)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (DI)(R8*4), DI
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe550
+	VZEROUPPER
+	RET
+
+// func tile4x1MaskNarrowAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, CMOV, FMA3, MMX+
+TEXT ·tile4x1MaskNarrowAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	LEAQ         (SI)(SI*2), DI
+	MOVQ         c_dst+0(FP), R8
+	MOVQ         c_dstStride+8(FP), R9
+	LEAQ         (R9)(R9*2), R10
+
+stripe555:
+	MOVQ    DX, BX
+	MOVQ    c_weights+32(FP), R11
+	VMOVUPS (R11), Y1
+	VMOVUPS (R11), Y2
+	VMOVUPS (R11), Y3
+	VMOVUPS (R11), Y4
+	MOVQ    SI, R12
+	SUBQ    $0x08, R12
+	JLT     rest557
+
+loop556:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R11), Y5
+	VMOVUPS      128(R11), Y6
+	VPBROADCASTD (BX), Y7
+	VPBROADCASTD 4(BX), Y8
+	VPMADDUBSW   Y5, Y7, Y7
+	VPMADDUBSW   Y6, Y8, Y8
+	VPADDW       Y8, Y7, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y7
+	VPBROADCASTD 4(BX)(SI*1), Y8
+	VPMADDUBSW   Y5, Y7, Y7
+	VPMADDUBSW   Y6, Y8, Y8
+	VPADDW       Y8, Y7, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y7
+	VPBROADCASTD 4(BX)(SI*2), Y8
+	VPMADDUBSW   Y5, Y7, Y7
+	VPMADDUBSW   Y6, Y8, Y8
+	VPADDW       Y8, Y7, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y3, Y3
+	VPBROADCASTD (BX)(DI*1), Y7
+	VPBROADCASTD 4(BX)(DI*1), Y8
+	VPMADDUBSW   Y5, Y7, Y5
+	VPMADDUBSW   Y6, Y8, Y6
+	VPADDW       Y6, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R11
+	SUBQ         $0x08, R12
+	JGE          loop556
+
+rest557:
+	CMPQ         R12, $-4
+	JNE          done558
+	VMOVUPS      64(R11), Y5
+	VPBROADCASTD (BX), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y3, Y3
+	VPBROADCASTD (BX)(DI*1), Y6
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+
+done558:
+	MOVQ         c_columns+48(FP), BX
+	XORQ         R12, R12
+	MOVQ         $+8, R11
+	SUBQ         BX, R11
+	CMOVQLT      R12, R11
+	LEAQ         signsAVX2<>+0(SB), BX
+	VMOVUPS      (BX)(R11*4), Y5
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store559
+	MOVQ         c_scales+80(FP), R11
+	MOVQ         c_bias+88(FP), R12
+	VBROADCASTSS c_low+96(FP), Y6
+	VBROADCASTSS c_high+100(FP), Y7
+	VMASKMOVPS   (R11), Y5, Y8
+	VMASKMOVPS   (R12), Y5, Y9
+	VBROADCASTSS (BX), Y10
+	VMULPS       Y8, Y10, Y10
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y9, Y10, Y1
+	VMAXPS       Y1, Y6, Y1
+	VMINPS       Y1, Y7, Y1
+	VBROADCASTSS 4(BX), Y10
+	VMULPS       Y8, Y10, Y10
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y9, Y10, Y2
+	VMAXPS       Y2, Y6, Y2
+	VMINPS       Y2, Y7, Y2
+	VBROADCASTSS 8(BX), Y10
+	VMULPS       Y8, Y10, Y10
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y9, Y10, Y3
+	VMAXPS       Y3, Y6, Y3
+	VMINPS       Y3, Y7, Y3
+	VBROADCASTSS 12(BX), Y10
+	VMULPS       Y8, Y10, Y10
+	VCVTDQ2PS    Y4, Y4
+	VFMADD213PS  Y9, Y10, Y4
+	VMAXPS       Y4, Y6, Y4
+	VMINPS       Y4, Y7, Y4
+	ADDQ         $0x10, c_rowScales+72(FP)
+
+store559:
+	VMASKMOVPS Y1, Y5, (R8)
+	VMASKMOVPS Y2, Y5, (R8)(R9*1)
+	VMASKMOVPS Y3, Y5, (R8)(R9*2)
+	VMASKMOVPS Y4, Y5, (R8)(R10*1)
+	LEAQ       (DX)(SI*4), DX
+	LEAQ       (R8)(R9*4), R8
+	DECQ       c_stripes+40(FP)
+	JNZ        stripe555
+	VZEROUPPER
+	RET
+
+// func tile4x1NarrowAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile4x1NarrowAVX2(SB), NOSPLIT, $0-104
+	VBROADCASTSS word00010001AVX2<>+0(SB), Y0
+	MOVQ         c_weights+32(FP), AX
+	MOVQ         c_ahead+64(FP), CX
+	MOVQ         c_a+16(FP), DX
+	ADDQ         c_next+56(FP), AX
+	MOVQ         c_aStride+24(FP), SI
+	LEAQ         (SI)(SI*2), DI
+	MOVQ         c_dst+0(FP), R8
+	MOVQ         c_dstStride+8(FP), R9
+	LEAQ         (R9)(R9*2), R10
+
+stripe560:
+	MOVQ    DX, BX
+	MOVQ    c_weights+32(FP), R11
+	VMOVUPS (R11), Y1
+	VMOVUPS (R11), Y2
+	VMOVUPS (R11), Y3
+	VMOVUPS (R11), Y4
+	MOVQ    SI, R12
+	SUBQ    $0x08, R12
+	JLT     rest562
+
+loop561:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R11), Y5
+	VMOVUPS      128(R11), Y6
+	VPBROADCASTD (BX), Y7
+	VPBROADCASTD 4(BX), Y8
+	VPMADDUBSW   Y5, Y7, Y7
+	VPMADDUBSW   Y6, Y8, Y8
+	VPADDW       Y8, Y7, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y7
+	VPBROADCASTD 4(BX)(SI*1), Y8
+	VPMADDUBSW   Y5, Y7, Y7
+	VPMADDUBSW   Y6, Y8, Y8
+	VPADDW       Y8, Y7, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y7
+	VPBROADCASTD 4(BX)(SI*2), Y8
+	VPMADDUBSW   Y5, Y7, Y7
+	VPMADDUBSW   Y6, Y8, Y8
+	VPADDW       Y8, Y7, Y7
+	VPMADDWD     Y0, Y7, Y7
+	VPADDD       Y7, Y3, Y3
+	VPBROADCASTD (BX)(DI*1), Y7
+	VPBROADCASTD 4(BX)(DI*1), Y8
+	VPMADDUBSW   Y5, Y7, Y5
+	VPMADDUBSW   Y6, Y8, Y6
+	VPADDW       Y6, Y5, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R11
+	SUBQ         $0x08, R12
+	JGE          loop561
+
+rest562:
+	CMPQ         R12, $-4
+	JNE          done563
+	VMOVUPS      64(R11), Y5
+	VPBROADCASTD (BX), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y2, Y2
+	VPBROADCASTD (BX)(SI*2), Y6
+	VPMADDUBSW   Y5, Y6, Y6
+	VPMADDWD     Y0, Y6, Y6
+	VPADDD       Y6, Y3, Y3
+	VPBROADCASTD (BX)(DI*1), Y6
+	VPMADDUBSW   Y5, Y6, Y5
+	VPMADDWD     Y0, Y5, Y5
+	VPADDD       Y5, Y4, Y4
+
+done563:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store564
+	MOVQ         c_scales+80(FP), R11
+	MOVQ         c_bias+88(FP), R12
+	VBROADCASTSS c_low+96(FP), Y5
+	VBROADCASTSS c_high+100(FP), Y6
+	VMOVUPS      (R11), Y7
+	VMOVUPS      (R12), Y8
+	VBROADCASTSS (BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y8, Y9, Y1
+	VMAXPS       Y1, Y5, Y1
+	VMINPS       Y1, Y6, Y1
+	VBROADCASTSS 4(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y8, Y9, Y2
+	VMAXPS       Y2, Y5, Y2
+	VMINPS       Y2, Y6, Y2
+	VBROADCASTSS 8(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y8, Y9, Y3
+	VMAXPS       Y3, Y5, Y3
+	VMINPS       Y3, Y6, Y3
+	VBROADCASTSS 12(BX), Y9
+	VMULPS       Y7, Y9, Y9
+	VCVTDQ2PS    Y4, Y4
+	VFMADD213PS  Y8, Y9, Y4
+	VMAXPS       Y4, Y5, Y4
+	VMINPS       Y4, Y6, Y4
+	ADDQ         $0x10, c_rowScales+72(FP)
+
+store564:
+	VMOVUPS Y1, (R8)
+	VMOVUPS Y2, (R8)(R9*1)
+	VMOVUPS Y3, (R8)(R9*2)
+	VMOVUPS Y4, (R8)(R10*1)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (R8)(R9*4), R8
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe560
+	VZEROUPPER
+	RET
+
+// func tile4x2NarrowAVX2(c struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; stripes int; columns int; next int; ahead int; rowScales *float32; scales *float32; bias *float32; low float32; high float32})
+// Requires: AVX, AVX2, FMA3, MMX+
+TEXT ·tile4x2NarrowAVX2(SB), NOSPLIT, $0-104
+	MOVQ c_weights+32(FP), AX
+	MOVQ c_ahead+64(FP), CX
+	MOVQ c_a+16(FP), DX
+	ADDQ c_next+56(FP), AX
+	MOVQ c_aStride+24(FP), SI
+	LEAQ (SI)(SI*2), DI
+	MOVQ c_dst+0(FP), R8
+	MOVQ c_dstStride+8(FP), R9
+	LEAQ (R9)(R9*2), R10
+
+stripe565:
+	MOVQ    DX, BX
+	MOVQ    c_weights+32(FP), R11
+	VMOVUPS (R11), Y0
+	VMOVUPS 32(R11), Y1
+	VMOVUPS (R11), Y2
+	VMOVUPS 32(R11), Y3
+	VMOVUPS (R11), Y4
+	VMOVUPS 32(R11), Y5
+	VMOVUPS (R11), Y6
+	VMOVUPS 32(R11), Y7
+	MOVQ    SI, R12
+	SUBQ    $0x08, R12
+	JLT     rest567
+
+loop566:
+	PREFETCHT0   (AX)
+	VMOVUPS      64(R11), Y8
+	VMOVUPS      96(R11), Y9
+	VMOVUPS      128(R11), Y10
+	VMOVUPS      160(R11), Y11
+	VPBROADCASTD (BX), Y12
+	VPBROADCASTD 4(BX), Y13
+	VPMADDUBSW   Y8, Y12, Y14
+	VPMADDUBSW   Y10, Y13, Y15
+	VPADDW       Y15, Y14, Y14
+	VPMADDWD     data00010001AVX2<>+0(SB), Y14, Y14
+	VPADDD       Y14, Y0, Y0
+	VPMADDUBSW   Y9, Y12, Y12
+	VPMADDUBSW   Y11, Y13, Y13
+	VPADDW       Y13, Y12, Y12
+	VPMADDWD     data00010001AVX2<>+0(SB), Y12, Y12
+	VPADDD       Y12, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y12
+	VPBROADCASTD 4(BX)(SI*1), Y13
+	VPMADDUBSW   Y8, Y12, Y14
+	VPMADDUBSW   Y10, Y13, Y15
+	VPADDW       Y15, Y14, Y14
+	VPMADDWD     data00010001AVX2<>+0(SB), Y14, Y14
+	VPADDD       Y14, Y2, Y2
+	VPMADDUBSW   Y9, Y12, Y12
+	VPMADDUBSW   Y11, Y13, Y13
+	VPADDW       Y13, Y12, Y12
+	VPMADDWD     data00010001AVX2<>+0(SB), Y12, Y12
+	VPADDD       Y12, Y3, Y3
+	VPBROADCASTD (BX)(SI*2), Y12
+	VPBROADCASTD 4(BX)(SI*2), Y13
+	VPMADDUBSW   Y8, Y12, Y14
+	VPMADDUBSW   Y10, Y13, Y15
+	VPADDW       Y15, Y14, Y14
+	VPMADDWD     data00010001AVX2<>+0(SB), Y14, Y14
+	VPADDD       Y14, Y4, Y4
+	VPMADDUBSW   Y9, Y12, Y12
+	VPMADDUBSW   Y11, Y13, Y13
+	VPADDW       Y13, Y12, Y12
+	VPMADDWD     data00010001AVX2<>+0(SB), Y12, Y12
+	VPADDD       Y12, Y5, Y5
+	VPBROADCASTD (BX)(DI*1), Y12
+	VPBROADCASTD 4(BX)(DI*1), Y13
+	VPMADDUBSW   Y8, Y12, Y8
+	VPMADDUBSW   Y10, Y13, Y10
+	VPADDW       Y10, Y8, Y8
+	VPMADDWD     data00010001AVX2<>+0(SB), Y8, Y8
+	VPADDD       Y8, Y6, Y6
+	VPMADDUBSW   Y9, Y12, Y8
+	VPMADDUBSW   Y11, Y13, Y9
+	VPADDW       Y9, Y8, Y8
+	VPMADDWD     data00010001AVX2<>+0(SB), Y8, Y8
+	VPADDD       Y8, Y7, Y7
+	ADDQ         CX, AX
+	ADDQ         $0x08, BX
+	ADDQ         $+128, R11
+	SUBQ         $0x08, R12
+	JGE          loop566
+
+rest567:
+	CMPQ         R12, $-4
+	JNE          done568
+	VMOVUPS      64(R11), Y8
+	VMOVUPS      96(R11), Y9
+	VPBROADCASTD (BX), Y10
+	VPMADDUBSW   Y8, Y10, Y11
+	VPMADDWD     data00010001AVX2<>+0(SB), Y11, Y11
+	VPADDD       Y11, Y0, Y0
+	VPMADDUBSW   Y9, Y10, Y10
+	VPMADDWD     data00010001AVX2<>+0(SB), Y10, Y10
+	VPADDD       Y10, Y1, Y1
+	VPBROADCASTD (BX)(SI*1), Y10
+	VPMADDUBSW   Y8, Y10, Y11
+	VPMADDWD     data00010001AVX2<>+0(SB), Y11, Y11
+	VPADDD       Y11, Y2, Y2
+	VPMADDUBSW   Y9, Y10, Y10
+	VPMADDWD     data00010001AVX2<>+0(SB), Y10, Y10
+	VPADDD       Y10, Y3, Y3
+	VPBROADCASTD (BX)(SI*2), Y10
+	VPMADDUBSW   Y8, Y10, Y11
+	VPMADDWD     data00010001AVX2<>+0(SB), Y11, Y11
+	VPADDD       Y11, Y4, Y4
+	VPMADDUBSW   Y9, Y10, Y10
+	VPMADDWD     data00010001AVX2<>+0(SB), Y10, Y10
+	VPADDD       Y10, Y5, Y5
+	VPBROADCASTD (BX)(DI*1), Y10
+	VPMADDUBSW   Y8, Y10, Y8
+	VPMADDWD     data00010001AVX2<>+0(SB), Y8, Y8
+	VPADDD       Y8, Y6, Y6
+	VPMADDUBSW   Y9, Y10, Y8
+	VPMADDWD     data00010001AVX2<>+0(SB), Y8, Y8
+	VPADDD       Y8, Y7, Y7
+
+done568:
+	MOVQ         c_rowScales+72(FP), BX
+	TESTQ        BX, BX
+	JEQ          store569
+	MOVQ         c_scales+80(FP), R11
+	MOVQ         c_bias+88(FP), R12
+	VBROADCASTSS c_low+96(FP), Y8
+	VBROADCASTSS c_high+100(FP), Y9
+	VMOVUPS      (R11), Y10
+	VMOVUPS      (R12), Y11
+	VBROADCASTSS (BX), Y12
+	VMULPS       Y10, Y12, Y12
+	VCVTDQ2PS    Y0, Y0
+	VFMADD213PS  Y11, Y12, Y0
+	VMAXPS       Y0, Y8, Y0
+	VMINPS       Y0, Y9, Y0
+	VBROADCASTSS 4(BX), Y12
+	VMULPS       Y10, Y12, Y12
+	VCVTDQ2PS    Y2, Y2
+	VFMADD213PS  Y11, Y12, Y2
+	VMAXPS       Y2, Y8, Y2
+	VMINPS       Y2, Y9, Y2
+	VBROADCASTSS 8(BX), Y12
+	VMULPS       Y10, Y12, Y12
+	VCVTDQ2PS    Y4, Y4
+	VFMADD213PS  Y11, Y12, Y4
+	VMAXPS       Y4, Y8, Y4
+	VMINPS       Y4, Y9, Y4
+	VBROADCASTSS 12(BX), Y12
+	VMULPS       Y10, Y12, Y12
+	VCVTDQ2PS    Y6, Y6
+	VFMADD213PS  Y11, Y12, Y6
+	VMAXPS       Y6, Y8, Y6
+	VMINPS       Y6, Y9, Y6
+	VMOVUPS      32(R11), Y10
+	VMOVUPS      32(R12), Y11
+	VBROADCASTSS (BX), Y12
+	VMULPS       Y10, Y12, Y12
+	VCVTDQ2PS    Y1, Y1
+	VFMADD213PS  Y11, Y12, Y1
+	VMAXPS       Y1, Y8, Y1
+	VMINPS       Y1, Y9, Y1
+	VBROADCASTSS 4(BX), Y12
+	VMULPS       Y10, Y12, Y12
+	VCVTDQ2PS    Y3, Y3
+	VFMADD213PS  Y11, Y12, Y3
+	VMAXPS       Y3, Y8, Y3
+	VMINPS       Y3, Y9, Y3
+	VBROADCASTSS 8(BX), Y12
+	VMULPS       Y10, Y12, Y12
+	VCVTDQ2PS    Y5, Y5
+	VFMADD213PS  Y11, Y12, Y5
+	VMAXPS       Y5, Y8, Y5
+	VMINPS       Y5, Y9, Y5
+	VBROADCASTSS 12(BX), Y12
+	VMULPS       Y10, Y12, Y12
+	VCVTDQ2PS    Y7, Y7
+	VFMADD213PS  Y11, Y12, Y7
+	VMAXPS       Y7, Y8, Y7
+	VMINPS       Y7, Y9, Y7
+	ADDQ         $0x10, c_rowScales+72(FP)
+
+store569:
+	VMOVUPS Y0, (R8)
+	VMOVUPS Y1, 32(R8)
+	VMOVUPS Y2, (R8)(R9*1)
+	VMOVUPS Y3, 32(R8)(R9*1)
+	VMOVUPS Y4, (R8)(R9*2)
+	VMOVUPS Y5, 32(R8)(R9*2)
+	VMOVUPS Y6, (R8)(R10*1)
+	VMOVUPS Y7, 32(R8)(R10*1)
+	LEAQ    (DX)(SI*4), DX
+	LEAQ    (R8)(R9*4), R8
+	DECQ    c_stripes+40(FP)
+	JNZ     stripe565
 	VZEROUPPER
 	RET
 
@@ -6258,16 +10856,16 @@ TEXT ·transposeAVX2(SB), NOSPLIT, $0-48
 	MOVQ dstStride+8(FP), BX
 	MOVQ srcStride+24(FP), SI
 
-down391:
+down570:
 	MOVQ cols+40(FP), DI
 	MOVQ CX, R8
 	MOVQ AX, R9
 
-across392:
+across571:
 	CMPQ       DI, $+8
-	JLT        edge393
+	JLT        edge572
 	CMPQ       DX, $+8
-	JLT        edge393
+	JLT        edge572
 	MOVQ       R8, R10
 	MOVQ       R9, R11
 	VMOVUPS    (R10), Y0
@@ -6324,9 +10922,9 @@ across392:
 	VMOVUPS    Y8, (R11)
 	ADDQ       BX, R11
 	VMOVUPS    Y0, (R11)
-	JMP        next394
+	JMP        next573
 
-edge393:
+edge572:
 	MOVQ       R8, R10
 	MOVQ       R9, R11
 	XORQ       R13, R13
@@ -6403,47 +11001,47 @@ edge393:
 	VPERM2F128 $0x31, Y0, Y1, Y0
 	VMASKMOVPS Y5, Y8, (R11)
 	CMPQ       DI, $+1
-	JLE        next394
+	JLE        next573
 	ADDQ       BX, R11
 	VMASKMOVPS Y3, Y8, (R11)
 	CMPQ       DI, $+2
-	JLE        next394
+	JLE        next573
 	ADDQ       BX, R11
 	VMASKMOVPS Y2, Y8, (R11)
 	CMPQ       DI, $+3
-	JLE        next394
+	JLE        next573
 	ADDQ       BX, R11
 	VMASKMOVPS Y6, Y8, (R11)
 	CMPQ       DI, $+4
-	JLE        next394
+	JLE        next573
 	ADDQ       BX, R11
 	VMASKMOVPS Y7, Y8, (R11)
 	CMPQ       DI, $+5
-	JLE        next394
+	JLE        next573
 	ADDQ       BX, R11
 	VMASKMOVPS Y4, Y8, (R11)
 	CMPQ       DI, $+6
-	JLE        next394
+	JLE        next573
 	ADDQ       BX, R11
 	VMASKMOVPS Y9, Y8, (R11)
 	CMPQ       DI, $+7
-	JLE        next394
+	JLE        next573
 	ADDQ       BX, R11
 	VMASKMOVPS Y0, Y8, (R11)
 
-next394:
+next573:
 	ADDQ   $+32, R8
 	MOVQ   BX, R10
 	IMUL3Q $+8, R10, R10
 	ADDQ   R10, R9
 	SUBQ   $+8, DI
-	JGT    across392
+	JGT    across571
 	ADDQ   $+32, AX
 	MOVQ   SI, R10
 	IMUL3Q $+8, R10, R10
 	ADDQ   R10, CX
 	SUBQ   $+8, DX
-	JGT    down391
+	JGT    down570
 	VZEROUPPER
 	RET
 
@@ -6454,9 +11052,9 @@ TEXT ·exchangeAVX2(SB), NOSPLIT, $0-48
 	MOVQ pairs_base+24(FP), CX
 	MOVQ pairs_len+32(FP), DX
 	SUBQ $0x02, DX
-	JLT  done397
+	JLT  done576
 
-loop396:
+loop575:
 	MOVLQSX (CX), BX
 	MOVLQSX 4(CX), SI
 	SHLQ    $0x08, BX
@@ -6511,9 +11109,9 @@ loop396:
 	VMOVUPS Y1, 224(AX)(SI*1)
 	ADDQ    $0x08, CX
 	SUBQ    $0x02, DX
-	JGE     loop396
+	JGE     loop575
 
-done397:
+done576:
 	VZEROUPPER
 	RET
 
@@ -6532,9 +11130,9 @@ TEXT ·addRowsAVX2(SB), NOSPLIT, $0-32
 	VMOVUPS 192(AX), Y6
 	VMOVUPS 224(AX), Y7
 	SUBQ    $+64, DX
-	JLT     done399
+	JLT     done578
 
-loop398:
+loop577:
 	VPMOVSXDQ (CX), Y8
 	VPADDQ    Y8, Y0, Y0
 	VPMOVSXDQ 16(CX), Y8
@@ -6553,9 +11151,9 @@ loop398:
 	VPADDQ    Y8, Y7, Y7
 	ADDQ      $+256, CX
 	SUBQ      $+64, DX
-	JGE       loop398
+	JGE       loop577
 
-done399:
+done578:
 	VMOVUPS Y0, (AX)
 	VMOVUPS Y1, 32(AX)
 	VMOVUPS Y2, 64(AX)
@@ -6575,9 +11173,9 @@ done399:
 	VMOVUPS 448(AX), Y6
 	VMOVUPS 480(AX), Y7
 	SUBQ    $+64, DX
-	JLT     done401
+	JLT     done580
 
-loop400:
+loop579:
 	VPMOVSXDQ 128(CX), Y8
 	VPADDQ    Y8, Y0, Y0
 	VPMOVSXDQ 144(CX), Y8
@@ -6596,9 +11194,9 @@ loop400:
 	VPADDQ    Y8, Y7, Y7
 	ADDQ      $+256, CX
 	SUBQ      $+64, DX
-	JGE       loop400
+	JGE       loop579
 
-done401:
+done580:
 	VMOVUPS Y0, 256(AX)
 	VMOVUPS Y1, 288(AX)
 	VMOVUPS Y2, 320(AX)
@@ -6617,17 +11215,17 @@ TEXT ·widenAVX2(SB), NOSPLIT, $0-48
 	MOVQ q_base+24(FP), CX
 	MOVQ q_len+32(FP), DX
 	SUBQ $+4, DX
-	JLT  done403
+	JLT  done582
 
-loop402:
+loop581:
 	VCVTDQ2PD (CX), Y0
 	VMOVUPS   Y0, (AX)
 	ADDQ      $+16, CX
 	ADDQ      $+32, AX
 	SUBQ      $+4, DX
-	JGE       loop402
+	JGE       loop581
 
-done403:
+done582:
 	VZEROUPPER
 	RET
 
@@ -6653,7 +11251,7 @@ TEXT ·dotTileAVX2(SB), NOSPLIT, $0-32
 	VXORPS Y6, Y6, Y6
 	VXORPS Y7, Y7, Y7
 
-loop404:
+loop583:
 	VMOVUPS      (CX)(R9*8), Y8
 	VMOVUPS      (AX)(R9*8), Y9
 	VMOVUPS      (BX)(R9*8), Y10
@@ -6670,7 +11268,7 @@ loop404:
 	VFMADD231PD  Y9, Y10, Y7
 	ADDQ         $+4, R9
 	CMPQ         R9, R8
-	JLT          loop404
+	JLT          loop583
 	MOVQ         dst+0(FP), AX
 	VEXTRACTF128 $0x01, Y0, X8
 	VCVTTSD2SIQ  X0, CX
@@ -6771,9 +11369,9 @@ TEXT ·addScaledAVX2(SB), NOSPLIT, $0-52
 	MOVQ         q_base+24(FP), CX
 	MOVQ         acc_len+8(FP), DX
 	SUBQ         $+16, DX
-	JLT          rest406
+	JLT          rest585
 
-loop405:
+loop584:
 	VPMOVSXDQ (CX), Y1
 	VMOVUPS   (AX), Y2
 	VPMULDQ   Y1, Y0, Y1
@@ -6797,13 +11395,13 @@ loop405:
 	ADDQ      $+128, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, DX
-	JGE       loop405
+	JGE       loop584
 
-rest406:
+rest585:
 	ADDQ $+16, DX
-	JEQ  done407
+	JEQ  done586
 
-tail408:
+tail587:
 	VPMOVSXDQ (CX), Y1
 	VMOVUPS   (AX), Y2
 	VPMULDQ   Y1, Y0, Y1
@@ -6812,9 +11410,9 @@ tail408:
 	ADDQ      $+32, AX
 	ADDQ      $+16, CX
 	SUBQ      $+4, DX
-	JGT       tail408
+	JGT       tail587
 
-done407:
+done586:
 	VZEROUPPER
 	RET
 
@@ -6826,9 +11424,9 @@ TEXT ·addScaledDoubleAVX2(SB), NOSPLIT, $0-56
 	MOVQ         q_base+24(FP), CX
 	MOVQ         acc_len+8(FP), DX
 	SUBQ         $+16, DX
-	JLT          rest410
+	JLT          rest589
 
-loop409:
+loop588:
 	VCVTDQ2PD (CX), Y1
 	VMOVUPS   (AX), Y2
 	VMULPD    Y1, Y0, Y1
@@ -6852,13 +11450,13 @@ loop409:
 	ADDQ      $+128, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, DX
-	JGE       loop409
+	JGE       loop588
 
-rest410:
+rest589:
 	ADDQ $+16, DX
-	JEQ  done411
+	JEQ  done590
 
-tail412:
+tail591:
 	VCVTDQ2PD (CX), Y1
 	VMOVUPS   (AX), Y2
 	VMULPD    Y1, Y0, Y1
@@ -6867,9 +11465,9 @@ tail412:
 	ADDQ      $+32, AX
 	ADDQ      $+16, CX
 	SUBQ      $+4, DX
-	JGT       tail412
+	JGT       tail591
 
-done411:
+done590:
 	VZEROUPPER
 	RET
 
@@ -6882,48 +11480,48 @@ TEXT ·maxPoolAVX2(SB), NOSPLIT, $0-56
 	SHLQ $0x02, DX
 	MOVQ channels+24(FP), BX
 
-whole413:
+whole592:
 	CMPQ BX, $+8
-	JLT  fewer414
+	JLT  fewer593
 	MOVQ CX, SI
 	MOVQ columns+16(FP), DI
 
-columns415:
+columns594:
 	VMOVUPS (SI), Y0
 	MOVQ    SI, R8
 	MOVQ    kernel+32(FP), R9
 
-kernel416:
+kernel595:
 	MOVQ R8, R10
 	MOVQ kernel+32(FP), R11
 
-kernel417:
+kernel596:
 	VMOVUPS   (R10), Y1
 	VMAXPS    Y1, Y0, Y1
 	VCMPPS    $0x03, Y0, Y0, Y2
 	VBLENDVPS Y2, Y0, Y1, Y0
 	ADDQ      DX, R10
 	DECQ      R11
-	JNZ       kernel417
+	JNZ       kernel596
 	ADDQ      width+48(FP), R8
 	DECQ      R9
-	JNZ       kernel416
+	JNZ       kernel595
 	VMOVUPS   Y0, (AX)
 	ADDQ      DX, AX
 	ADDQ      step+40(FP), SI
 	DECQ      DI
-	JNZ       columns415
+	JNZ       columns594
 	MOVQ      columns+16(FP), SI
 	IMULQ     DX, SI
 	SUBQ      $+32, SI
 	SUBQ      SI, AX
 	ADDQ      $+32, CX
 	SUBQ      $+8, BX
-	JMP       whole413
+	JMP       whole592
 
-fewer414:
+fewer593:
 	TESTQ   BX, BX
-	JEQ     done418
+	JEQ     done597
 	XORQ    DI, DI
 	MOVQ    $+8, SI
 	SUBQ    BX, SI
@@ -6933,38 +11531,38 @@ fewer414:
 	MOVQ    CX, BX
 	MOVQ    columns+16(FP), SI
 
-columns419:
+columns598:
 	VMASKMOVPS (BX), Y1, Y0
 	MOVQ       BX, DI
 	MOVQ       kernel+32(FP), R8
 
-kernel420:
+kernel599:
 	MOVQ DI, R9
 	MOVQ kernel+32(FP), R10
 
-kernel421:
+kernel600:
 	VMASKMOVPS (R9), Y1, Y2
 	VMAXPS     Y2, Y0, Y2
 	VCMPPS     $0x03, Y0, Y0, Y3
 	VBLENDVPS  Y3, Y0, Y2, Y0
 	ADDQ       DX, R9
 	DECQ       R10
-	JNZ        kernel421
+	JNZ        kernel600
 	ADDQ       width+48(FP), DI
 	DECQ       R8
-	JNZ        kernel420
+	JNZ        kernel599
 	VMASKMOVPS Y0, Y1, (AX)
 	ADDQ       DX, AX
 	ADDQ       step+40(FP), BX
 	DECQ       SI
-	JNZ        columns419
+	JNZ        columns598
 	MOVQ       columns+16(FP), BX
 	IMULQ      DX, BX
 	SUBQ       $+32, BX
 	SUBQ       BX, AX
 	ADDQ       $+32, CX
 
-done418:
+done597:
 	VZEROUPPER
 	RET
 
@@ -6981,45 +11579,45 @@ TEXT ·routePoolAVX2(SB), NOSPLIT, $0-80
 	SHLQ   $0x02, SI
 	MOVQ   channels+48(FP), DI
 
-whole422:
+whole601:
 	CMPQ DI, $+8
-	JLT  fewer423
+	JLT  fewer602
 	MOVQ DX, R8
 	MOVQ columns+40(FP), R9
 
-columns424:
+columns603:
 	VMOVUPS (CX), Y1
 	VMOVUPS (BX), Y2
 	MOVQ    R8, R10
 	MOVQ    kernel+56(FP), R11
 
-kernel425:
+kernel604:
 	MOVQ R10, R12
 	MOVQ kernel+56(FP), R13
 
-kernel426:
+kernel605:
 	VMOVUPS   (R12), Y3
 	VCMPPS    $0x00, Y2, Y3, Y3
 	VBLENDVPS Y3, Y1, Y0, Y3
 	VPXOR     Y3, Y1, Y1
 	CMPQ      add+32(FP), $+0
-	JEQ       only427
+	JEQ       only606
 	VMOVUPS   (R12)(AX*1), Y4
 	VADDPS    Y4, Y3, Y3
 
-only427:
+only606:
 	VMOVUPS Y3, (R12)(AX*1)
 	ADDQ    SI, R12
 	DECQ    R13
-	JNZ     kernel426
+	JNZ     kernel605
 	ADDQ    width+72(FP), R10
 	DECQ    R11
-	JNZ     kernel425
+	JNZ     kernel604
 	ADDQ    SI, CX
 	ADDQ    SI, BX
 	ADDQ    step+64(FP), R8
 	DECQ    R9
-	JNZ     columns424
+	JNZ     columns603
 	MOVQ    columns+40(FP), R8
 	IMULQ   SI, R8
 	SUBQ    $+32, R8
@@ -7027,11 +11625,11 @@ only427:
 	SUBQ    R8, BX
 	ADDQ    $+32, DX
 	SUBQ    $+8, DI
-	JMP     whole422
+	JMP     whole601
 
-fewer423:
+fewer602:
 	TESTQ   DI, DI
-	JEQ     done428
+	JEQ     done607
 	XORQ    R9, R9
 	MOVQ    $+8, R8
 	SUBQ    DI, R8
@@ -7041,39 +11639,39 @@ fewer423:
 	MOVQ    DX, DI
 	MOVQ    columns+40(FP), R8
 
-columns429:
+columns608:
 	VMASKMOVPS (CX), Y3, Y1
 	VMASKMOVPS (BX), Y3, Y2
 	MOVQ       DI, R9
 	MOVQ       kernel+56(FP), R10
 
-kernel430:
+kernel609:
 	MOVQ R9, R11
 	MOVQ kernel+56(FP), R12
 
-kernel431:
+kernel610:
 	VMASKMOVPS (R11), Y3, Y4
 	VCMPPS     $0x00, Y2, Y4, Y4
 	VBLENDVPS  Y4, Y1, Y0, Y4
 	VPXOR      Y4, Y1, Y1
 	CMPQ       add+32(FP), $+0
-	JEQ        only432
+	JEQ        only611
 	VMASKMOVPS (R11)(AX*1), Y3, Y5
 	VADDPS     Y5, Y4, Y4
 
-only432:
+only611:
 	VMASKMOVPS Y4, Y3, (R11)(AX*1)
 	ADDQ       SI, R11
 	DECQ       R12
-	JNZ        kernel431
+	JNZ        kernel610
 	ADDQ       width+72(FP), R9
 	DECQ       R10
-	JNZ        kernel430
+	JNZ        kernel609
 	ADDQ       SI, CX
 	ADDQ       SI, BX
 	ADDQ       step+64(FP), DI
 	DECQ       R8
-	JNZ        columns429
+	JNZ        columns608
 	MOVQ       columns+40(FP), AX
 	IMULQ      SI, AX
 	SUBQ       $+32, AX
@@ -7081,7 +11679,7 @@ only432:
 	SUBQ       AX, BX
 	ADDQ       $+32, DX
 
-done428:
+done607:
 	VZEROUPPER
 	RET
 
@@ -7092,19 +11690,19 @@ TEXT ·moveAVX2(SB), NOSPLIT, $0-80
 	MOVQ src+24(FP), CX
 	MOVQ n+64(FP), DX
 
-whole433:
+whole612:
 	CMPQ DX, $+64
-	JLT  fewer434
+	JLT  fewer613
 	MOVQ AX, BX
 	MOVQ CX, SI
 	MOVQ rows+48(FP), DI
 
-rows435:
+rows614:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ cols+56(FP), R10
 
-cols436:
+cols615:
 	VMOVUPS (R9), Y0
 	VMOVUPS 32(R9), Y1
 	VMOVUPS 64(R9), Y2
@@ -7114,7 +11712,7 @@ cols436:
 	VMOVUPS 192(R9), Y6
 	VMOVUPS 224(R9), Y7
 	CMPQ    add+72(FP), $+0
-	JEQ     only437
+	JEQ     only616
 	VMOVUPS (R8), Y8
 	VADDPS  Y8, Y0, Y0
 	VMOVUPS 32(R8), Y8
@@ -7132,7 +11730,7 @@ cols436:
 	VMOVUPS 224(R8), Y8
 	VADDPS  Y8, Y7, Y7
 
-only437:
+only616:
 	VMOVUPS Y0, (R8)
 	VMOVUPS Y1, 32(R8)
 	VMOVUPS Y2, 64(R8)
@@ -7144,93 +11742,93 @@ only437:
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
-	JNZ     cols436
+	JNZ     cols615
 	ADDQ    dstRow+8(FP), BX
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
-	JNZ     rows435
+	JNZ     rows614
 	ADDQ    $+256, AX
 	ADDQ    $+256, CX
 	SUBQ    $+64, DX
-	JMP     whole433
+	JMP     whole612
 
-fewer434:
-whole438:
+fewer613:
+whole617:
 	CMPQ DX, $+16
-	JLT  fewer439
+	JLT  fewer618
 	MOVQ AX, BX
 	MOVQ CX, SI
 	MOVQ rows+48(FP), DI
 
-rows440:
+rows619:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ cols+56(FP), R10
 
-cols441:
+cols620:
 	VMOVUPS (R9), Y0
 	VMOVUPS 32(R9), Y1
 	CMPQ    add+72(FP), $+0
-	JEQ     only442
+	JEQ     only621
 	VMOVUPS (R8), Y2
 	VADDPS  Y2, Y0, Y0
 	VMOVUPS 32(R8), Y2
 	VADDPS  Y2, Y1, Y1
 
-only442:
+only621:
 	VMOVUPS Y0, (R8)
 	VMOVUPS Y1, 32(R8)
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
-	JNZ     cols441
+	JNZ     cols620
 	ADDQ    dstRow+8(FP), BX
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
-	JNZ     rows440
+	JNZ     rows619
 	ADDQ    $+64, AX
 	ADDQ    $+64, CX
 	SUBQ    $+16, DX
-	JMP     whole438
+	JMP     whole617
 
-fewer439:
-whole443:
+fewer618:
+whole622:
 	CMPQ DX, $+8
-	JLT  fewer444
+	JLT  fewer623
 	MOVQ AX, BX
 	MOVQ CX, SI
 	MOVQ rows+48(FP), DI
 
-rows445:
+rows624:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ cols+56(FP), R10
 
-cols446:
+cols625:
 	VMOVUPS (R9), Y0
 	CMPQ    add+72(FP), $+0
-	JEQ     only447
+	JEQ     only626
 	VMOVUPS (R8), Y1
 	VADDPS  Y1, Y0, Y0
 
-only447:
+only626:
 	VMOVUPS Y0, (R8)
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
-	JNZ     cols446
+	JNZ     cols625
 	ADDQ    dstRow+8(FP), BX
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
-	JNZ     rows445
+	JNZ     rows624
 	ADDQ    $+32, AX
 	ADDQ    $+32, CX
 	SUBQ    $+8, DX
-	JMP     whole443
+	JMP     whole622
 
-fewer444:
+fewer623:
 	TESTQ   DX, DX
-	JEQ     done448
+	JEQ     done627
 	XORQ    SI, SI
 	MOVQ    $+8, BX
 	SUBQ    DX, BX
@@ -7241,32 +11839,32 @@ fewer444:
 	MOVQ    CX, BX
 	MOVQ    rows+48(FP), SI
 
-rows449:
+rows628:
 	MOVQ DX, DI
 	MOVQ BX, R8
 	MOVQ cols+56(FP), R9
 
-cols450:
+cols629:
 	VMASKMOVPS (R8), Y0, Y1
 	CMPQ       add+72(FP), $+0
-	JEQ        only451
+	JEQ        only630
 	VMASKMOVPS (DI), Y0, Y2
 	VADDPS     Y2, Y1, Y1
 
-only451:
+only630:
 	VMASKMOVPS Y1, Y0, (DI)
 	ADDQ       dstColumn+16(FP), DI
 	ADDQ       srcColumn+40(FP), R8
 	DECQ       R9
-	JNZ        cols450
+	JNZ        cols629
 	ADDQ       dstRow+8(FP), DX
 	ADDQ       srcRow+32(FP), BX
 	DECQ       SI
-	JNZ        rows449
+	JNZ        rows628
 	ADDQ       $+32, AX
 	ADDQ       $+32, CX
 
-done448:
+done627:
 	VZEROUPPER
 	RET
 
@@ -7279,13 +11877,13 @@ TEXT ·depthwiseAVX2(SB), NOSPLIT, $0-96
 	SHLQ         $0x02, AX
 	MOVQ         windows+32(FP), CX
 
-windows452:
+windows631:
 	XORQ DX, DX
 	MOVQ channels+40(FP), BX
 
-whole453:
+whole632:
 	CMPQ    BX, $+64
-	JLT     fewer454
+	JLT     fewer633
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Y2
@@ -7302,12 +11900,12 @@ whole453:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows455:
+rows634:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns456:
+columns635:
 	VMOVUPS     (R9), Y10
 	VMOVUPS     (R10), Y11
 	VFMADD231PS Y10, Y11, Y2
@@ -7335,11 +11933,11 @@ columns456:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns456
+	JNZ         columns635
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows455
+	JNZ         rows634
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Y2, Y0, Y2
@@ -7368,12 +11966,12 @@ columns456:
 	VMOVUPS     Y9, 224(SI)
 	ADDQ        $+256, DX
 	SUBQ        $+64, BX
-	JMP         whole453
+	JMP         whole632
 
-fewer454:
-whole457:
+fewer633:
+whole636:
 	CMPQ    BX, $+32
-	JLT     fewer458
+	JLT     fewer637
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Y2
@@ -7386,12 +11984,12 @@ whole457:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows459:
+rows638:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns460:
+columns639:
 	VMOVUPS     (R9), Y6
 	VMOVUPS     (R10), Y7
 	VFMADD231PS Y6, Y7, Y2
@@ -7407,11 +12005,11 @@ columns460:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns460
+	JNZ         columns639
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows459
+	JNZ         rows638
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Y2, Y0, Y2
@@ -7428,12 +12026,12 @@ columns460:
 	VMOVUPS     Y5, 96(SI)
 	ADDQ        $+128, DX
 	SUBQ        $+32, BX
-	JMP         whole457
+	JMP         whole636
 
-fewer458:
-whole461:
+fewer637:
+whole640:
 	CMPQ    BX, $+16
-	JLT     fewer462
+	JLT     fewer641
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Y2
@@ -7444,12 +12042,12 @@ whole461:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows463:
+rows642:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns464:
+columns643:
 	VMOVUPS     (R9), Y4
 	VMOVUPS     (R10), Y5
 	VFMADD231PS Y4, Y5, Y2
@@ -7459,11 +12057,11 @@ columns464:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns464
+	JNZ         columns643
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows463
+	JNZ         rows642
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Y2, Y0, Y2
@@ -7474,12 +12072,12 @@ columns464:
 	VMOVUPS     Y3, 32(SI)
 	ADDQ        $+64, DX
 	SUBQ        $+16, BX
-	JMP         whole461
+	JMP         whole640
 
-fewer462:
-whole465:
+fewer641:
+whole644:
 	CMPQ    BX, $+8
-	JLT     fewer466
+	JLT     fewer645
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Y2
@@ -7489,23 +12087,23 @@ whole465:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows467:
+rows646:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns468:
+columns647:
 	VMOVUPS     (R9), Y3
 	VMOVUPS     (R10), Y4
 	VFMADD231PS Y3, Y4, Y2
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns468
+	JNZ         columns647
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows467
+	JNZ         rows646
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Y2, Y0, Y2
@@ -7513,11 +12111,11 @@ columns468:
 	VMOVUPS     Y2, (SI)
 	ADDQ        $+32, DX
 	SUBQ        $+8, BX
-	JMP         whole465
+	JMP         whole644
 
-fewer466:
+fewer645:
 	TESTQ      BX, BX
-	JEQ        done469
+	JEQ        done648
 	XORQ       DI, DI
 	MOVQ       $+8, SI
 	SUBQ       BX, SI
@@ -7533,23 +12131,23 @@ fewer466:
 	ADDQ       DX, SI
 	MOVQ       rows+48(FP), DI
 
-rows470:
+rows649:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ columns+56(FP), R10
 
-columns471:
+columns650:
 	VMASKMOVPS  (R8), Y2, Y4
 	VMASKMOVPS  (R9), Y2, Y5
 	VFMADD231PS Y4, Y5, Y3
 	ADDQ        AX, R8
 	ADDQ        weightColumn+80(FP), R9
 	DECQ        R10
-	JNZ         columns471
+	JNZ         columns650
 	ADDQ        width+72(FP), BX
 	ADDQ        AX, SI
 	DECQ        DI
-	JNZ         rows470
+	JNZ         rows649
 	MOVQ        dst+0(FP), BX
 	ADDQ        DX, BX
 	VMAXPS      Y3, Y0, Y3
@@ -7557,12 +12155,12 @@ columns471:
 	VMASKMOVPS  Y3, Y2, (BX)
 	ADDQ        $+32, DX
 
-done469:
+done648:
 	ADDQ AX, dst+0(FP)
 	MOVQ step+64(FP), DX
 	ADDQ DX, src+8(FP)
 	DECQ CX
-	JNZ  windows452
+	JNZ  windows631
 	VZEROUPPER
 	RET
 
@@ -7575,9 +12173,9 @@ TEXT ·relu6AVX2(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+32, DX
-	JLT          rest473
+	JLT          rest652
 
-loop472:
+loop651:
 	VMOVUPS (CX), Y2
 	VMAXPS  Y2, Y0, Y2
 	VMINPS  Y2, Y1, Y2
@@ -7597,13 +12195,13 @@ loop472:
 	ADDQ    $+128, AX
 	ADDQ    $+128, CX
 	SUBQ    $+32, DX
-	JGE     loop472
+	JGE     loop651
 
-rest473:
+rest652:
 	ADDQ $+32, DX
-	JLE  done475
+	JLE  done654
 
-tail474:
+tail653:
 	XORQ       SI, SI
 	MOVQ       $+8, BX
 	SUBQ       DX, BX
@@ -7617,9 +12215,9 @@ tail474:
 	ADDQ       $+32, AX
 	ADDQ       $+32, CX
 	SUBQ       $+8, DX
-	JGT        tail474
+	JGT        tail653
 
-done475:
+done654:
 	VZEROUPPER
 	RET
 
@@ -7637,9 +12235,9 @@ TEXT ·hardSigmoidAVX2(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+32, DX
-	JLT          rest477
+	JLT          rest656
 
-loop476:
+loop655:
 	VMOVUPS (CX), Y4
 	VMULPS  Y3, Y4, Y4
 	VADDPS  Y2, Y4, Y4
@@ -7667,13 +12265,13 @@ loop476:
 	ADDQ    $+128, AX
 	ADDQ    $+128, CX
 	SUBQ    $+32, DX
-	JGE     loop476
+	JGE     loop655
 
-rest477:
+rest656:
 	ADDQ $+32, DX
-	JLE  done479
+	JLE  done658
 
-tail478:
+tail657:
 	XORQ       SI, SI
 	MOVQ       $+8, BX
 	SUBQ       DX, BX
@@ -7689,9 +12287,9 @@ tail478:
 	ADDQ       $+32, AX
 	ADDQ       $+32, CX
 	SUBQ       $+8, DX
-	JGT        tail478
+	JGT        tail657
 
-done479:
+done658:
 	VZEROUPPER
 	RET
 
@@ -7712,9 +12310,9 @@ TEXT ·hardSwishAVX2(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+32, DX
-	JLT          rest481
+	JLT          rest660
 
-loop480:
+loop659:
 	VMOVUPS (CX), Y4
 	VMULPS  Y3, Y4, Y5
 	VADDPS  Y2, Y5, Y5
@@ -7746,13 +12344,13 @@ loop480:
 	ADDQ    $+128, AX
 	ADDQ    $+128, CX
 	SUBQ    $+32, DX
-	JGE     loop480
+	JGE     loop659
 
-rest481:
+rest660:
 	ADDQ $+32, DX
-	JLE  done483
+	JLE  done662
 
-tail482:
+tail661:
 	XORQ       SI, SI
 	MOVQ       $+8, BX
 	SUBQ       DX, BX
@@ -7769,9 +12367,9 @@ tail482:
 	ADDQ       $+32, AX
 	ADDQ       $+32, CX
 	SUBQ       $+8, DX
-	JGT        tail482
+	JGT        tail661
 
-done483:
+done662:
 	VZEROUPPER
 	RET
 
@@ -7786,12 +12384,12 @@ TEXT ·winograd6AVX2(SB), NOSPLIT, $0-64
 	LEAQ (DI)(DI*4), R9
 	MOVQ groups+48(FP), R10
 
-groups484:
+groups663:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), SI
 	MOVQ n+56(FP), R11
 
-along485:
+along664:
 	VMOVUPS     (SI), Y0
 	VMOVUPS     (SI)(DI*1), Y1
 	VMOVUPS     (SI)(DI*2), Y2
@@ -7829,13 +12427,13 @@ along485:
 	ADDQ        $+32, AX
 	ADDQ        $+32, SI
 	SUBQ        $+8, R11
-	JGT         along485
+	JGT         along664
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R10
-	JNZ         groups484
+	JNZ         groups663
 	VZEROUPPER
 	RET
 
@@ -7899,12 +12497,12 @@ TEXT ·winograd4AVX2(SB), NOSPLIT, $0-64
 	LEAQ (SI)(SI*4), R8
 	MOVQ groups+48(FP), R9
 
-groups486:
+groups665:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), BX
 	MOVQ n+56(FP), R10
 
-along487:
+along666:
 	VMOVUPS     (BX), Y0
 	VMOVUPS     (BX)(SI*1), Y1
 	VMOVUPS     (BX)(SI*2), Y2
@@ -7936,13 +12534,13 @@ along487:
 	ADDQ        $+32, AX
 	ADDQ        $+32, BX
 	SUBQ        $+8, R10
-	JGT         along487
+	JGT         along666
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R9
-	JNZ         groups486
+	JNZ         groups665
 	VZEROUPPER
 	RET
 
@@ -7975,12 +12573,12 @@ TEXT ·winograd2AVX2(SB), NOSPLIT, $0-64
 	LEAQ (BX)(BX*4), DI
 	MOVQ groups+48(FP), R8
 
-groups488:
+groups667:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), DX
 	MOVQ n+56(FP), R9
 
-along489:
+along668:
 	VMOVUPS     (DX), Y0
 	VMOVUPS     (DX)(BX*1), Y1
 	VMOVUPS     (DX)(BX*2), Y2
@@ -8002,13 +12600,13 @@ along489:
 	ADDQ        $+32, AX
 	ADDQ        $+32, DX
 	SUBQ        $+8, R9
-	JGT         along489
+	JGT         along668
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R8
-	JNZ         groups488
+	JNZ         groups667
 	VZEROUPPER
 	RET
 
@@ -8030,7 +12628,7 @@ TEXT ·peakAVX2(SB), NOSPLIT, $0-8
 	VXORPS Y11, Y11, Y11
 	VXORPS Y12, Y12, Y12
 
-loop490:
+loop669:
 	VFMADD231PS Y12, Y12, Y0
 	VFMADD231PS Y12, Y12, Y1
 	VFMADD231PS Y12, Y12, Y2
@@ -8044,7 +12642,7 @@ loop490:
 	VFMADD231PS Y12, Y12, Y10
 	VFMADD231PS Y12, Y12, Y11
 	DECQ        AX
-	JNZ         loop490
+	JNZ         loop669
 	VZEROUPPER
 	RET
 
@@ -8056,13 +12654,13 @@ TEXT ·strip12xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row491:
+row670:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done493
+	JEQ     done672
 	VMOVUPS (SI), Y0
 	VMOVUPS 32(SI), Y1
 	VMOVUPS 64(SI), Y2
@@ -8076,7 +12674,7 @@ row491:
 	VMOVUPS 320(SI), Y10
 	VMOVUPS 352(SI), Y11
 
-term492:
+term671:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -8094,7 +12692,7 @@ term492:
 	VFMADD231PS  320(R8), Y12, Y10
 	VFMADD231PS  352(R8), Y12, Y11
 	DECL         DI
-	JNZ          term492
+	JNZ          term671
 	VMOVUPS      Y0, (SI)
 	VMOVUPS      Y1, 32(SI)
 	VMOVUPS      Y2, 64(SI)
@@ -8108,9 +12706,9 @@ term492:
 	VMOVUPS      Y10, 320(SI)
 	VMOVUPS      Y11, 352(SI)
 
-done493:
+done672:
 	DECQ BX
-	JNZ  row491
+	JNZ  row670
 	VZEROUPPER
 	RET
 
@@ -8122,13 +12720,13 @@ TEXT ·strip8xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row494:
+row673:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done496
+	JEQ     done675
 	VMOVUPS (SI), Y0
 	VMOVUPS 32(SI), Y1
 	VMOVUPS 64(SI), Y2
@@ -8138,7 +12736,7 @@ row494:
 	VMOVUPS 192(SI), Y6
 	VMOVUPS 224(SI), Y7
 
-term495:
+term674:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -8152,7 +12750,7 @@ term495:
 	VFMADD231PS  192(R8), Y8, Y6
 	VFMADD231PS  224(R8), Y8, Y7
 	DECL         DI
-	JNZ          term495
+	JNZ          term674
 	VMOVUPS      Y0, (SI)
 	VMOVUPS      Y1, 32(SI)
 	VMOVUPS      Y2, 64(SI)
@@ -8162,9 +12760,9 @@ term495:
 	VMOVUPS      Y6, 192(SI)
 	VMOVUPS      Y7, 224(SI)
 
-done496:
+done675:
 	DECQ BX
-	JNZ  row494
+	JNZ  row673
 	VZEROUPPER
 	RET
 
@@ -8176,19 +12774,19 @@ TEXT ·strip4xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row497:
+row676:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done499
+	JEQ     done678
 	VMOVUPS (SI), Y0
 	VMOVUPS 32(SI), Y1
 	VMOVUPS 64(SI), Y2
 	VMOVUPS 96(SI), Y3
 
-term498:
+term677:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -8198,15 +12796,15 @@ term498:
 	VFMADD231PS  64(R8), Y4, Y2
 	VFMADD231PS  96(R8), Y4, Y3
 	DECL         DI
-	JNZ          term498
+	JNZ          term677
 	VMOVUPS      Y0, (SI)
 	VMOVUPS      Y1, 32(SI)
 	VMOVUPS      Y2, 64(SI)
 	VMOVUPS      Y3, 96(SI)
 
-done499:
+done678:
 	DECQ BX
-	JNZ  row497
+	JNZ  row676
 	VZEROUPPER
 	RET
 
@@ -8218,17 +12816,17 @@ TEXT ·strip2xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row500:
+row679:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done502
+	JEQ     done681
 	VMOVUPS (SI), Y0
 	VMOVUPS 32(SI), Y1
 
-term501:
+term680:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -8236,13 +12834,13 @@ term501:
 	VFMADD231PS  (R8), Y2, Y0
 	VFMADD231PS  32(R8), Y2, Y1
 	DECL         DI
-	JNZ          term501
+	JNZ          term680
 	VMOVUPS      Y0, (SI)
 	VMOVUPS      Y1, 32(SI)
 
-done502:
+done681:
 	DECQ BX
-	JNZ  row500
+	JNZ  row679
 	VZEROUPPER
 	RET
 
@@ -8254,28 +12852,28 @@ TEXT ·strip1xAVX2(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row503:
+row682:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done505
+	JEQ     done684
 	VMOVUPS (SI), Y0
 
-term504:
+term683:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
 	VBROADCASTSS -4(DX), Y1
 	VFMADD231PS  (R8), Y1, Y0
 	DECL         DI
-	JNZ          term504
+	JNZ          term683
 	VMOVUPS      Y0, (SI)
 
-done505:
+done684:
 	DECQ BX
-	JNZ  row503
+	JNZ  row682
 	VZEROUPPER
 	RET
 
@@ -8288,7 +12886,7 @@ TEXT ·tileNT1x4AVX2(SB), NOSPLIT, $0-64
 	MOVQ aStride+24(FP), DX
 	MOVQ bStride+40(FP), DX
 
-next506:
+next685:
 	MOVQ   a+16(FP), BX
 	LEAQ   (DX)(DX*2), DI
 	MOVQ   k+48(FP), R8
@@ -8298,7 +12896,7 @@ next506:
 	VXORPS Y2, Y2, Y2
 	VXORPS Y3, Y3, Y3
 
-loop507:
+loop686:
 	VMOVUPS      (BX), Y4
 	VMOVUPS      (SI), Y5
 	VFMADD231PS  Y4, Y5, Y0
@@ -8311,7 +12909,7 @@ loop507:
 	ADDQ         $+32, BX
 	ADDQ         $+32, SI
 	SUBQ         $+8, R8
-	JGT          loop507
+	JGT          loop686
 	VHADDPS      Y1, Y0, Y0
 	VHADDPS      Y3, Y2, Y2
 	VHADDPS      Y2, Y0, Y0
@@ -8322,7 +12920,7 @@ loop507:
 	ADDQ         $+16, AX
 	LEAQ         (CX)(DX*4), CX
 	DECQ         count+56(FP)
-	JNZ          next506
+	JNZ          next685
 	VZEROUPPER
 	RET
 
@@ -8335,7 +12933,7 @@ TEXT ·tileNT2x4AVX2(SB), NOSPLIT, $0-64
 	MOVQ aStride+24(FP), BX
 	MOVQ bStride+40(FP), SI
 
-next508:
+next687:
 	MOVQ   a+16(FP), DI
 	LEAQ   (SI)(SI*2), R9
 	MOVQ   k+48(FP), R10
@@ -8349,7 +12947,7 @@ next508:
 	VXORPS Y6, Y6, Y6
 	VXORPS Y7, Y7, Y7
 
-loop509:
+loop688:
 	VMOVUPS      (DI), Y8
 	VMOVUPS      (DI)(BX*1), Y9
 	VMOVUPS      (R8), Y10
@@ -8367,7 +12965,7 @@ loop509:
 	ADDQ         $+32, DI
 	ADDQ         $+32, R8
 	SUBQ         $+8, R10
-	JGT          loop509
+	JGT          loop688
 	VHADDPS      Y1, Y0, Y0
 	VHADDPS      Y3, Y2, Y2
 	VHADDPS      Y2, Y0, Y0
@@ -8385,7 +12983,7 @@ loop509:
 	ADDQ         $+16, AX
 	LEAQ         (DX)(SI*4), DX
 	DECQ         count+56(FP)
-	JNZ          next508
+	JNZ          next687
 	VZEROUPPER
 	RET
 
@@ -8398,7 +12996,7 @@ TEXT ·tileNT3x4AVX2(SB), NOSPLIT, $0-64
 	MOVQ aStride+24(FP), BX
 	MOVQ bStride+40(FP), SI
 
-next510:
+next689:
 	MOVQ   a+16(FP), DI
 	LEAQ   (SI)(SI*2), R9
 	MOVQ   k+48(FP), R10
@@ -8416,7 +13014,7 @@ next510:
 	VXORPS Y10, Y10, Y10
 	VXORPS Y11, Y11, Y11
 
-loop511:
+loop690:
 	VMOVUPS      (DI), Y12
 	VMOVUPS      (DI)(BX*1), Y13
 	VMOVUPS      (DI)(BX*2), Y14
@@ -8439,7 +13037,7 @@ loop511:
 	ADDQ         $+32, DI
 	ADDQ         $+32, R8
 	SUBQ         $+8, R10
-	JGT          loop511
+	JGT          loop690
 	VHADDPS      Y1, Y0, Y0
 	VHADDPS      Y3, Y2, Y2
 	VHADDPS      Y2, Y0, Y0
@@ -8464,6 +13062,6 @@ loop511:
 	ADDQ         $+16, AX
 	LEAQ         (DX)(SI*4), DX
 	DECQ         count+56(FP)
-	JNZ          next510
+	JNZ          next689
 	VZEROUPPER
 	RET

@@ -419,6 +419,21 @@ func sigmoidAVX512(dst []float32, x []float32)
 //go:noescape
 func tanhAVX512(dst []float32, x []float32)
 
+// geluAVX512 is GELU.
+//
+//go:noescape
+func geluAVX512(dst []float32, x []float32)
+
+// shiftAVX512 is dst += a.
+//
+//go:noescape
+func shiftAVX512(dst []float32, a float32)
+
+// affineAVX512 is dst = a·dst·weight + bias.
+//
+//go:noescape
+func affineAVX512(dst []float32, weight []float32, bias []float32, a float32)
+
 // fromFixedAVX512 is FromFixed.
 //
 //go:noescape
@@ -452,62 +467,62 @@ func axpyInt8AVX512(dst []float32, q []int8, a float32)
 // tile1x1MaskInt8AVX512 computes 1 rows of 1 vectors.
 //
 //go:noescape
-func tile1x1MaskInt8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile1x1MaskInt8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 
 // tile1x1Int8AVX512 computes 1 rows of 1 vectors.
 //
 //go:noescape
-func tile1x1Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile1x1Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 
 // tile1x4Int8AVX512 computes 1 rows of 4 vectors.
 //
 //go:noescape
-func tile1x4Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile1x4Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 
 // tile2x1MaskInt8AVX512 computes 2 rows of 1 vectors.
 //
 //go:noescape
-func tile2x1MaskInt8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile2x1MaskInt8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 
 // tile2x1Int8AVX512 computes 2 rows of 1 vectors.
 //
 //go:noescape
-func tile2x1Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile2x1Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 
 // tile2x4Int8AVX512 computes 2 rows of 4 vectors.
 //
 //go:noescape
-func tile2x4Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile2x4Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 
 // tile3x1MaskInt8AVX512 computes 3 rows of 1 vectors.
 //
 //go:noescape
-func tile3x1MaskInt8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile3x1MaskInt8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 
 // tile3x1Int8AVX512 computes 3 rows of 1 vectors.
 //
 //go:noescape
-func tile3x1Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile3x1Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 
 // tile3x4Int8AVX512 computes 3 rows of 4 vectors.
 //
 //go:noescape
-func tile3x4Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile3x4Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 
 // tile4x1MaskInt8AVX512 computes 4 rows of 1 vectors.
 //
 //go:noescape
-func tile4x1MaskInt8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile4x1MaskInt8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 
 // tile4x1Int8AVX512 computes 4 rows of 1 vectors.
 //
 //go:noescape
-func tile4x1Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile4x1Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 
 // tile4x4Int8AVX512 computes 4 rows of 4 vectors.
 //
 //go:noescape
-func tile4x4Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+func tile4x4Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 
 // transposeAVX512 is dst = srcᵀ; strides are in bytes, rows and cols those of src.
 //

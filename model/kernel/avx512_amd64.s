@@ -12331,6 +12331,424 @@ DATA data3ba059ddAVX512<>+56(SB)/4, $0x3ba059dd
 DATA data3ba059ddAVX512<>+60(SB)/4, $0x3ba059dd
 GLOBL data3ba059ddAVX512<>(SB), RODATA|NOPTR, $64
 
+// func geluAVX512(dst []float32, x []float32)
+// Requires: AVX, AVX512F, BMI2, CMOV
+TEXT ·geluAVX512(SB), NOSPLIT, $0-48
+	VBROADCASTSS word40b33333AVX512<>+0(SB), Z0
+	VBROADCASTSS wordc0b33333AVX512<>+0(SB), Z1
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         x_base+24(FP), CX
+	MOVQ         dst_len+8(FP), DX
+	SUBQ         $+32, DX
+	JLT          rest675
+
+loop674:
+	VMOVUPS     (CX), Z2
+	VMAXPS      Z2, Z1, Z2
+	VMINPS      Z2, Z0, Z3
+	VMULPS      Z3, Z3, Z4
+	VMOVUPS     data2ee82941AVX512<>+0(SB), Z5
+	VFMADD213PS datab2b856d4AVX512<>+0(SB), Z4, Z5
+	VFMADD213PS data365a6a31AVX512<>+0(SB), Z4, Z5
+	VFMADD213PS data3938edc8AVX512<>+0(SB), Z4, Z5
+	VFMADD213PS data3b953b7aAVX512<>+0(SB), Z4, Z5
+	VFMADD213PS data3d15f9aeAVX512<>+0(SB), Z4, Z5
+	VFMADD213PS data3ecc4229AVX512<>+0(SB), Z4, Z5
+	VMOVUPS     data3885d73fAVX512<>+0(SB), Z6
+	VFMADD213PS data3af51303AVX512<>+0(SB), Z4, Z6
+	VFMADD213PS data3cf19ad5AVX512<>+0(SB), Z4, Z6
+	VFMADD213PS data3e845308AVX512<>+0(SB), Z4, Z6
+	VFMADD213PS data3f800000AVX512<>+0(SB), Z4, Z6
+	VDIVPS      Z6, Z5, Z5
+	VFMADD213PS data3f000000AVX512<>+0(SB), Z3, Z5
+	VMULPS      Z2, Z5, Z5
+	VMOVUPS     Z5, (AX)
+	VMOVUPS     64(CX), Z2
+	VMAXPS      Z2, Z1, Z2
+	VMINPS      Z2, Z0, Z3
+	VMULPS      Z3, Z3, Z4
+	VMOVUPS     data2ee82941AVX512<>+0(SB), Z5
+	VFMADD213PS datab2b856d4AVX512<>+0(SB), Z4, Z5
+	VFMADD213PS data365a6a31AVX512<>+0(SB), Z4, Z5
+	VFMADD213PS data3938edc8AVX512<>+0(SB), Z4, Z5
+	VFMADD213PS data3b953b7aAVX512<>+0(SB), Z4, Z5
+	VFMADD213PS data3d15f9aeAVX512<>+0(SB), Z4, Z5
+	VFMADD213PS data3ecc4229AVX512<>+0(SB), Z4, Z5
+	VMOVUPS     data3885d73fAVX512<>+0(SB), Z6
+	VFMADD213PS data3af51303AVX512<>+0(SB), Z4, Z6
+	VFMADD213PS data3cf19ad5AVX512<>+0(SB), Z4, Z6
+	VFMADD213PS data3e845308AVX512<>+0(SB), Z4, Z6
+	VFMADD213PS data3f800000AVX512<>+0(SB), Z4, Z6
+	VDIVPS      Z6, Z5, Z5
+	VFMADD213PS data3f000000AVX512<>+0(SB), Z3, Z5
+	VMULPS      Z2, Z5, Z5
+	VMOVUPS     Z5, 64(AX)
+	ADDQ        $+128, AX
+	ADDQ        $+128, CX
+	SUBQ        $+32, DX
+	JGE         loop674
+
+rest675:
+	ADDQ $+32, DX
+	JLE  done677
+
+tail676:
+	MOVQ        $+16, SI
+	CMPQ        DX, SI
+	CMOVQLT     DX, SI
+	MOVQ        $-1, BX
+	BZHIQ       SI, BX, BX
+	KMOVW       BX, K1
+	VMOVUPS.Z   (CX), K1, Z2
+	VMAXPS      Z2, Z1, Z2
+	VMINPS      Z2, Z0, Z3
+	VMULPS      Z3, Z3, Z4
+	VMOVUPS     data2ee82941AVX512<>+0(SB), Z5
+	VFMADD213PS datab2b856d4AVX512<>+0(SB), Z4, Z5
+	VFMADD213PS data365a6a31AVX512<>+0(SB), Z4, Z5
+	VFMADD213PS data3938edc8AVX512<>+0(SB), Z4, Z5
+	VFMADD213PS data3b953b7aAVX512<>+0(SB), Z4, Z5
+	VFMADD213PS data3d15f9aeAVX512<>+0(SB), Z4, Z5
+	VFMADD213PS data3ecc4229AVX512<>+0(SB), Z4, Z5
+	VMOVUPS     data3885d73fAVX512<>+0(SB), Z6
+	VFMADD213PS data3af51303AVX512<>+0(SB), Z4, Z6
+	VFMADD213PS data3cf19ad5AVX512<>+0(SB), Z4, Z6
+	VFMADD213PS data3e845308AVX512<>+0(SB), Z4, Z6
+	VFMADD213PS data3f800000AVX512<>+0(SB), Z4, Z6
+	VDIVPS      Z6, Z5, Z5
+	VFMADD213PS data3f000000AVX512<>+0(SB), Z3, Z5
+	VMULPS      Z2, Z5, Z5
+	VMOVUPS     Z5, K1, (AX)
+	ADDQ        $+64, AX
+	ADDQ        $+64, CX
+	SUBQ        $+16, DX
+	JGT         tail676
+
+done677:
+	VZEROUPPER
+	RET
+
+DATA word40b33333AVX512<>+0(SB)/4, $0x40b33333
+GLOBL word40b33333AVX512<>(SB), RODATA|NOPTR, $4
+
+DATA wordc0b33333AVX512<>+0(SB)/4, $0xc0b33333
+GLOBL wordc0b33333AVX512<>(SB), RODATA|NOPTR, $4
+
+DATA data2ee82941AVX512<>+0(SB)/4, $0x2ee82941
+DATA data2ee82941AVX512<>+4(SB)/4, $0x2ee82941
+DATA data2ee82941AVX512<>+8(SB)/4, $0x2ee82941
+DATA data2ee82941AVX512<>+12(SB)/4, $0x2ee82941
+DATA data2ee82941AVX512<>+16(SB)/4, $0x2ee82941
+DATA data2ee82941AVX512<>+20(SB)/4, $0x2ee82941
+DATA data2ee82941AVX512<>+24(SB)/4, $0x2ee82941
+DATA data2ee82941AVX512<>+28(SB)/4, $0x2ee82941
+DATA data2ee82941AVX512<>+32(SB)/4, $0x2ee82941
+DATA data2ee82941AVX512<>+36(SB)/4, $0x2ee82941
+DATA data2ee82941AVX512<>+40(SB)/4, $0x2ee82941
+DATA data2ee82941AVX512<>+44(SB)/4, $0x2ee82941
+DATA data2ee82941AVX512<>+48(SB)/4, $0x2ee82941
+DATA data2ee82941AVX512<>+52(SB)/4, $0x2ee82941
+DATA data2ee82941AVX512<>+56(SB)/4, $0x2ee82941
+DATA data2ee82941AVX512<>+60(SB)/4, $0x2ee82941
+GLOBL data2ee82941AVX512<>(SB), RODATA|NOPTR, $64
+
+DATA datab2b856d4AVX512<>+0(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX512<>+4(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX512<>+8(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX512<>+12(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX512<>+16(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX512<>+20(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX512<>+24(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX512<>+28(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX512<>+32(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX512<>+36(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX512<>+40(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX512<>+44(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX512<>+48(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX512<>+52(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX512<>+56(SB)/4, $0xb2b856d4
+DATA datab2b856d4AVX512<>+60(SB)/4, $0xb2b856d4
+GLOBL datab2b856d4AVX512<>(SB), RODATA|NOPTR, $64
+
+DATA data365a6a31AVX512<>+0(SB)/4, $0x365a6a31
+DATA data365a6a31AVX512<>+4(SB)/4, $0x365a6a31
+DATA data365a6a31AVX512<>+8(SB)/4, $0x365a6a31
+DATA data365a6a31AVX512<>+12(SB)/4, $0x365a6a31
+DATA data365a6a31AVX512<>+16(SB)/4, $0x365a6a31
+DATA data365a6a31AVX512<>+20(SB)/4, $0x365a6a31
+DATA data365a6a31AVX512<>+24(SB)/4, $0x365a6a31
+DATA data365a6a31AVX512<>+28(SB)/4, $0x365a6a31
+DATA data365a6a31AVX512<>+32(SB)/4, $0x365a6a31
+DATA data365a6a31AVX512<>+36(SB)/4, $0x365a6a31
+DATA data365a6a31AVX512<>+40(SB)/4, $0x365a6a31
+DATA data365a6a31AVX512<>+44(SB)/4, $0x365a6a31
+DATA data365a6a31AVX512<>+48(SB)/4, $0x365a6a31
+DATA data365a6a31AVX512<>+52(SB)/4, $0x365a6a31
+DATA data365a6a31AVX512<>+56(SB)/4, $0x365a6a31
+DATA data365a6a31AVX512<>+60(SB)/4, $0x365a6a31
+GLOBL data365a6a31AVX512<>(SB), RODATA|NOPTR, $64
+
+DATA data3938edc8AVX512<>+0(SB)/4, $0x3938edc8
+DATA data3938edc8AVX512<>+4(SB)/4, $0x3938edc8
+DATA data3938edc8AVX512<>+8(SB)/4, $0x3938edc8
+DATA data3938edc8AVX512<>+12(SB)/4, $0x3938edc8
+DATA data3938edc8AVX512<>+16(SB)/4, $0x3938edc8
+DATA data3938edc8AVX512<>+20(SB)/4, $0x3938edc8
+DATA data3938edc8AVX512<>+24(SB)/4, $0x3938edc8
+DATA data3938edc8AVX512<>+28(SB)/4, $0x3938edc8
+DATA data3938edc8AVX512<>+32(SB)/4, $0x3938edc8
+DATA data3938edc8AVX512<>+36(SB)/4, $0x3938edc8
+DATA data3938edc8AVX512<>+40(SB)/4, $0x3938edc8
+DATA data3938edc8AVX512<>+44(SB)/4, $0x3938edc8
+DATA data3938edc8AVX512<>+48(SB)/4, $0x3938edc8
+DATA data3938edc8AVX512<>+52(SB)/4, $0x3938edc8
+DATA data3938edc8AVX512<>+56(SB)/4, $0x3938edc8
+DATA data3938edc8AVX512<>+60(SB)/4, $0x3938edc8
+GLOBL data3938edc8AVX512<>(SB), RODATA|NOPTR, $64
+
+DATA data3b953b7aAVX512<>+0(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX512<>+4(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX512<>+8(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX512<>+12(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX512<>+16(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX512<>+20(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX512<>+24(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX512<>+28(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX512<>+32(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX512<>+36(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX512<>+40(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX512<>+44(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX512<>+48(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX512<>+52(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX512<>+56(SB)/4, $0x3b953b7a
+DATA data3b953b7aAVX512<>+60(SB)/4, $0x3b953b7a
+GLOBL data3b953b7aAVX512<>(SB), RODATA|NOPTR, $64
+
+DATA data3d15f9aeAVX512<>+0(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX512<>+4(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX512<>+8(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX512<>+12(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX512<>+16(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX512<>+20(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX512<>+24(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX512<>+28(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX512<>+32(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX512<>+36(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX512<>+40(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX512<>+44(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX512<>+48(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX512<>+52(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX512<>+56(SB)/4, $0x3d15f9ae
+DATA data3d15f9aeAVX512<>+60(SB)/4, $0x3d15f9ae
+GLOBL data3d15f9aeAVX512<>(SB), RODATA|NOPTR, $64
+
+DATA data3ecc4229AVX512<>+0(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX512<>+4(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX512<>+8(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX512<>+12(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX512<>+16(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX512<>+20(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX512<>+24(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX512<>+28(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX512<>+32(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX512<>+36(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX512<>+40(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX512<>+44(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX512<>+48(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX512<>+52(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX512<>+56(SB)/4, $0x3ecc4229
+DATA data3ecc4229AVX512<>+60(SB)/4, $0x3ecc4229
+GLOBL data3ecc4229AVX512<>(SB), RODATA|NOPTR, $64
+
+DATA data3885d73fAVX512<>+0(SB)/4, $0x3885d73f
+DATA data3885d73fAVX512<>+4(SB)/4, $0x3885d73f
+DATA data3885d73fAVX512<>+8(SB)/4, $0x3885d73f
+DATA data3885d73fAVX512<>+12(SB)/4, $0x3885d73f
+DATA data3885d73fAVX512<>+16(SB)/4, $0x3885d73f
+DATA data3885d73fAVX512<>+20(SB)/4, $0x3885d73f
+DATA data3885d73fAVX512<>+24(SB)/4, $0x3885d73f
+DATA data3885d73fAVX512<>+28(SB)/4, $0x3885d73f
+DATA data3885d73fAVX512<>+32(SB)/4, $0x3885d73f
+DATA data3885d73fAVX512<>+36(SB)/4, $0x3885d73f
+DATA data3885d73fAVX512<>+40(SB)/4, $0x3885d73f
+DATA data3885d73fAVX512<>+44(SB)/4, $0x3885d73f
+DATA data3885d73fAVX512<>+48(SB)/4, $0x3885d73f
+DATA data3885d73fAVX512<>+52(SB)/4, $0x3885d73f
+DATA data3885d73fAVX512<>+56(SB)/4, $0x3885d73f
+DATA data3885d73fAVX512<>+60(SB)/4, $0x3885d73f
+GLOBL data3885d73fAVX512<>(SB), RODATA|NOPTR, $64
+
+DATA data3af51303AVX512<>+0(SB)/4, $0x3af51303
+DATA data3af51303AVX512<>+4(SB)/4, $0x3af51303
+DATA data3af51303AVX512<>+8(SB)/4, $0x3af51303
+DATA data3af51303AVX512<>+12(SB)/4, $0x3af51303
+DATA data3af51303AVX512<>+16(SB)/4, $0x3af51303
+DATA data3af51303AVX512<>+20(SB)/4, $0x3af51303
+DATA data3af51303AVX512<>+24(SB)/4, $0x3af51303
+DATA data3af51303AVX512<>+28(SB)/4, $0x3af51303
+DATA data3af51303AVX512<>+32(SB)/4, $0x3af51303
+DATA data3af51303AVX512<>+36(SB)/4, $0x3af51303
+DATA data3af51303AVX512<>+40(SB)/4, $0x3af51303
+DATA data3af51303AVX512<>+44(SB)/4, $0x3af51303
+DATA data3af51303AVX512<>+48(SB)/4, $0x3af51303
+DATA data3af51303AVX512<>+52(SB)/4, $0x3af51303
+DATA data3af51303AVX512<>+56(SB)/4, $0x3af51303
+DATA data3af51303AVX512<>+60(SB)/4, $0x3af51303
+GLOBL data3af51303AVX512<>(SB), RODATA|NOPTR, $64
+
+DATA data3cf19ad5AVX512<>+0(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX512<>+4(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX512<>+8(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX512<>+12(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX512<>+16(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX512<>+20(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX512<>+24(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX512<>+28(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX512<>+32(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX512<>+36(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX512<>+40(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX512<>+44(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX512<>+48(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX512<>+52(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX512<>+56(SB)/4, $0x3cf19ad5
+DATA data3cf19ad5AVX512<>+60(SB)/4, $0x3cf19ad5
+GLOBL data3cf19ad5AVX512<>(SB), RODATA|NOPTR, $64
+
+DATA data3e845308AVX512<>+0(SB)/4, $0x3e845308
+DATA data3e845308AVX512<>+4(SB)/4, $0x3e845308
+DATA data3e845308AVX512<>+8(SB)/4, $0x3e845308
+DATA data3e845308AVX512<>+12(SB)/4, $0x3e845308
+DATA data3e845308AVX512<>+16(SB)/4, $0x3e845308
+DATA data3e845308AVX512<>+20(SB)/4, $0x3e845308
+DATA data3e845308AVX512<>+24(SB)/4, $0x3e845308
+DATA data3e845308AVX512<>+28(SB)/4, $0x3e845308
+DATA data3e845308AVX512<>+32(SB)/4, $0x3e845308
+DATA data3e845308AVX512<>+36(SB)/4, $0x3e845308
+DATA data3e845308AVX512<>+40(SB)/4, $0x3e845308
+DATA data3e845308AVX512<>+44(SB)/4, $0x3e845308
+DATA data3e845308AVX512<>+48(SB)/4, $0x3e845308
+DATA data3e845308AVX512<>+52(SB)/4, $0x3e845308
+DATA data3e845308AVX512<>+56(SB)/4, $0x3e845308
+DATA data3e845308AVX512<>+60(SB)/4, $0x3e845308
+GLOBL data3e845308AVX512<>(SB), RODATA|NOPTR, $64
+
+// func shiftAVX512(dst []float32, a float32)
+// Requires: AVX, AVX512F, BMI2, CMOV
+TEXT ·shiftAVX512(SB), NOSPLIT, $0-28
+	VBROADCASTSS a+24(FP), Z0
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         dst_len+8(FP), CX
+	SUBQ         $+64, CX
+	JLT          rest679
+
+loop678:
+	VMOVUPS (AX), Z1
+	VADDPS  Z0, Z1, Z1
+	VMOVUPS Z1, (AX)
+	VMOVUPS 64(AX), Z1
+	VADDPS  Z0, Z1, Z1
+	VMOVUPS Z1, 64(AX)
+	VMOVUPS 128(AX), Z1
+	VADDPS  Z0, Z1, Z1
+	VMOVUPS Z1, 128(AX)
+	VMOVUPS 192(AX), Z1
+	VADDPS  Z0, Z1, Z1
+	VMOVUPS Z1, 192(AX)
+	ADDQ    $+256, AX
+	SUBQ    $+64, CX
+	JGE     loop678
+
+rest679:
+	ADDQ $+64, CX
+	JLE  done681
+
+tail680:
+	MOVQ      $+16, BX
+	CMPQ      CX, BX
+	CMOVQLT   CX, BX
+	MOVQ      $-1, DX
+	BZHIQ     BX, DX, DX
+	KMOVW     DX, K1
+	VMOVUPS.Z (AX), K1, Z1
+	VADDPS    Z0, Z1, Z1
+	VMOVUPS   Z1, K1, (AX)
+	ADDQ      $+64, AX
+	SUBQ      $+16, CX
+	JGT       tail680
+
+done681:
+	VZEROUPPER
+	RET
+
+// func affineAVX512(dst []float32, weight []float32, bias []float32, a float32)
+// Requires: AVX, AVX512F, BMI2, CMOV
+TEXT ·affineAVX512(SB), NOSPLIT, $0-76
+	VBROADCASTSS a+72(FP), Z0
+	MOVQ         dst_base+0(FP), AX
+	MOVQ         weight_base+24(FP), CX
+	MOVQ         bias_base+48(FP), DX
+	MOVQ         dst_len+8(FP), BX
+	SUBQ         $+64, BX
+	JLT          rest683
+
+loop682:
+	VMOVUPS     (AX), Z1
+	VMULPS      Z0, Z1, Z1
+	VMOVUPS     (DX), Z2
+	VMOVUPS     (CX), Z3
+	VFMADD213PS Z2, Z3, Z1
+	VMOVUPS     Z1, (AX)
+	VMOVUPS     64(AX), Z1
+	VMULPS      Z0, Z1, Z1
+	VMOVUPS     64(DX), Z2
+	VMOVUPS     64(CX), Z3
+	VFMADD213PS Z2, Z3, Z1
+	VMOVUPS     Z1, 64(AX)
+	VMOVUPS     128(AX), Z1
+	VMULPS      Z0, Z1, Z1
+	VMOVUPS     128(DX), Z2
+	VMOVUPS     128(CX), Z3
+	VFMADD213PS Z2, Z3, Z1
+	VMOVUPS     Z1, 128(AX)
+	VMOVUPS     192(AX), Z1
+	VMULPS      Z0, Z1, Z1
+	VMOVUPS     192(DX), Z2
+	VMOVUPS     192(CX), Z3
+	VFMADD213PS Z2, Z3, Z1
+	VMOVUPS     Z1, 192(AX)
+	ADDQ        $+256, AX
+	ADDQ        $+256, CX
+	ADDQ        $+256, DX
+	SUBQ        $+64, BX
+	JGE         loop682
+
+rest683:
+	ADDQ $+64, BX
+	JLE  done685
+
+tail684:
+	MOVQ        $+16, DI
+	CMPQ        BX, DI
+	CMOVQLT     BX, DI
+	MOVQ        $-1, SI
+	BZHIQ       DI, SI, SI
+	KMOVW       SI, K1
+	VMOVUPS.Z   (AX), K1, Z1
+	VMULPS      Z0, Z1, Z1
+	VMOVUPS.Z   (DX), K1, Z2
+	VMOVUPS.Z   (CX), K1, Z3
+	VFMADD213PS Z2, Z3, Z1
+	VMOVUPS     Z1, K1, (AX)
+	ADDQ        $+64, AX
+	ADDQ        $+64, CX
+	ADDQ        $+64, DX
+	SUBQ        $+16, BX
+	JGT         tail684
+
+done685:
+	VZEROUPPER
+	RET
+
 // func fromFixedAVX512(dst []float32, q []int32, step float64)
 // Requires: AVX, AVX512F, BMI2, CMOV
 TEXT ·fromFixedAVX512(SB), NOSPLIT, $0-56
@@ -12339,9 +12757,9 @@ TEXT ·fromFixedAVX512(SB), NOSPLIT, $0-56
 	MOVQ         q_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+32, DX
-	JLT          rest675
+	JLT          rest687
 
-loop674:
+loop686:
 	VMOVUPS       (CX), Z1
 	VEXTRACTF64X4 $0x00, Z1, Y2
 	VCVTDQ2PD     Y2, Z2
@@ -12369,13 +12787,13 @@ loop674:
 	ADDQ          $+128, AX
 	ADDQ          $+128, CX
 	SUBQ          $+32, DX
-	JGE           loop674
+	JGE           loop686
 
-rest675:
+rest687:
 	ADDQ $+32, DX
-	JLE  done677
+	JLE  done689
 
-tail676:
+tail688:
 	MOVQ          $+16, SI
 	CMPQ          DX, SI
 	CMOVQLT       DX, SI
@@ -12397,9 +12815,9 @@ tail676:
 	ADDQ          $+64, AX
 	ADDQ          $+64, CX
 	SUBQ          $+16, DX
-	JGT           tail676
+	JGT           tail688
 
-done677:
+done689:
 	VZEROUPPER
 	RET
 
@@ -12413,9 +12831,9 @@ TEXT ·rescaleAVX512(SB), NOSPLIT, $0-100
 	MOVQ         bias_base+72(FP), BX
 	MOVQ         dst_len+8(FP), SI
 	SUBQ         $+32, SI
-	JLT          rest679
+	JLT          rest691
 
-loop678:
+loop690:
 	VMOVUPS     (CX), Z1
 	VMOVUPS     (DX), Z2
 	VCVTDQ2PS   Z1, Z1
@@ -12435,13 +12853,13 @@ loop678:
 	ADDQ        $+128, DX
 	ADDQ        $+128, BX
 	SUBQ        $+32, SI
-	JGE         loop678
+	JGE         loop690
 
-rest679:
+rest691:
 	ADDQ $+32, SI
-	JLE  done681
+	JLE  done693
 
-tail680:
+tail692:
 	MOVQ        $+16, R8
 	CMPQ        SI, R8
 	CMOVQLT     SI, R8
@@ -12460,9 +12878,9 @@ tail680:
 	ADDQ        $+64, DX
 	ADDQ        $+64, BX
 	SUBQ        $+16, SI
-	JGT         tail680
+	JGT         tail692
 
-done681:
+done693:
 	VZEROUPPER
 	RET
 
@@ -12478,9 +12896,9 @@ TEXT ·toFixedAVX512(SB), NOSPLIT, $0-72
 	MOVQ         x_base+24(FP), DX
 	MOVQ         q_len+8(FP), BX
 	SUBQ         $+16, BX
-	JLT          rest683
+	JLT          rest695
 
-loop682:
+loop694:
 	VMOVUPS       (DX), Z3
 	VEXTRACTF64X4 $0x00, Z3, Y5
 	VCVTPS2PD     Y5, Z5
@@ -12493,7 +12911,7 @@ loop682:
 	VANDPD        magnitudesAVX512<>+0(SB), Z6, Z4
 	VCMPPD        $0x06, Z1, Z4, K2
 	KORTESTB      K1, K2
-	JEQ           within686
+	JEQ           within698
 	VMINPD        Z1, Z5, Z4
 	VMAXPD        Z2, Z4, Z4
 	VCMPPD        $0x04, Z5, Z4, K1
@@ -12511,7 +12929,7 @@ loop682:
 	POPCNTQ       SI, SI
 	ADDQ          SI, AX
 
-within686:
+within698:
 	VCVTPD2DQ    Z5, Y5
 	VINSERTF64X4 $0x00, Y5, Z3, Z3
 	VCVTPD2DQ    Z6, Y6
@@ -12520,13 +12938,13 @@ within686:
 	ADDQ         $+64, CX
 	ADDQ         $+64, DX
 	SUBQ         $+16, BX
-	JGE          loop682
+	JGE          loop694
 
-rest683:
+rest695:
 	ADDQ $+16, BX
-	JLE  done685
+	JLE  done697
 
-tail684:
+tail696:
 	MOVQ          $+16, DI
 	CMPQ          BX, DI
 	CMOVQLT       BX, DI
@@ -12545,7 +12963,7 @@ tail684:
 	VANDPD        magnitudesAVX512<>+0(SB), Z6, Z4
 	VCMPPD        $0x06, Z1, Z4, K3
 	KORTESTB      K2, K3
-	JEQ           within687
+	JEQ           within699
 	VMINPD        Z1, Z5, Z4
 	VMAXPD        Z2, Z4, Z4
 	VCMPPD        $0x04, Z5, Z4, K2
@@ -12563,7 +12981,7 @@ tail684:
 	POPCNTQ       SI, SI
 	ADDQ          SI, AX
 
-within687:
+within699:
 	VCVTPD2DQ    Z5, Y5
 	VINSERTF64X4 $0x00, Y5, Z3, Z3
 	VCVTPD2DQ    Z6, Y6
@@ -12572,9 +12990,9 @@ within687:
 	ADDQ         $+64, CX
 	ADDQ         $+64, DX
 	SUBQ         $+16, BX
-	JGT          tail684
+	JGT          tail696
 
-done685:
+done697:
 	MOVQ AX, ret+64(FP)
 	VZEROUPPER
 	RET
@@ -12605,9 +13023,9 @@ TEXT ·toFixedRandomlyAVX512(SB), NOSPLIT, $0-96
 	MOVQ         random_base+48(FP), BX
 	MOVQ         q_len+8(FP), SI
 	SUBQ         $+16, SI
-	JLT          rest689
+	JLT          rest701
 
-loop688:
+loop700:
 	VMOVUPS       (DX), Z3
 	VMOVUPS       (BX), Z4
 	VEXTRACTF64X4 $0x00, Z3, Y6
@@ -12621,7 +13039,7 @@ loop688:
 	VANDPD        magnitudesAVX512<>+0(SB), Z7, Z5
 	VCMPPD        $0x06, Z1, Z5, K2
 	KORTESTB      K1, K2
-	JEQ           within692
+	JEQ           within704
 	VMINPD        Z1, Z6, Z5
 	VMAXPD        Z2, Z5, Z5
 	VCMPPD        $0x04, Z6, Z5, K1
@@ -12639,7 +13057,7 @@ loop688:
 	POPCNTQ       DI, DI
 	ADDQ          DI, AX
 
-within692:
+within704:
 	VBROADCASTSD  long3ff0000000000000AVX512<>+0(SB), Z9
 	VEXTRACTF64X4 $0x00, Z4, Y5
 	VCVTUDQ2PD    Y5, Z5
@@ -12671,13 +13089,13 @@ within692:
 	ADDQ          $+64, DX
 	ADDQ          $+64, BX
 	SUBQ          $+16, SI
-	JGE           loop688
+	JGE           loop700
 
-rest689:
+rest701:
 	ADDQ $+16, SI
-	JLE  done691
+	JLE  done703
 
-tail690:
+tail702:
 	MOVQ          $+16, R8
 	CMPQ          SI, R8
 	CMOVQLT       SI, R8
@@ -12697,7 +13115,7 @@ tail690:
 	VANDPD        magnitudesAVX512<>+0(SB), Z7, Z5
 	VCMPPD        $0x06, Z1, Z5, K3
 	KORTESTB      K2, K3
-	JEQ           within693
+	JEQ           within705
 	VMINPD        Z1, Z6, Z5
 	VMAXPD        Z2, Z5, Z5
 	VCMPPD        $0x04, Z6, Z5, K2
@@ -12715,7 +13133,7 @@ tail690:
 	POPCNTQ       DI, DI
 	ADDQ          DI, AX
 
-within693:
+within705:
 	VBROADCASTSD  long3ff0000000000000AVX512<>+0(SB), Z9
 	VEXTRACTF64X4 $0x00, Z4, Y5
 	VCVTUDQ2PD    Y5, Z5
@@ -12747,9 +13165,9 @@ within693:
 	ADDQ          $+64, DX
 	ADDQ          $+64, BX
 	SUBQ          $+16, SI
-	JGT           tail690
+	JGT           tail702
 
-done691:
+done703:
 	MOVQ AX, ret+88(FP)
 	VZEROUPPER
 	RET
@@ -12770,9 +13188,9 @@ TEXT ·quantiseAVX512(SB), NOSPLIT, $0-52
 	MOVQ         x_base+24(FP), CX
 	MOVQ         q_len+8(FP), DX
 	SUBQ         $+16, DX
-	JLT          rest695
+	JLT          rest707
 
-loop694:
+loop706:
 	VMOVUPS   (CX), Z3
 	VMULPS    Z0, Z3, Z3
 	VCMPPS    $0x07, Z3, Z3, K1
@@ -12784,13 +13202,13 @@ loop694:
 	ADDQ      $+16, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, DX
-	JGE       loop694
+	JGE       loop706
 
-rest695:
+rest707:
 	ADDQ $+16, DX
-	JLE  done697
+	JLE  done709
 
-tail696:
+tail708:
 	MOVQ      $+16, SI
 	CMPQ      DX, SI
 	CMOVQLT   DX, SI
@@ -12808,9 +13226,9 @@ tail696:
 	ADDQ      $+16, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, DX
-	JGT       tail696
+	JGT       tail708
 
-done697:
+done709:
 	VZEROUPPER
 	RET
 
@@ -12828,9 +13246,9 @@ TEXT ·axpyInt8AVX512(SB), NOSPLIT, $0-52
 	MOVQ         q_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+16, DX
-	JLT          rest699
+	JLT          rest711
 
-loop698:
+loop710:
 	VPMOVSXBD   (CX), Z1
 	VCVTDQ2PS   Z1, Z1
 	VMOVUPS     (AX), Z2
@@ -12839,13 +13257,13 @@ loop698:
 	ADDQ        $+64, AX
 	ADDQ        $+16, CX
 	SUBQ        $+16, DX
-	JGE         loop698
+	JGE         loop710
 
-rest699:
+rest711:
 	ADDQ $+16, DX
-	JLE  done701
+	JLE  done713
 
-tail700:
+tail712:
 	MOVQ        $+16, SI
 	CMPQ        DX, SI
 	CMOVQLT     DX, SI
@@ -12860,13 +13278,13 @@ tail700:
 	ADDQ        $+64, AX
 	ADDQ        $+16, CX
 	SUBQ        $+16, DX
-	JGT         tail700
+	JGT         tail712
 
-done701:
+done713:
 	VZEROUPPER
 	RET
 
-// func tile1x1MaskInt8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+// func tile1x1MaskInt8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 // Requires: AVX, AVX512F, BMI2, CMOV
 TEXT ·tile1x1MaskInt8AVX512(SB), NOSPLIT, $0-64
 	MOVQ         count+56(FP), AX
@@ -12879,93 +13297,76 @@ TEXT ·tile1x1MaskInt8AVX512(SB), NOSPLIT, $0-64
 	MOVQ         a+16(FP), AX
 	MOVQ         aRow+24(FP), CX
 	MOVQ         packed+32(FP), CX
-	MOVQ         packedStride+40(FP), DX
-	MOVQ         k+48(FP), BX
+	MOVQ         panelStride+40(FP), DX
 	VMOVUPS.Z    (CX), K1, Z0
-	ADDQ         DX, CX
 	VBROADCASTSS word80808080AVX512<>+0(SB), Z1
-	TESTQ        BX, BX
-	JEQ          done704
+	MOVQ         k+48(FP), DX
 
-loop703:
+k714:
+	ADDQ         $0x40, CX
 	VMOVUPS.Z    (CX), K1, Z2
 	VPBROADCASTD (AX), Z3
 	VPXORD       Z1, Z3, Z3
 	VPDPBUSD     Z2, Z3, Z0
 	ADDQ         $0x04, AX
-	ADDQ         DX, CX
-	DECQ         BX
-	JNZ          loop703
-
-done704:
-	MOVQ    dst+0(FP), AX
-	MOVQ    dstStride+8(FP), CX
-	VMOVUPS Z0, K1, (AX)
+	DECQ         DX
+	JNZ          k714
+	MOVQ         dst+0(FP), AX
+	MOVQ         dstStride+8(FP), CX
+	VMOVUPS      Z0, K1, (AX)
 	VZEROUPPER
 	RET
 
 DATA word80808080AVX512<>+0(SB)/4, $0x80808080
 GLOBL word80808080AVX512<>(SB), RODATA|NOPTR, $4
 
-// func tile1x1Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+// func tile1x1Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 // Requires: AVX, AVX512F
 TEXT ·tile1x1Int8AVX512(SB), NOSPLIT, $0-64
-next705:
 	MOVQ         a+16(FP), AX
 	MOVQ         aRow+24(FP), CX
 	MOVQ         packed+32(FP), CX
-	MOVQ         packedStride+40(FP), DX
-	MOVQ         k+48(FP), BX
+	MOVQ         panelStride+40(FP), DX
 	VMOVUPS      (CX), Z0
-	ADDQ         DX, CX
 	VBROADCASTSS word80808080AVX512<>+0(SB), Z1
-	TESTQ        BX, BX
-	JEQ          done707
+	MOVQ         k+48(FP), DX
 
-loop706:
+k715:
+	ADDQ         $0x40, CX
 	VMOVUPS      (CX), Z2
 	VPBROADCASTD (AX), Z3
 	VPXORD       Z1, Z3, Z3
 	VPDPBUSD     Z2, Z3, Z0
 	ADDQ         $0x04, AX
-	ADDQ         DX, CX
-	DECQ         BX
-	JNZ          loop706
-
-done707:
-	MOVQ    dst+0(FP), AX
-	MOVQ    dstStride+8(FP), CX
-	VMOVUPS Z0, (AX)
-	ADDQ    $+64, dst+0(FP)
-	ADDQ    $+64, packed+32(FP)
-	DECQ    count+56(FP)
-	JNZ     next705
+	DECQ         DX
+	JNZ          k715
+	MOVQ         dst+0(FP), AX
+	MOVQ         dstStride+8(FP), CX
+	VMOVUPS      Z0, (AX)
 	VZEROUPPER
 	RET
 
-// func tile1x4Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+// func tile1x4Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 // Requires: AVX, AVX512F
 TEXT ·tile1x4Int8AVX512(SB), NOSPLIT, $0-64
-next708:
 	MOVQ         a+16(FP), AX
 	MOVQ         aRow+24(FP), CX
 	MOVQ         packed+32(FP), CX
-	MOVQ         packedStride+40(FP), DX
-	MOVQ         k+48(FP), BX
+	MOVQ         panelStride+40(FP), DX
+	LEAQ         (DX)(DX*2), BX
 	VMOVUPS      (CX), Z0
-	VMOVUPS      64(CX), Z1
-	VMOVUPS      128(CX), Z2
-	VMOVUPS      192(CX), Z3
-	ADDQ         DX, CX
+	VMOVUPS      (CX)(DX*1), Z1
+	VMOVUPS      (CX)(DX*2), Z2
+	VMOVUPS      (CX)(BX*1), Z3
 	VBROADCASTSS word80808080AVX512<>+0(SB), Z4
-	TESTQ        BX, BX
-	JEQ          done710
+	MOVQ         k+48(FP), SI
 
-loop709:
+k716:
+	ADDQ         $0x40, CX
 	VMOVUPS      (CX), Z5
-	VMOVUPS      64(CX), Z6
-	VMOVUPS      128(CX), Z7
-	VMOVUPS      192(CX), Z8
+	VMOVUPS      (CX)(DX*1), Z6
+	VMOVUPS      (CX)(DX*2), Z7
+	VMOVUPS      (CX)(BX*1), Z8
 	VPBROADCASTD (AX), Z9
 	VPXORD       Z4, Z9, Z9
 	VPDPBUSD     Z5, Z9, Z0
@@ -12973,25 +13374,18 @@ loop709:
 	VPDPBUSD     Z7, Z9, Z2
 	VPDPBUSD     Z8, Z9, Z3
 	ADDQ         $0x04, AX
-	ADDQ         DX, CX
-	DECQ         BX
-	JNZ          loop709
-
-done710:
-	MOVQ    dst+0(FP), AX
-	MOVQ    dstStride+8(FP), CX
-	VMOVUPS Z0, (AX)
-	VMOVUPS Z1, 64(AX)
-	VMOVUPS Z2, 128(AX)
-	VMOVUPS Z3, 192(AX)
-	ADDQ    $+256, dst+0(FP)
-	ADDQ    $+256, packed+32(FP)
-	DECQ    count+56(FP)
-	JNZ     next708
+	DECQ         SI
+	JNZ          k716
+	MOVQ         dst+0(FP), AX
+	MOVQ         dstStride+8(FP), CX
+	VMOVUPS      Z0, (AX)
+	VMOVUPS      Z1, 64(AX)
+	VMOVUPS      Z2, 128(AX)
+	VMOVUPS      Z3, 192(AX)
 	VZEROUPPER
 	RET
 
-// func tile2x1MaskInt8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+// func tile2x1MaskInt8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 // Requires: AVX, AVX512F, BMI2, CMOV
 TEXT ·tile2x1MaskInt8AVX512(SB), NOSPLIT, $0-64
 	MOVQ         count+56(FP), AX
@@ -13004,16 +13398,14 @@ TEXT ·tile2x1MaskInt8AVX512(SB), NOSPLIT, $0-64
 	MOVQ         a+16(FP), AX
 	MOVQ         aRow+24(FP), CX
 	MOVQ         packed+32(FP), DX
-	MOVQ         packedStride+40(FP), BX
-	MOVQ         k+48(FP), SI
+	MOVQ         panelStride+40(FP), BX
 	VMOVUPS.Z    (DX), K1, Z0
 	VMOVUPS.Z    (DX), K1, Z1
-	ADDQ         BX, DX
 	VBROADCASTSS word80808080AVX512<>+0(SB), Z2
-	TESTQ        SI, SI
-	JEQ          done713
+	MOVQ         k+48(FP), BX
 
-loop712:
+k717:
+	ADDQ         $0x40, DX
 	VMOVUPS.Z    (DX), K1, Z3
 	VPBROADCASTD (AX), Z4
 	VPXORD       Z2, Z4, Z4
@@ -13022,35 +13414,29 @@ loop712:
 	VPXORD       Z2, Z4, Z4
 	VPDPBUSD     Z3, Z4, Z1
 	ADDQ         $0x04, AX
-	ADDQ         BX, DX
-	DECQ         SI
-	JNZ          loop712
-
-done713:
-	MOVQ    dst+0(FP), AX
-	MOVQ    dstStride+8(FP), CX
-	VMOVUPS Z0, K1, (AX)
-	VMOVUPS Z1, K1, (AX)(CX*1)
+	DECQ         BX
+	JNZ          k717
+	MOVQ         dst+0(FP), AX
+	MOVQ         dstStride+8(FP), CX
+	VMOVUPS      Z0, K1, (AX)
+	VMOVUPS      Z1, K1, (AX)(CX*1)
 	VZEROUPPER
 	RET
 
-// func tile2x1Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+// func tile2x1Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 // Requires: AVX, AVX512F
 TEXT ·tile2x1Int8AVX512(SB), NOSPLIT, $0-64
-next714:
 	MOVQ         a+16(FP), AX
 	MOVQ         aRow+24(FP), CX
 	MOVQ         packed+32(FP), DX
-	MOVQ         packedStride+40(FP), BX
-	MOVQ         k+48(FP), SI
+	MOVQ         panelStride+40(FP), BX
 	VMOVUPS      (DX), Z0
 	VMOVUPS      (DX), Z1
-	ADDQ         BX, DX
 	VBROADCASTSS word80808080AVX512<>+0(SB), Z2
-	TESTQ        SI, SI
-	JEQ          done716
+	MOVQ         k+48(FP), BX
 
-loop715:
+k718:
+	ADDQ         $0x40, DX
 	VMOVUPS      (DX), Z3
 	VPBROADCASTD (AX), Z4
 	VPXORD       Z2, Z4, Z4
@@ -13059,49 +13445,40 @@ loop715:
 	VPXORD       Z2, Z4, Z4
 	VPDPBUSD     Z3, Z4, Z1
 	ADDQ         $0x04, AX
-	ADDQ         BX, DX
-	DECQ         SI
-	JNZ          loop715
-
-done716:
-	MOVQ    dst+0(FP), AX
-	MOVQ    dstStride+8(FP), CX
-	VMOVUPS Z0, (AX)
-	VMOVUPS Z1, (AX)(CX*1)
-	ADDQ    $+64, dst+0(FP)
-	ADDQ    $+64, packed+32(FP)
-	DECQ    count+56(FP)
-	JNZ     next714
+	DECQ         BX
+	JNZ          k718
+	MOVQ         dst+0(FP), AX
+	MOVQ         dstStride+8(FP), CX
+	VMOVUPS      Z0, (AX)
+	VMOVUPS      Z1, (AX)(CX*1)
 	VZEROUPPER
 	RET
 
-// func tile2x4Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+// func tile2x4Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 // Requires: AVX, AVX512F
 TEXT ·tile2x4Int8AVX512(SB), NOSPLIT, $0-64
-next717:
 	MOVQ         a+16(FP), AX
 	MOVQ         aRow+24(FP), CX
 	MOVQ         packed+32(FP), DX
-	MOVQ         packedStride+40(FP), BX
-	MOVQ         k+48(FP), SI
+	MOVQ         panelStride+40(FP), BX
+	LEAQ         (BX)(BX*2), SI
 	VMOVUPS      (DX), Z0
-	VMOVUPS      64(DX), Z1
-	VMOVUPS      128(DX), Z2
-	VMOVUPS      192(DX), Z3
+	VMOVUPS      (DX)(BX*1), Z1
+	VMOVUPS      (DX)(BX*2), Z2
+	VMOVUPS      (DX)(SI*1), Z3
 	VMOVUPS      (DX), Z4
-	VMOVUPS      64(DX), Z5
-	VMOVUPS      128(DX), Z6
-	VMOVUPS      192(DX), Z7
-	ADDQ         BX, DX
+	VMOVUPS      (DX)(BX*1), Z5
+	VMOVUPS      (DX)(BX*2), Z6
+	VMOVUPS      (DX)(SI*1), Z7
 	VBROADCASTSS word80808080AVX512<>+0(SB), Z8
-	TESTQ        SI, SI
-	JEQ          done719
+	MOVQ         k+48(FP), DI
 
-loop718:
+k719:
+	ADDQ         $0x40, DX
 	VMOVUPS      (DX), Z9
-	VMOVUPS      64(DX), Z10
-	VMOVUPS      128(DX), Z11
-	VMOVUPS      192(DX), Z12
+	VMOVUPS      (DX)(BX*1), Z10
+	VMOVUPS      (DX)(BX*2), Z11
+	VMOVUPS      (DX)(SI*1), Z12
 	VPBROADCASTD (AX), Z13
 	VPXORD       Z8, Z13, Z13
 	VPDPBUSD     Z9, Z13, Z0
@@ -13115,29 +13492,22 @@ loop718:
 	VPDPBUSD     Z11, Z13, Z6
 	VPDPBUSD     Z12, Z13, Z7
 	ADDQ         $0x04, AX
-	ADDQ         BX, DX
-	DECQ         SI
-	JNZ          loop718
-
-done719:
-	MOVQ    dst+0(FP), AX
-	MOVQ    dstStride+8(FP), CX
-	VMOVUPS Z0, (AX)
-	VMOVUPS Z1, 64(AX)
-	VMOVUPS Z2, 128(AX)
-	VMOVUPS Z3, 192(AX)
-	VMOVUPS Z4, (AX)(CX*1)
-	VMOVUPS Z5, 64(AX)(CX*1)
-	VMOVUPS Z6, 128(AX)(CX*1)
-	VMOVUPS Z7, 192(AX)(CX*1)
-	ADDQ    $+256, dst+0(FP)
-	ADDQ    $+256, packed+32(FP)
-	DECQ    count+56(FP)
-	JNZ     next717
+	DECQ         DI
+	JNZ          k719
+	MOVQ         dst+0(FP), AX
+	MOVQ         dstStride+8(FP), CX
+	VMOVUPS      Z0, (AX)
+	VMOVUPS      Z1, 64(AX)
+	VMOVUPS      Z2, 128(AX)
+	VMOVUPS      Z3, 192(AX)
+	VMOVUPS      Z4, (AX)(CX*1)
+	VMOVUPS      Z5, 64(AX)(CX*1)
+	VMOVUPS      Z6, 128(AX)(CX*1)
+	VMOVUPS      Z7, 192(AX)(CX*1)
 	VZEROUPPER
 	RET
 
-// func tile3x1MaskInt8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+// func tile3x1MaskInt8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 // Requires: AVX, AVX512F, BMI2, CMOV
 TEXT ·tile3x1MaskInt8AVX512(SB), NOSPLIT, $0-64
 	MOVQ         count+56(FP), AX
@@ -13150,17 +13520,15 @@ TEXT ·tile3x1MaskInt8AVX512(SB), NOSPLIT, $0-64
 	MOVQ         a+16(FP), AX
 	MOVQ         aRow+24(FP), CX
 	MOVQ         packed+32(FP), DX
-	MOVQ         packedStride+40(FP), BX
-	MOVQ         k+48(FP), SI
+	MOVQ         panelStride+40(FP), BX
 	VMOVUPS.Z    (DX), K1, Z0
 	VMOVUPS.Z    (DX), K1, Z1
 	VMOVUPS.Z    (DX), K1, Z2
-	ADDQ         BX, DX
 	VBROADCASTSS word80808080AVX512<>+0(SB), Z3
-	TESTQ        SI, SI
-	JEQ          done722
+	MOVQ         k+48(FP), BX
 
-loop721:
+k720:
+	ADDQ         $0x40, DX
 	VMOVUPS.Z    (DX), K1, Z4
 	VPBROADCASTD (AX), Z5
 	VPXORD       Z3, Z5, Z5
@@ -13172,37 +13540,31 @@ loop721:
 	VPXORD       Z3, Z5, Z5
 	VPDPBUSD     Z4, Z5, Z2
 	ADDQ         $0x04, AX
-	ADDQ         BX, DX
-	DECQ         SI
-	JNZ          loop721
-
-done722:
-	MOVQ    dst+0(FP), AX
-	MOVQ    dstStride+8(FP), CX
-	VMOVUPS Z0, K1, (AX)
-	VMOVUPS Z1, K1, (AX)(CX*1)
-	VMOVUPS Z2, K1, (AX)(CX*2)
+	DECQ         BX
+	JNZ          k720
+	MOVQ         dst+0(FP), AX
+	MOVQ         dstStride+8(FP), CX
+	VMOVUPS      Z0, K1, (AX)
+	VMOVUPS      Z1, K1, (AX)(CX*1)
+	VMOVUPS      Z2, K1, (AX)(CX*2)
 	VZEROUPPER
 	RET
 
-// func tile3x1Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+// func tile3x1Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 // Requires: AVX, AVX512F
 TEXT ·tile3x1Int8AVX512(SB), NOSPLIT, $0-64
-next723:
 	MOVQ         a+16(FP), AX
 	MOVQ         aRow+24(FP), CX
 	MOVQ         packed+32(FP), DX
-	MOVQ         packedStride+40(FP), BX
-	MOVQ         k+48(FP), SI
+	MOVQ         panelStride+40(FP), BX
 	VMOVUPS      (DX), Z0
 	VMOVUPS      (DX), Z1
 	VMOVUPS      (DX), Z2
-	ADDQ         BX, DX
 	VBROADCASTSS word80808080AVX512<>+0(SB), Z3
-	TESTQ        SI, SI
-	JEQ          done725
+	MOVQ         k+48(FP), BX
 
-loop724:
+k721:
+	ADDQ         $0x40, DX
 	VMOVUPS      (DX), Z4
 	VPBROADCASTD (AX), Z5
 	VPXORD       Z3, Z5, Z5
@@ -13214,54 +13576,45 @@ loop724:
 	VPXORD       Z3, Z5, Z5
 	VPDPBUSD     Z4, Z5, Z2
 	ADDQ         $0x04, AX
-	ADDQ         BX, DX
-	DECQ         SI
-	JNZ          loop724
-
-done725:
-	MOVQ    dst+0(FP), AX
-	MOVQ    dstStride+8(FP), CX
-	VMOVUPS Z0, (AX)
-	VMOVUPS Z1, (AX)(CX*1)
-	VMOVUPS Z2, (AX)(CX*2)
-	ADDQ    $+64, dst+0(FP)
-	ADDQ    $+64, packed+32(FP)
-	DECQ    count+56(FP)
-	JNZ     next723
+	DECQ         BX
+	JNZ          k721
+	MOVQ         dst+0(FP), AX
+	MOVQ         dstStride+8(FP), CX
+	VMOVUPS      Z0, (AX)
+	VMOVUPS      Z1, (AX)(CX*1)
+	VMOVUPS      Z2, (AX)(CX*2)
 	VZEROUPPER
 	RET
 
-// func tile3x4Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+// func tile3x4Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 // Requires: AVX, AVX512F
 TEXT ·tile3x4Int8AVX512(SB), NOSPLIT, $0-64
-next726:
 	MOVQ         a+16(FP), AX
 	MOVQ         aRow+24(FP), CX
 	MOVQ         packed+32(FP), DX
-	MOVQ         packedStride+40(FP), BX
-	MOVQ         k+48(FP), SI
+	MOVQ         panelStride+40(FP), BX
+	LEAQ         (BX)(BX*2), SI
 	VMOVUPS      (DX), Z0
-	VMOVUPS      64(DX), Z1
-	VMOVUPS      128(DX), Z2
-	VMOVUPS      192(DX), Z3
+	VMOVUPS      (DX)(BX*1), Z1
+	VMOVUPS      (DX)(BX*2), Z2
+	VMOVUPS      (DX)(SI*1), Z3
 	VMOVUPS      (DX), Z4
-	VMOVUPS      64(DX), Z5
-	VMOVUPS      128(DX), Z6
-	VMOVUPS      192(DX), Z7
+	VMOVUPS      (DX)(BX*1), Z5
+	VMOVUPS      (DX)(BX*2), Z6
+	VMOVUPS      (DX)(SI*1), Z7
 	VMOVUPS      (DX), Z8
-	VMOVUPS      64(DX), Z9
-	VMOVUPS      128(DX), Z10
-	VMOVUPS      192(DX), Z11
-	ADDQ         BX, DX
+	VMOVUPS      (DX)(BX*1), Z9
+	VMOVUPS      (DX)(BX*2), Z10
+	VMOVUPS      (DX)(SI*1), Z11
 	VBROADCASTSS word80808080AVX512<>+0(SB), Z12
-	TESTQ        SI, SI
-	JEQ          done728
+	MOVQ         k+48(FP), DI
 
-loop727:
+k722:
+	ADDQ         $0x40, DX
 	VMOVUPS      (DX), Z13
-	VMOVUPS      64(DX), Z14
-	VMOVUPS      128(DX), Z15
-	VMOVUPS      192(DX), Z16
+	VMOVUPS      (DX)(BX*1), Z14
+	VMOVUPS      (DX)(BX*2), Z15
+	VMOVUPS      (DX)(SI*1), Z16
 	VPBROADCASTD (AX), Z17
 	VPXORD       Z12, Z17, Z17
 	VPDPBUSD     Z13, Z17, Z0
@@ -13281,33 +13634,26 @@ loop727:
 	VPDPBUSD     Z15, Z17, Z10
 	VPDPBUSD     Z16, Z17, Z11
 	ADDQ         $0x04, AX
-	ADDQ         BX, DX
-	DECQ         SI
-	JNZ          loop727
-
-done728:
-	MOVQ    dst+0(FP), AX
-	MOVQ    dstStride+8(FP), CX
-	VMOVUPS Z0, (AX)
-	VMOVUPS Z1, 64(AX)
-	VMOVUPS Z2, 128(AX)
-	VMOVUPS Z3, 192(AX)
-	VMOVUPS Z4, (AX)(CX*1)
-	VMOVUPS Z5, 64(AX)(CX*1)
-	VMOVUPS Z6, 128(AX)(CX*1)
-	VMOVUPS Z7, 192(AX)(CX*1)
-	VMOVUPS Z8, (AX)(CX*2)
-	VMOVUPS Z9, 64(AX)(CX*2)
-	VMOVUPS Z10, 128(AX)(CX*2)
-	VMOVUPS Z11, 192(AX)(CX*2)
-	ADDQ    $+256, dst+0(FP)
-	ADDQ    $+256, packed+32(FP)
-	DECQ    count+56(FP)
-	JNZ     next726
+	DECQ         DI
+	JNZ          k722
+	MOVQ         dst+0(FP), AX
+	MOVQ         dstStride+8(FP), CX
+	VMOVUPS      Z0, (AX)
+	VMOVUPS      Z1, 64(AX)
+	VMOVUPS      Z2, 128(AX)
+	VMOVUPS      Z3, 192(AX)
+	VMOVUPS      Z4, (AX)(CX*1)
+	VMOVUPS      Z5, 64(AX)(CX*1)
+	VMOVUPS      Z6, 128(AX)(CX*1)
+	VMOVUPS      Z7, 192(AX)(CX*1)
+	VMOVUPS      Z8, (AX)(CX*2)
+	VMOVUPS      Z9, 64(AX)(CX*2)
+	VMOVUPS      Z10, 128(AX)(CX*2)
+	VMOVUPS      Z11, 192(AX)(CX*2)
 	VZEROUPPER
 	RET
 
-// func tile4x1MaskInt8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+// func tile4x1MaskInt8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 // Requires: AVX, AVX512F, BMI2, CMOV
 TEXT ·tile4x1MaskInt8AVX512(SB), NOSPLIT, $0-64
 	MOVQ         count+56(FP), AX
@@ -13321,18 +13667,16 @@ TEXT ·tile4x1MaskInt8AVX512(SB), NOSPLIT, $0-64
 	MOVQ         aRow+24(FP), CX
 	LEAQ         (CX)(CX*2), DX
 	MOVQ         packed+32(FP), BX
-	MOVQ         packedStride+40(FP), SI
-	MOVQ         k+48(FP), DI
+	MOVQ         panelStride+40(FP), SI
 	VMOVUPS.Z    (BX), K1, Z0
 	VMOVUPS.Z    (BX), K1, Z1
 	VMOVUPS.Z    (BX), K1, Z2
 	VMOVUPS.Z    (BX), K1, Z3
-	ADDQ         SI, BX
 	VBROADCASTSS word80808080AVX512<>+0(SB), Z4
-	TESTQ        DI, DI
-	JEQ          done731
+	MOVQ         k+48(FP), SI
 
-loop730:
+k723:
+	ADDQ         $0x40, BX
 	VMOVUPS.Z    (BX), K1, Z5
 	VPBROADCASTD (AX), Z6
 	VPXORD       Z4, Z6, Z6
@@ -13347,41 +13691,35 @@ loop730:
 	VPXORD       Z4, Z6, Z6
 	VPDPBUSD     Z5, Z6, Z3
 	ADDQ         $0x04, AX
-	ADDQ         SI, BX
-	DECQ         DI
-	JNZ          loop730
-
-done731:
-	MOVQ    dst+0(FP), AX
-	MOVQ    dstStride+8(FP), CX
-	LEAQ    (CX)(CX*2), DX
-	VMOVUPS Z0, K1, (AX)
-	VMOVUPS Z1, K1, (AX)(CX*1)
-	VMOVUPS Z2, K1, (AX)(CX*2)
-	VMOVUPS Z3, K1, (AX)(DX*1)
+	DECQ         SI
+	JNZ          k723
+	MOVQ         dst+0(FP), AX
+	MOVQ         dstStride+8(FP), CX
+	LEAQ         (CX)(CX*2), DX
+	VMOVUPS      Z0, K1, (AX)
+	VMOVUPS      Z1, K1, (AX)(CX*1)
+	VMOVUPS      Z2, K1, (AX)(CX*2)
+	VMOVUPS      Z3, K1, (AX)(DX*1)
 	VZEROUPPER
 	RET
 
-// func tile4x1Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+// func tile4x1Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 // Requires: AVX, AVX512F
 TEXT ·tile4x1Int8AVX512(SB), NOSPLIT, $0-64
-next732:
 	MOVQ         a+16(FP), AX
 	MOVQ         aRow+24(FP), CX
 	LEAQ         (CX)(CX*2), DX
 	MOVQ         packed+32(FP), BX
-	MOVQ         packedStride+40(FP), SI
-	MOVQ         k+48(FP), DI
+	MOVQ         panelStride+40(FP), SI
 	VMOVUPS      (BX), Z0
 	VMOVUPS      (BX), Z1
 	VMOVUPS      (BX), Z2
 	VMOVUPS      (BX), Z3
-	ADDQ         SI, BX
 	VBROADCASTSS word80808080AVX512<>+0(SB), Z4
-	TESTQ        DI, DI
-	JEQ          done734
+	MOVQ         k+48(FP), SI
 
-loop733:
+k724:
+	ADDQ         $0x40, BX
 	VMOVUPS      (BX), Z5
 	VPBROADCASTD (AX), Z6
 	VPXORD       Z4, Z6, Z6
@@ -13396,61 +13734,52 @@ loop733:
 	VPXORD       Z4, Z6, Z6
 	VPDPBUSD     Z5, Z6, Z3
 	ADDQ         $0x04, AX
-	ADDQ         SI, BX
-	DECQ         DI
-	JNZ          loop733
-
-done734:
-	MOVQ    dst+0(FP), AX
-	MOVQ    dstStride+8(FP), CX
-	LEAQ    (CX)(CX*2), DX
-	VMOVUPS Z0, (AX)
-	VMOVUPS Z1, (AX)(CX*1)
-	VMOVUPS Z2, (AX)(CX*2)
-	VMOVUPS Z3, (AX)(DX*1)
-	ADDQ    $+64, dst+0(FP)
-	ADDQ    $+64, packed+32(FP)
-	DECQ    count+56(FP)
-	JNZ     next732
+	DECQ         SI
+	JNZ          k724
+	MOVQ         dst+0(FP), AX
+	MOVQ         dstStride+8(FP), CX
+	LEAQ         (CX)(CX*2), DX
+	VMOVUPS      Z0, (AX)
+	VMOVUPS      Z1, (AX)(CX*1)
+	VMOVUPS      Z2, (AX)(CX*2)
+	VMOVUPS      Z3, (AX)(DX*1)
 	VZEROUPPER
 	RET
 
-// func tile4x4Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k int, count int)
+// func tile4x4Int8AVX512(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k int, count int)
 // Requires: AVX, AVX512F
 TEXT ·tile4x4Int8AVX512(SB), NOSPLIT, $0-64
-next735:
 	MOVQ         a+16(FP), AX
 	MOVQ         aRow+24(FP), CX
 	LEAQ         (CX)(CX*2), DX
 	MOVQ         packed+32(FP), BX
-	MOVQ         packedStride+40(FP), SI
-	MOVQ         k+48(FP), DI
+	MOVQ         panelStride+40(FP), SI
+	LEAQ         (SI)(SI*2), DI
 	VMOVUPS      (BX), Z0
-	VMOVUPS      64(BX), Z1
-	VMOVUPS      128(BX), Z2
-	VMOVUPS      192(BX), Z3
+	VMOVUPS      (BX)(SI*1), Z1
+	VMOVUPS      (BX)(SI*2), Z2
+	VMOVUPS      (BX)(DI*1), Z3
 	VMOVUPS      (BX), Z4
-	VMOVUPS      64(BX), Z5
-	VMOVUPS      128(BX), Z6
-	VMOVUPS      192(BX), Z7
+	VMOVUPS      (BX)(SI*1), Z5
+	VMOVUPS      (BX)(SI*2), Z6
+	VMOVUPS      (BX)(DI*1), Z7
 	VMOVUPS      (BX), Z8
-	VMOVUPS      64(BX), Z9
-	VMOVUPS      128(BX), Z10
-	VMOVUPS      192(BX), Z11
+	VMOVUPS      (BX)(SI*1), Z9
+	VMOVUPS      (BX)(SI*2), Z10
+	VMOVUPS      (BX)(DI*1), Z11
 	VMOVUPS      (BX), Z12
-	VMOVUPS      64(BX), Z13
-	VMOVUPS      128(BX), Z14
-	VMOVUPS      192(BX), Z15
-	ADDQ         SI, BX
+	VMOVUPS      (BX)(SI*1), Z13
+	VMOVUPS      (BX)(SI*2), Z14
+	VMOVUPS      (BX)(DI*1), Z15
 	VBROADCASTSS word80808080AVX512<>+0(SB), Z16
-	TESTQ        DI, DI
-	JEQ          done737
+	MOVQ         k+48(FP), R8
 
-loop736:
+k725:
+	ADDQ         $0x40, BX
 	VMOVUPS      (BX), Z17
-	VMOVUPS      64(BX), Z18
-	VMOVUPS      128(BX), Z19
-	VMOVUPS      192(BX), Z20
+	VMOVUPS      (BX)(SI*1), Z18
+	VMOVUPS      (BX)(SI*2), Z19
+	VMOVUPS      (BX)(DI*1), Z20
 	VPBROADCASTD (AX), Z21
 	VPXORD       Z16, Z21, Z21
 	VPDPBUSD     Z17, Z21, Z0
@@ -13476,34 +13805,27 @@ loop736:
 	VPDPBUSD     Z19, Z21, Z14
 	VPDPBUSD     Z20, Z21, Z15
 	ADDQ         $0x04, AX
-	ADDQ         SI, BX
-	DECQ         DI
-	JNZ          loop736
-
-done737:
-	MOVQ    dst+0(FP), AX
-	MOVQ    dstStride+8(FP), CX
-	LEAQ    (CX)(CX*2), DX
-	VMOVUPS Z0, (AX)
-	VMOVUPS Z1, 64(AX)
-	VMOVUPS Z2, 128(AX)
-	VMOVUPS Z3, 192(AX)
-	VMOVUPS Z4, (AX)(CX*1)
-	VMOVUPS Z5, 64(AX)(CX*1)
-	VMOVUPS Z6, 128(AX)(CX*1)
-	VMOVUPS Z7, 192(AX)(CX*1)
-	VMOVUPS Z8, (AX)(CX*2)
-	VMOVUPS Z9, 64(AX)(CX*2)
-	VMOVUPS Z10, 128(AX)(CX*2)
-	VMOVUPS Z11, 192(AX)(CX*2)
-	VMOVUPS Z12, (AX)(DX*1)
-	VMOVUPS Z13, 64(AX)(DX*1)
-	VMOVUPS Z14, 128(AX)(DX*1)
-	VMOVUPS Z15, 192(AX)(DX*1)
-	ADDQ    $+256, dst+0(FP)
-	ADDQ    $+256, packed+32(FP)
-	DECQ    count+56(FP)
-	JNZ     next735
+	DECQ         R8
+	JNZ          k725
+	MOVQ         dst+0(FP), AX
+	MOVQ         dstStride+8(FP), CX
+	LEAQ         (CX)(CX*2), DX
+	VMOVUPS      Z0, (AX)
+	VMOVUPS      Z1, 64(AX)
+	VMOVUPS      Z2, 128(AX)
+	VMOVUPS      Z3, 192(AX)
+	VMOVUPS      Z4, (AX)(CX*1)
+	VMOVUPS      Z5, 64(AX)(CX*1)
+	VMOVUPS      Z6, 128(AX)(CX*1)
+	VMOVUPS      Z7, 192(AX)(CX*1)
+	VMOVUPS      Z8, (AX)(CX*2)
+	VMOVUPS      Z9, 64(AX)(CX*2)
+	VMOVUPS      Z10, 128(AX)(CX*2)
+	VMOVUPS      Z11, 192(AX)(CX*2)
+	VMOVUPS      Z12, (AX)(DX*1)
+	VMOVUPS      Z13, 64(AX)(DX*1)
+	VMOVUPS      Z14, 128(AX)(DX*1)
+	VMOVUPS      Z15, 192(AX)(DX*1)
 	VZEROUPPER
 	RET
 
@@ -13516,16 +13838,16 @@ TEXT ·transposeAVX512(SB), NOSPLIT, $0-48
 	MOVQ dstStride+8(FP), BX
 	MOVQ srcStride+24(FP), SI
 
-down738:
+down726:
 	MOVQ cols+40(FP), DI
 	MOVQ CX, R8
 	MOVQ AX, R9
 
-across739:
+across727:
 	CMPQ       DI, $+16
-	JLT        edge740
+	JLT        edge728
 	CMPQ       DX, $+16
-	JLT        edge740
+	JLT        edge728
 	MOVQ       R8, R10
 	MOVQ       R9, R11
 	VMOVUPS    (R10), Z0
@@ -13654,9 +13976,9 @@ across739:
 	VMOVUPS    Z5, (R11)
 	ADDQ       BX, R11
 	VMOVUPS    Z0, (R11)
-	JMP        next741
+	JMP        next729
 
-edge740:
+edge728:
 	MOVQ       R8, R10
 	MOVQ       R9, R11
 	MOVQ       $+16, R13
@@ -13813,79 +14135,79 @@ edge740:
 	VSHUFF32X4 $0xdd, Z17, Z0, Z0
 	VMOVUPS    Z6, K1, (R11)
 	CMPQ       DI, $+1
-	JLE        next741
+	JLE        next729
 	ADDQ       BX, R11
 	VMOVUPS    Z7, K1, (R11)
 	CMPQ       DI, $+2
-	JLE        next741
+	JLE        next729
 	ADDQ       BX, R11
 	VMOVUPS    Z9, K1, (R11)
 	CMPQ       DI, $+3
-	JLE        next741
+	JLE        next729
 	ADDQ       BX, R11
 	VMOVUPS    Z8, K1, (R11)
 	CMPQ       DI, $+4
-	JLE        next741
+	JLE        next729
 	ADDQ       BX, R11
 	VMOVUPS    Z10, K1, (R11)
 	CMPQ       DI, $+5
-	JLE        next741
+	JLE        next729
 	ADDQ       BX, R11
 	VMOVUPS    Z11, K1, (R11)
 	CMPQ       DI, $+6
-	JLE        next741
+	JLE        next729
 	ADDQ       BX, R11
 	VMOVUPS    Z13, K1, (R11)
 	CMPQ       DI, $+7
-	JLE        next741
+	JLE        next729
 	ADDQ       BX, R11
 	VMOVUPS    Z12, K1, (R11)
 	CMPQ       DI, $+8
-	JLE        next741
+	JLE        next729
 	ADDQ       BX, R11
 	VMOVUPS    Z14, K1, (R11)
 	CMPQ       DI, $+9
-	JLE        next741
+	JLE        next729
 	ADDQ       BX, R11
 	VMOVUPS    Z3, K1, (R11)
 	CMPQ       DI, $+10
-	JLE        next741
+	JLE        next729
 	ADDQ       BX, R11
 	VMOVUPS    Z15, K1, (R11)
 	CMPQ       DI, $+11
-	JLE        next741
+	JLE        next729
 	ADDQ       BX, R11
 	VMOVUPS    Z4, K1, (R11)
 	CMPQ       DI, $+12
-	JLE        next741
+	JLE        next729
 	ADDQ       BX, R11
 	VMOVUPS    Z2, K1, (R11)
 	CMPQ       DI, $+13
-	JLE        next741
+	JLE        next729
 	ADDQ       BX, R11
 	VMOVUPS    Z1, K1, (R11)
 	CMPQ       DI, $+14
-	JLE        next741
+	JLE        next729
 	ADDQ       BX, R11
 	VMOVUPS    Z5, K1, (R11)
 	CMPQ       DI, $+15
-	JLE        next741
+	JLE        next729
 	ADDQ       BX, R11
 	VMOVUPS    Z0, K1, (R11)
 
-next741:
+next729:
 	ADDQ   $+64, R8
 	MOVQ   BX, R10
 	IMUL3Q $+16, R10, R10
 	ADDQ   R10, R9
 	SUBQ   $+16, DI
-	JGT    across739
+	JGT    across727
 	ADDQ   $+64, AX
 	MOVQ   SI, R10
 	IMUL3Q $+16, R10, R10
 	ADDQ   R10, CX
 	SUBQ   $+16, DX
-	JGT    down738
+	JGT    down726
 	VZEROUPPER
 	RET
 
@@ -13896,9 +14218,9 @@ TEXT ·exchangeAVX512(SB), NOSPLIT, $0-48
 	MOVQ pairs_base+24(FP), CX
 	MOVQ pairs_len+32(FP), DX
 	SUBQ $0x02, DX
-	JLT  done744
+	JLT  done732
 
-loop743:
+loop731:
 	MOVLQSX (CX), BX
 	MOVLQSX 4(CX), SI
 	SHLQ    $0x08, BX
@@ -13929,9 +14251,9 @@ loop743:
 	VMOVUPS Z1, 192(AX)(SI*1)
 	ADDQ    $0x08, CX
 	SUBQ    $0x02, DX
-	JGE     loop743
+	JGE     loop731
 
-done744:
+done732:
 	VZEROUPPER
 	RET
 
@@ -13950,9 +14272,9 @@ TEXT ·addRowsAVX512(SB), NOSPLIT, $0-32
 	VMOVUPS 384(AX), Z6
 	VMOVUPS 448(AX), Z7
 	SUBQ    $+64, DX
-	JLT     done746
+	JLT     done734
 
-loop745:
+loop733:
 	VPMOVSXDQ (CX), Z8
 	VPADDQ    Z8, Z0, Z0
 	VPMOVSXDQ 32(CX), Z8
@@ -13971,9 +14293,9 @@ loop745:
 	VPADDQ    Z8, Z7, Z7
 	ADDQ      $+256, CX
 	SUBQ      $+64, DX
-	JGE       loop745
+	JGE       loop733
 
-done746:
+done734:
 	VMOVUPS Z0, (AX)
 	VMOVUPS Z1, 64(AX)
 	VMOVUPS Z2, 128(AX)
@@ -13992,17 +14314,17 @@ TEXT ·widenAVX512(SB), NOSPLIT, $0-48
 	MOVQ q_base+24(FP), CX
 	MOVQ q_len+32(FP), DX
 	SUBQ $+8, DX
-	JLT  done748
+	JLT  done736
 
-loop747:
+loop735:
 	VCVTDQ2PD (CX), Z0
 	VMOVUPS   Z0, (AX)
 	ADDQ      $+32, CX
 	ADDQ      $+64, AX
 	SUBQ      $+8, DX
-	JGE       loop747
+	JGE       loop735
 
-done748:
+done736:
 	VZEROUPPER
 	RET
 
@@ -14038,7 +14360,7 @@ TEXT ·dotTileAVX512(SB), NOSPLIT, $0-32
 	VPXORD Z14, Z14, Z14
 	VPXORD Z15, Z15, Z15
 
-loop749:
+loop737:
 	VMOVUPS       (CX)(R11*8), Z16
 	VMOVUPS       (DX)(R11*8), Z17
 	VMOVUPS       (BX)(R11*8), Z18
@@ -14065,7 +14387,7 @@ loop749:
 	VFMADD231PD   Z19, Z20, Z15
 	ADDQ          $+8, R11
 	CMPQ          R11, R10
-	JLT           loop749
+	JLT           loop737
 	MOVQ          dst+0(FP), AX
 	VCVTPD2QQ     Z0, Z0
 	VEXTRACTI64X4 $0x01, Z0, Y16
@@ -14206,9 +14528,9 @@ TEXT ·addScaledAVX512(SB), NOSPLIT, $0-52
 	MOVQ         q_base+24(FP), CX
 	MOVQ         acc_len+8(FP), DX
 	SUBQ         $+32, DX
-	JLT          rest751
+	JLT          rest739
 
-loop750:
+loop738:
 	VPMOVSXDQ (CX), Z1
 	VMOVUPS   (AX), Z2
 	VPMULDQ   Z1, Z0, Z1
@@ -14232,13 +14554,13 @@ loop750:
 	ADDQ      $+256, AX
 	ADDQ      $+128, CX
 	SUBQ      $+32, DX
-	JGE       loop750
+	JGE       loop738
 
-rest751:
+rest739:
 	ADDQ $+32, DX
-	JEQ  done752
+	JEQ  done740
 
-tail753:
+tail741:
 	VPMOVSXDQ (CX), Z1
 	VMOVUPS   (AX), Z2
 	VPMULDQ   Z1, Z0, Z1
@@ -14247,9 +14569,9 @@ tail753:
 	ADDQ      $+64, AX
 	ADDQ      $+32, CX
 	SUBQ      $+8, DX
-	JGT       tail753
+	JGT       tail741
 
-done752:
+done740:
 	VZEROUPPER
 	RET
 
@@ -14261,9 +14583,9 @@ TEXT ·addScaledDoubleAVX512(SB), NOSPLIT, $0-56
 	MOVQ         q_base+24(FP), CX
 	MOVQ         acc_len+8(FP), DX
 	SUBQ         $+32, DX
-	JLT          rest755
+	JLT          rest743
 
-loop754:
+loop742:
 	VCVTDQ2PD (CX), Z1
 	VMOVUPS   (AX), Z2
 	VMULPD    Z1, Z0, Z1
@@ -14287,13 +14609,13 @@ loop754:
 	ADDQ      $+256, AX
 	ADDQ      $+128, CX
 	SUBQ      $+32, DX
-	JGE       loop754
+	JGE       loop742
 
-rest755:
+rest743:
 	ADDQ $+32, DX
-	JEQ  done756
+	JEQ  done744
 
-tail757:
+tail745:
 	VCVTDQ2PD (CX), Z1
 	VMOVUPS   (AX), Z2
 	VMULPD    Z1, Z0, Z1
@@ -14302,9 +14624,9 @@ tail757:
 	ADDQ      $+64, AX
 	ADDQ      $+32, CX
 	SUBQ      $+8, DX
-	JGT       tail757
+	JGT       tail745
 
-done756:
+done744:
 	VZEROUPPER
 	RET
 
@@ -14317,48 +14639,48 @@ TEXT ·maxPoolAVX512(SB), NOSPLIT, $0-56
 	SHLQ $0x02, DX
 	MOVQ channels+24(FP), BX
 
-whole758:
+whole746:
 	CMPQ BX, $+16
-	JLT  fewer759
+	JLT  fewer747
 	MOVQ CX, SI
 	MOVQ columns+16(FP), DI
 
-columns760:
+columns748:
 	VMOVUPS (SI), Z0
 	MOVQ    SI, R8
 	MOVQ    kernel+32(FP), R9
 
-kernel761:
+kernel749:
 	MOVQ R8, R10
 	MOVQ kernel+32(FP), R11
 
-kernel762:
+kernel750:
 	VMOVUPS   (R10), Z1
 	VMAXPS    Z1, Z0, Z1
 	VCMPPS    $0x03, Z0, Z0, K1
 	VBLENDMPS Z0, Z1, K1, Z0
 	ADDQ      DX, R10
 	DECQ      R11
-	JNZ       kernel762
+	JNZ       kernel750
 	ADDQ      width+48(FP), R8
 	DECQ      R9
-	JNZ       kernel761
+	JNZ       kernel749
 	VMOVUPS   Z0, (AX)
 	ADDQ      DX, AX
 	ADDQ      step+40(FP), SI
 	DECQ      DI
-	JNZ       columns760
+	JNZ       columns748
 	MOVQ      columns+16(FP), SI
 	IMULQ     DX, SI
 	SUBQ      $+64, SI
 	SUBQ      SI, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, BX
-	JMP       whole758
+	JMP       whole746
 
-fewer759:
+fewer747:
 	TESTQ   BX, BX
-	JEQ     done763
+	JEQ     done751
 	MOVQ    $+16, SI
 	CMPQ    BX, SI
 	CMOVQLT BX, SI
@@ -14368,38 +14690,38 @@ fewer759:
 	MOVQ    CX, BX
 	MOVQ    columns+16(FP), SI
 
-columns764:
+columns752:
 	VMOVUPS.Z (BX), K1, Z0
 	MOVQ      BX, DI
 	MOVQ      kernel+32(FP), R8
 
-kernel765:
+kernel753:
 	MOVQ DI, R9
 	MOVQ kernel+32(FP), R10
 
-kernel766:
+kernel754:
 	VMOVUPS.Z (R9), K1, Z1
 	VMAXPS    Z1, Z0, Z1
 	VCMPPS    $0x03, Z0, Z0, K2
 	VBLENDMPS Z0, Z1, K2, Z0
 	ADDQ      DX, R9
 	DECQ      R10
-	JNZ       kernel766
+	JNZ       kernel754
 	ADDQ      width+48(FP), DI
 	DECQ      R8
-	JNZ       kernel765
+	JNZ       kernel753
 	VMOVUPS   Z0, K1, (AX)
 	ADDQ      DX, AX
 	ADDQ      step+40(FP), BX
 	DECQ      SI
-	JNZ       columns764
+	JNZ       columns752
 	MOVQ      columns+16(FP), BX
 	IMULQ     DX, BX
 	SUBQ      $+64, BX
 	SUBQ      BX, AX
 	ADDQ      $+64, CX
 
-done763:
+done751:
 	VZEROUPPER
 	RET
 
@@ -14416,45 +14738,45 @@ TEXT ·routePoolAVX512(SB), NOSPLIT, $0-80
 	SHLQ   $0x02, SI
 	MOVQ   channels+48(FP), DI
 
-whole767:
+whole755:
 	CMPQ DI, $+16
-	JLT  fewer768
+	JLT  fewer756
 	MOVQ DX, R8
 	MOVQ columns+40(FP), R9
 
-columns769:
+columns757:
 	VMOVUPS (CX), Z1
 	VMOVUPS (BX), Z2
 	MOVQ    R8, R10
 	MOVQ    kernel+56(FP), R11
 
-kernel770:
+kernel758:
 	MOVQ R10, R12
 	MOVQ kernel+56(FP), R13
 
-kernel771:
+kernel759:
 	VMOVUPS   (R12), Z3
 	VCMPPS    $0x00, Z2, Z3, K1
 	VBLENDMPS Z1, Z0, K1, Z4
 	VPXORD    Z4, Z1, Z1
 	CMPQ      add+32(FP), $+0
-	JEQ       only772
+	JEQ       only760
 	VMOVUPS   (R12)(AX*1), Z3
 	VADDPS    Z3, Z4, Z4
 
-only772:
+only760:
 	VMOVUPS Z4, (R12)(AX*1)
 	ADDQ    SI, R12
 	DECQ    R13
-	JNZ     kernel771
+	JNZ     kernel759
 	ADDQ    width+72(FP), R10
 	DECQ    R11
-	JNZ     kernel770
+	JNZ     kernel758
 	ADDQ    SI, CX
 	ADDQ    SI, BX
 	ADDQ    step+64(FP), R8
 	DECQ    R9
-	JNZ     columns769
+	JNZ     columns757
 	MOVQ    columns+40(FP), R8
 	IMULQ   SI, R8
 	SUBQ    $+64, R8
@@ -14462,11 +14784,11 @@ only772:
 	SUBQ    R8, BX
 	ADDQ    $+64, DX
 	SUBQ    $+16, DI
-	JMP     whole767
+	JMP     whole755
 
-fewer768:
+fewer756:
 	TESTQ   DI, DI
-	JEQ     done773
+	JEQ     done761
 	MOVQ    $+16, R8
 	CMPQ    DI, R8
 	CMOVQLT DI, R8
@@ -14476,39 +14798,39 @@ fewer768:
 	MOVQ    DX, DI
 	MOVQ    columns+40(FP), R8
 
-columns774:
+columns762:
 	VMOVUPS.Z (CX), K1, Z1
 	VMOVUPS.Z (BX), K1, Z2
 	MOVQ      DI, R9
 	MOVQ      kernel+56(FP), R10
 
-kernel775:
+kernel763:
 	MOVQ R9, R11
 	MOVQ kernel+56(FP), R12
 
-kernel776:
+kernel764:
 	VMOVUPS.Z (R11), K1, Z3
 	VCMPPS    $0x00, Z2, Z3, K2
 	VBLENDMPS Z1, Z0, K2, Z5
 	VPXORD    Z5, Z1, Z1
 	CMPQ      add+32(FP), $+0
-	JEQ       only777
+	JEQ       only765
 	VMOVUPS.Z (R11)(AX*1), K1, Z3
 	VADDPS    Z3, Z5, Z5
 
-only777:
+only765:
 	VMOVUPS Z5, K1, (R11)(AX*1)
 	ADDQ    SI, R11
 	DECQ    R12
-	JNZ     kernel776
+	JNZ     kernel764
 	ADDQ    width+72(FP), R9
 	DECQ    R10
-	JNZ     kernel775
+	JNZ     kernel763
 	ADDQ    SI, CX
 	ADDQ    SI, BX
 	ADDQ    step+64(FP), DI
 	DECQ    R8
-	JNZ     columns774
+	JNZ     columns762
 	MOVQ    columns+40(FP), AX
 	IMULQ   SI, AX
 	SUBQ    $+64, AX
@@ -14516,7 +14838,7 @@ only777:
 	SUBQ    AX, BX
 	ADDQ    $+64, DX
 
-done773:
+done761:
 	VZEROUPPER
 	RET
 
@@ -14527,19 +14849,19 @@ TEXT ·moveAVX512(SB), NOSPLIT, $0-80
 	MOVQ src+24(FP), CX
 	MOVQ n+64(FP), DX
 
-whole778:
+whole766:
 	CMPQ DX, $+128
-	JLT  fewer779
+	JLT  fewer767
 	MOVQ AX, BX
 	MOVQ CX, SI
 	MOVQ rows+48(FP), DI
 
-rows780:
+rows768:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ cols+56(FP), R10
 
-cols781:
+cols769:
 	VMOVUPS (R9), Z0
 	VMOVUPS 64(R9), Z1
 	VMOVUPS 128(R9), Z2
@@ -14549,7 +14871,7 @@ cols781:
 	VMOVUPS 384(R9), Z6
 	VMOVUPS 448(R9), Z7
 	CMPQ    add+72(FP), $+0
-	JEQ     only782
+	JEQ     only770
 	VMOVUPS (R8), Z8
 	VADDPS  Z8, Z0, Z0
 	VMOVUPS 64(R8), Z8
@@ -14567,7 +14889,7 @@ cols781:
 	VMOVUPS 448(R8), Z8
 	VADDPS  Z8, Z7, Z7
 
-only782:
+only770:
 	VMOVUPS Z0, (R8)
 	VMOVUPS Z1, 64(R8)
 	VMOVUPS Z2, 128(R8)
@@ -14579,93 +14901,93 @@ only782:
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
-	JNZ     cols781
+	JNZ     cols769
 	ADDQ    dstRow+8(FP), BX
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
-	JNZ     rows780
+	JNZ     rows768
 	ADDQ    $+512, AX
 	ADDQ    $+512, CX
 	SUBQ    $+128, DX
-	JMP     whole778
+	JMP     whole766
 
-fewer779:
-whole783:
+fewer767:
+whole771:
 	CMPQ DX, $+32
-	JLT  fewer784
+	JLT  fewer772
 	MOVQ AX, BX
 	MOVQ CX, SI
 	MOVQ rows+48(FP), DI
 
-rows785:
+rows773:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ cols+56(FP), R10
 
-cols786:
+cols774:
 	VMOVUPS (R9), Z0
 	VMOVUPS 64(R9), Z1
 	CMPQ    add+72(FP), $+0
-	JEQ     only787
+	JEQ     only775
 	VMOVUPS (R8), Z2
 	VADDPS  Z2, Z0, Z0
 	VMOVUPS 64(R8), Z2
 	VADDPS  Z2, Z1, Z1
 
-only787:
+only775:
 	VMOVUPS Z0, (R8)
 	VMOVUPS Z1, 64(R8)
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
-	JNZ     cols786
+	JNZ     cols774
 	ADDQ    dstRow+8(FP), BX
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
-	JNZ     rows785
+	JNZ     rows773
 	ADDQ    $+128, AX
 	ADDQ    $+128, CX
 	SUBQ    $+32, DX
-	JMP     whole783
+	JMP     whole771
 
-fewer784:
-whole788:
+fewer772:
+whole776:
 	CMPQ DX, $+16
-	JLT  fewer789
+	JLT  fewer777
 	MOVQ AX, BX
 	MOVQ CX, SI
 	MOVQ rows+48(FP), DI
 
-rows790:
+rows778:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ cols+56(FP), R10
 
-cols791:
+cols779:
 	VMOVUPS (R9), Z0
 	CMPQ    add+72(FP), $+0
-	JEQ     only792
+	JEQ     only780
 	VMOVUPS (R8), Z1
 	VADDPS  Z1, Z0, Z0
 
-only792:
+only780:
 	VMOVUPS Z0, (R8)
 	ADDQ    dstColumn+16(FP), R8
 	ADDQ    srcColumn+40(FP), R9
 	DECQ    R10
-	JNZ     cols791
+	JNZ     cols779
 	ADDQ    dstRow+8(FP), BX
 	ADDQ    srcRow+32(FP), SI
 	DECQ    DI
-	JNZ     rows790
+	JNZ     rows778
 	ADDQ    $+64, AX
 	ADDQ    $+64, CX
 	SUBQ    $+16, DX
-	JMP     whole788
+	JMP     whole776
 
-fewer789:
+fewer777:
 	TESTQ   DX, DX
-	JEQ     done793
+	JEQ     done781
 	MOVQ    $+16, BX
 	CMPQ    DX, BX
 	CMOVQLT DX, BX
@@ -14676,32 +14998,32 @@ fewer789:
 	MOVQ    CX, BX
 	MOVQ    rows+48(FP), SI
 
-rows794:
+rows782:
 	MOVQ DX, DI
 	MOVQ BX, R8
 	MOVQ cols+56(FP), R9
 
-cols795:
+cols783:
 	VMOVUPS.Z (R8), K1, Z0
 	CMPQ      add+72(FP), $+0
-	JEQ       only796
+	JEQ       only784
 	VMOVUPS.Z (DI), K1, Z1
 	VADDPS    Z1, Z0, Z0
 
-only796:
+only784:
 	VMOVUPS Z0, K1, (DI)
 	ADDQ    dstColumn+16(FP), DI
 	ADDQ    srcColumn+40(FP), R8
 	DECQ    R9
-	JNZ     cols795
+	JNZ     cols783
 	ADDQ    dstRow+8(FP), DX
 	ADDQ    srcRow+32(FP), BX
 	DECQ    SI
-	JNZ     rows794
+	JNZ     rows782
 	ADDQ    $+64, AX
 	ADDQ    $+64, CX
 
-done793:
+done781:
 	VZEROUPPER
 	RET
 
@@ -14714,13 +15036,13 @@ TEXT ·depthwiseAVX512(SB), NOSPLIT, $0-96
 	SHLQ         $0x02, AX
 	MOVQ         windows+32(FP), CX
 
-windows797:
+windows785:
 	XORQ DX, DX
 	MOVQ channels+40(FP), BX
 
-whole798:
+whole786:
 	CMPQ    BX, $+128
-	JLT     fewer799
+	JLT     fewer787
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Z2
@@ -14737,12 +15059,12 @@ whole798:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows800:
+rows788:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns801:
+columns789:
 	VMOVUPS     (R9), Z10
 	VMOVUPS     (R10), Z11
 	VFMADD231PS Z10, Z11, Z2
@@ -14770,11 +15092,11 @@ columns801:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns801
+	JNZ         columns789
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows800
+	JNZ         rows788
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Z2, Z0, Z2
@@ -14803,12 +15125,12 @@ columns801:
 	VMOVUPS     Z9, 448(SI)
 	ADDQ        $+512, DX
 	SUBQ        $+128, BX
-	JMP         whole798
+	JMP         whole786
 
-fewer799:
-whole802:
+fewer787:
+whole790:
 	CMPQ    BX, $+64
-	JLT     fewer803
+	JLT     fewer791
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Z2
@@ -14821,12 +15143,12 @@ whole802:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows804:
+rows792:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns805:
+columns793:
 	VMOVUPS     (R9), Z6
 	VMOVUPS     (R10), Z7
 	VFMADD231PS Z6, Z7, Z2
@@ -14842,11 +15164,11 @@ columns805:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns805
+	JNZ         columns793
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows804
+	JNZ         rows792
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Z2, Z0, Z2
@@ -14863,12 +15185,12 @@ columns805:
 	VMOVUPS     Z5, 192(SI)
 	ADDQ        $+256, DX
 	SUBQ        $+64, BX
-	JMP         whole802
+	JMP         whole790
 
-fewer803:
-whole806:
+fewer791:
+whole794:
 	CMPQ    BX, $+32
-	JLT     fewer807
+	JLT     fewer795
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Z2
@@ -14879,12 +15201,12 @@ whole806:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows808:
+rows796:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns809:
+columns797:
 	VMOVUPS     (R9), Z4
 	VMOVUPS     (R10), Z5
 	VFMADD231PS Z4, Z5, Z2
@@ -14894,11 +15216,11 @@ columns809:
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns809
+	JNZ         columns797
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows808
+	JNZ         rows796
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Z2, Z0, Z2
@@ -14909,12 +15231,12 @@ columns809:
 	VMOVUPS     Z3, 64(SI)
 	ADDQ        $+128, DX
 	SUBQ        $+32, BX
-	JMP         whole806
+	JMP         whole794
 
-fewer807:
-whole810:
+fewer795:
+whole798:
 	CMPQ    BX, $+16
-	JLT     fewer811
+	JLT     fewer799
 	MOVQ    bias+24(FP), SI
 	ADDQ    DX, SI
 	VMOVUPS (SI), Z2
@@ -14924,23 +15246,23 @@ whole810:
 	ADDQ    DX, DI
 	MOVQ    rows+48(FP), R8
 
-rows812:
+rows800:
 	MOVQ SI, R9
 	MOVQ DI, R10
 	MOVQ columns+56(FP), R11
 
-columns813:
+columns801:
 	VMOVUPS     (R9), Z3
 	VMOVUPS     (R10), Z4
 	VFMADD231PS Z3, Z4, Z2
 	ADDQ        AX, R9
 	ADDQ        weightColumn+80(FP), R10
 	DECQ        R11
-	JNZ         columns813
+	JNZ         columns801
 	ADDQ        width+72(FP), SI
 	ADDQ        AX, DI
 	DECQ        R8
-	JNZ         rows812
+	JNZ         rows800
 	MOVQ        dst+0(FP), SI
 	ADDQ        DX, SI
 	VMAXPS      Z2, Z0, Z2
@@ -14948,11 +15270,11 @@ columns813:
 	VMOVUPS     Z2, (SI)
 	ADDQ        $+64, DX
 	SUBQ        $+16, BX
-	JMP         whole810
+	JMP         whole798
 
-fewer811:
+fewer799:
 	TESTQ     BX, BX
-	JEQ       done814
+	JEQ       done802
 	MOVQ      $+16, SI
 	CMPQ      BX, SI
 	CMOVQLT   BX, SI
@@ -14968,23 +15290,23 @@ fewer811:
 	ADDQ      DX, SI
 	MOVQ      rows+48(FP), DI
 
-rows815:
+rows803:
 	MOVQ BX, R8
 	MOVQ SI, R9
 	MOVQ columns+56(FP), R10
 
-columns816:
+columns804:
 	VMOVUPS.Z   (R8), K1, Z3
 	VMOVUPS.Z   (R9), K1, Z4
 	VFMADD231PS Z3, Z4, Z2
 	ADDQ        AX, R8
 	ADDQ        weightColumn+80(FP), R9
 	DECQ        R10
-	JNZ         columns816
+	JNZ         columns804
 	ADDQ        width+72(FP), BX
 	ADDQ        AX, SI
 	DECQ        DI
-	JNZ         rows815
+	JNZ         rows803
 	MOVQ        dst+0(FP), BX
 	ADDQ        DX, BX
 	VMAXPS      Z2, Z0, Z2
@@ -14992,12 +15314,12 @@ columns816:
 	VMOVUPS     Z2, K1, (BX)
 	ADDQ        $+64, DX
 
-done814:
+done802:
 	ADDQ AX, dst+0(FP)
 	MOVQ step+64(FP), DX
 	ADDQ DX, src+8(FP)
 	DECQ CX
-	JNZ  windows797
+	JNZ  windows785
 	VZEROUPPER
 	RET
 
@@ -15010,9 +15332,9 @@ TEXT ·relu6AVX512(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+64, DX
-	JLT          rest818
+	JLT          rest806
 
-loop817:
+loop805:
 	VMOVUPS (CX), Z2
 	VMAXPS  Z2, Z0, Z2
 	VMINPS  Z2, Z1, Z2
@@ -15032,13 +15354,13 @@ loop817:
 	ADDQ    $+256, AX
 	ADDQ    $+256, CX
 	SUBQ    $+64, DX
-	JGE     loop817
+	JGE     loop805
 
-rest818:
+rest806:
 	ADDQ $+64, DX
-	JLE  done820
+	JLE  done808
 
-tail819:
+tail807:
 	MOVQ      $+16, SI
 	CMPQ      DX, SI
 	CMOVQLT   DX, SI
@@ -15052,9 +15374,9 @@ tail819:
 	ADDQ      $+64, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, DX
-	JGT       tail819
+	JGT       tail807
 
-done820:
+done808:
 	VZEROUPPER
 	RET
 
@@ -15072,9 +15394,9 @@ TEXT ·hardSigmoidAVX512(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+64, DX
-	JLT          rest822
+	JLT          rest810
 
-loop821:
+loop809:
 	VMOVUPS (CX), Z4
 	VMULPS  Z3, Z4, Z4
 	VADDPS  Z2, Z4, Z4
@@ -15102,13 +15424,13 @@ loop821:
 	ADDQ    $+256, AX
 	ADDQ    $+256, CX
 	SUBQ    $+64, DX
-	JGE     loop821
+	JGE     loop809
 
-rest822:
+rest810:
 	ADDQ $+64, DX
-	JLE  done824
+	JLE  done812
 
-tail823:
+tail811:
 	MOVQ      $+16, SI
 	CMPQ      DX, SI
 	CMOVQLT   DX, SI
@@ -15124,9 +15446,9 @@ tail823:
 	ADDQ      $+64, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, DX
-	JGT       tail823
+	JGT       tail811
 
-done824:
+done812:
 	VZEROUPPER
 	RET
 
@@ -15147,9 +15469,9 @@ TEXT ·hardSwishAVX512(SB), NOSPLIT, $0-48
 	MOVQ         x_base+24(FP), CX
 	MOVQ         dst_len+8(FP), DX
 	SUBQ         $+64, DX
-	JLT          rest826
+	JLT          rest814
 
-loop825:
+loop813:
 	VMOVUPS (CX), Z4
 	VMULPS  Z3, Z4, Z5
 	VADDPS  Z2, Z5, Z5
@@ -15181,13 +15503,13 @@ loop825:
 	ADDQ    $+256, AX
 	ADDQ    $+256, CX
 	SUBQ    $+64, DX
-	JGE     loop825
+	JGE     loop813
 
-rest826:
+rest814:
 	ADDQ $+64, DX
-	JLE  done828
+	JLE  done816
 
-tail827:
+tail815:
 	MOVQ      $+16, SI
 	CMPQ      DX, SI
 	CMOVQLT   DX, SI
@@ -15204,9 +15526,9 @@ tail827:
 	ADDQ      $+64, AX
 	ADDQ      $+64, CX
 	SUBQ      $+16, DX
-	JGT       tail827
+	JGT       tail815
 
-done828:
+done816:
 	VZEROUPPER
 	RET
 
@@ -15221,12 +15543,12 @@ TEXT ·winograd6AVX512(SB), NOSPLIT, $0-64
 	LEAQ (DI)(DI*4), R9
 	MOVQ groups+48(FP), R10
 
-groups829:
+groups817:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), SI
 	MOVQ n+56(FP), R11
 
-along830:
+along818:
 	VMOVUPS     (SI), Z0
 	VMOVUPS     (SI)(DI*1), Z1
 	VMOVUPS     (SI)(DI*2), Z2
@@ -15264,13 +15586,13 @@ along830:
 	ADDQ        $+64, AX
 	ADDQ        $+64, SI
 	SUBQ        $+16, R11
-	JGT         along830
+	JGT         along818
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R10
-	JNZ         groups829
+	JNZ         groups817
 	VZEROUPPER
 	RET
 
@@ -15374,12 +15696,12 @@ TEXT ·winograd4AVX512(SB), NOSPLIT, $0-64
 	LEAQ (SI)(SI*4), R8
 	MOVQ groups+48(FP), R9
 
-groups831:
+groups819:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), BX
 	MOVQ n+56(FP), R10
 
-along832:
+along820:
 	VMOVUPS     (BX), Z0
 	VMOVUPS     (BX)(SI*1), Z1
 	VMOVUPS     (BX)(SI*2), Z2
@@ -15411,13 +15733,13 @@ along832:
 	ADDQ        $+64, AX
 	ADDQ        $+64, BX
 	SUBQ        $+16, R10
-	JGT         along832
+	JGT         along820
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R9
-	JNZ         groups831
+	JNZ         groups819
 	VZEROUPPER
 	RET
 
@@ -15466,12 +15788,12 @@ TEXT ·winograd2AVX512(SB), NOSPLIT, $0-64
 	LEAQ (BX)(BX*4), DI
 	MOVQ groups+48(FP), R8
 
-groups833:
+groups821:
 	MOVQ dst+0(FP), AX
 	MOVQ src+24(FP), DX
 	MOVQ n+56(FP), R9
 
-along834:
+along822:
 	VMOVUPS     (DX), Z0
 	VMOVUPS     (DX)(BX*1), Z1
 	VMOVUPS     (DX)(BX*2), Z2
@@ -15493,13 +15815,13 @@ along834:
 	ADDQ        $+64, AX
 	ADDQ        $+64, DX
 	SUBQ        $+16, R9
-	JGT         along834
+	JGT         along822
 	MOVQ        dstRow+8(FP), AX
 	ADDQ        AX, dst+0(FP)
 	MOVQ        srcRow+32(FP), AX
 	ADDQ        AX, src+24(FP)
 	DECQ        R8
-	JNZ         groups833
+	JNZ         groups821
 	VZEROUPPER
 	RET
 
@@ -15521,7 +15843,7 @@ TEXT ·peakAVX512(SB), NOSPLIT, $0-8
 	VPXORD Z11, Z11, Z11
 	VPXORD Z12, Z12, Z12
 
-loop835:
+loop823:
 	VFMADD231PS Z12, Z12, Z0
 	VFMADD231PS Z12, Z12, Z1
 	VFMADD231PS Z12, Z12, Z2
@@ -15535,7 +15857,7 @@ loop835:
 	VFMADD231PS Z12, Z12, Z10
 	VFMADD231PS Z12, Z12, Z11
 	DECQ        AX
-	JNZ         loop835
+	JNZ         loop823
 	VZEROUPPER
 	RET
 
@@ -15547,13 +15869,13 @@ TEXT ·strip12xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row836:
+row824:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done838
+	JEQ     done826
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
 	VMOVUPS 128(SI), Z2
@@ -15567,7 +15889,7 @@ row836:
 	VMOVUPS 640(SI), Z10
 	VMOVUPS 704(SI), Z11
 
-term837:
+term825:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -15585,7 +15907,7 @@ term837:
 	VFMADD231PS  640(R8), Z12, Z10
 	VFMADD231PS  704(R8), Z12, Z11
 	DECL         DI
-	JNZ          term837
+	JNZ          term825
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
 	VMOVUPS      Z2, 128(SI)
@@ -15599,9 +15921,9 @@ term837:
 	VMOVUPS      Z10, 640(SI)
 	VMOVUPS      Z11, 704(SI)
 
-done838:
+done826:
 	DECQ BX
-	JNZ  row836
+	JNZ  row824
 	VZEROUPPER
 	RET
 
@@ -15613,13 +15935,13 @@ TEXT ·strip8xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row839:
+row827:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done841
+	JEQ     done829
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
 	VMOVUPS 128(SI), Z2
@@ -15629,7 +15951,7 @@ row839:
 	VMOVUPS 384(SI), Z6
 	VMOVUPS 448(SI), Z7
 
-term840:
+term828:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -15643,7 +15965,7 @@ term840:
 	VFMADD231PS  384(R8), Z8, Z6
 	VFMADD231PS  448(R8), Z8, Z7
 	DECL         DI
-	JNZ          term840
+	JNZ          term828
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
 	VMOVUPS      Z2, 128(SI)
@@ -15653,9 +15975,9 @@ term840:
 	VMOVUPS      Z6, 384(SI)
 	VMOVUPS      Z7, 448(SI)
 
-done841:
+done829:
 	DECQ BX
-	JNZ  row839
+	JNZ  row827
 	VZEROUPPER
 	RET
 
@@ -15667,19 +15989,19 @@ TEXT ·strip4xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row842:
+row830:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done844
+	JEQ     done832
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
 	VMOVUPS 128(SI), Z2
 	VMOVUPS 192(SI), Z3
 
-term843:
+term831:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -15689,15 +16011,15 @@ term843:
 	VFMADD231PS  128(R8), Z4, Z2
 	VFMADD231PS  192(R8), Z4, Z3
 	DECL         DI
-	JNZ          term843
+	JNZ          term831
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
 	VMOVUPS      Z2, 128(SI)
 	VMOVUPS      Z3, 192(SI)
 
-done844:
+done832:
 	DECQ BX
-	JNZ  row842
+	JNZ  row830
 	VZEROUPPER
 	RET
 
@@ -15709,17 +16031,17 @@ TEXT ·strip2xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row845:
+row833:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done847
+	JEQ     done835
 	VMOVUPS (SI), Z0
 	VMOVUPS 64(SI), Z1
 
-term846:
+term834:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
@@ -15727,13 +16049,13 @@ term846:
 	VFMADD231PS  (R8), Z2, Z0
 	VFMADD231PS  64(R8), Z2, Z1
 	DECL         DI
-	JNZ          term846
+	JNZ          term834
 	VMOVUPS      Z0, (SI)
 	VMOVUPS      Z1, 64(SI)
 
-done847:
+done835:
 	DECQ BX
-	JNZ  row845
+	JNZ  row833
 	VZEROUPPER
 	RET
 
@@ -15745,27 +16067,27 @@ TEXT ·strip1xAVX512(SB), NOSPLIT, $0-32
 	MOVQ list+16(FP), DX
 	MOVQ rows+24(FP), BX
 
-row848:
+row836:
 	MOVL    (DX), SI
 	LEAQ    (AX)(SI*4), SI
 	ADDQ    $+8, DX
 	MOVL    -4(DX), DI
 	TESTL   DI, DI
-	JEQ     done850
+	JEQ     done838
 	VMOVUPS (SI), Z0
 
-term849:
+term837:
 	MOVL         (DX), R8
 	LEAQ         (CX)(R8*4), R8
 	ADDQ         $+8, DX
 	VBROADCASTSS -4(DX), Z1
 	VFMADD231PS  (R8), Z1, Z0
 	DECL         DI
-	JNZ          term849
+	JNZ          term837
 	VMOVUPS      Z0, (SI)
 
-done850:
+done838:
 	DECQ BX
-	JNZ  row848
+	JNZ  row836
 	VZEROUPPER
 	RET

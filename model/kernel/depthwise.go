@@ -1,9 +1,6 @@
 package kernel
 
-import (
-	"fmt"
-	"math"
-)
+import "fmt"
 
 // Taps describes a row of windows of a depthwise convolution. At an image's edge a window has only
 // a part of the kernel's rows and columns. Counts are at least 1, and distances are in float32s.
@@ -25,13 +22,7 @@ func Depthwise(dst, src, weights, bias []float32, t Taps, act Activation) {
 		Activate(dst, dst, act)
 		return
 	}
-	low, high := float32(math.Inf(-1)), float32(math.Inf(1))
-	switch act {
-	case ReLU:
-		low, act = 0, Identity
-	case ReLU6:
-		low, high, act = 0, 6, Identity
-	}
+	low, high, act := asClamp(act)
 	most := max(1, block/(t.Rows*t.Columns*t.Channels)) // as assembly is not preempted
 	for i, part := 0, t; i < t.Windows; i += most {
 		part.Windows = min(most, t.Windows-i)

@@ -50,8 +50,10 @@ func Quantise(q []int8, x []float32, inverse float32) {
 // same length, and returns the scale: x is scale·q within half a scale. If all values are so small
 // that the scale would not be a normal number, the row becomes zeros with scale 0. If a value is
 // not finite, the scale is NaN.
-func QuantiseRow(q []int8, x []float32) float32 {
-	scale := MaxAbs(x) / 127
+func QuantiseRow(q []int8, x []float32) float32 { return quantiseBy(q, x, MaxAbs(x)/127) }
+
+// quantiseBy is QuantiseRow for a given scale.
+func quantiseBy(q []int8, x []float32, scale float32) float32 {
 	if !(scale >= smallestNormal) || math.IsInf(float64(scale), 0) {
 		clear(q)
 		return scale - scale // 0, or NaN
@@ -78,38 +80,6 @@ func DotInt8(a, b []int8) (sum int32) {
 		sum += int32(v) * int32(b[i])
 	}
 	return sum
-}
-
-// PackedInt8 is the length of the result of PackInt8 for n outputs and k inputs.
-func PackedInt8(n, k int) int { return n * (1 + (k+3)/4) }
-
-// PackInt8 arranges weights of n outputs × k inputs for ProductInt8. A word holds four inputs of
-// one output, the first in its low byte, and there is a row of n words for every four inputs. The
-// first row holds -128·Σ weights for each output: the correction for processors whose instruction
-// needs unsigned inputs, to which 128 was added.
-func PackInt8(packed []int32, weights []int8, n, k int) {
-	sums, words := packed[:n], packed[n:PackedInt8(n, k)]
-	clear(packed[:PackedInt8(n, k)])
-	for j := range n {
-		for l, w := range weights[j*k:][:k] {
-			sums[j] -= 128 * int32(w)
-			words[l/4*n+j] |= int32(uint32(uint8(w)) << (l % 4 * 8))
-		}
-	}
-}
-
-// Int8Stride is the distance between two rows of k inputs for ProductInt8.
-func Int8Stride(k int) int { return (k + 3) &^ 3 }
-
-// ProductInt8 is the exact product dst = a·weightsᵀ for dst of m×n, a of m rows with k inputs,
-// Int8Stride(k) apart, and packed weights of n×k. k is at most 2^16. Values between the rows of a
-// are ignored.
-func ProductInt8(dst []int32, a []int8, packed []int32, m, n, k int) {
-	if m == 0 || n == 0 || k == 0 {
-		clear(dst[:m*n])
-		return
-	}
-	use.productInt8(dst[:m*n], a[:m*Int8Stride(k)], packed[:PackedInt8(n, k)], m, n, k)
 }
 
 // Rescale converts one row of an int8 product to floats: dst = scale·scales·q + bias, followed by

@@ -60,6 +60,9 @@ type path struct {
 	multiply   func(dst, x, y []float32)
 	multiplyTo func(dst, x, y []float32) // dst += x·y
 
+	shift  func(dst []float32, a float32)               // dst += a
+	affine func(dst, weight, bias []float32, a float32) // dst = a·dst·weight + bias
+
 	dot    func(x, y []float32) float32
 	sum    func(x []float32) float32
 	maxAbs func(x []float32) float32
@@ -70,8 +73,9 @@ type path struct {
 	routePool func(dst, grad, src, top []float32, p Pool, add bool)
 
 	// If these are nil, the path's other kernels do their work.
-	depthwise func(dst, src, weights, bias []float32, t Taps, low, high float32)
-	winograd  func(dst, src Grid, rows, outputs, n int)
+	depthwise   func(dst, src, weights, bias []float32, t Taps, low, high float32)
+	winograd    func(dst, src Grid, rows, outputs, n int)
+	softmaxRows func(x []float32, width int)
 
 	relu6, hardSigmoid, hardSwish func(dst, x []float32)
 
@@ -79,6 +83,7 @@ type path struct {
 	expSum      func(dst, x []float32, shift float32) float32 // dst = exp(x - shift), and its sum
 	sigmoid     func(dst, x []float32)
 	tanh        func(dst, x []float32)
+	gelu        func(dst, x []float32)
 	reluGrad    func(grad, y []float32)
 	sigmoidGrad func(grad, y []float32)
 	tanhGrad    func(grad, y []float32)
@@ -91,7 +96,8 @@ type path struct {
 	fromFixed       func(dst []float32, q []int32, step float64)
 	quantise        func(q []int8, x []float32, inverse float32)
 	axpyInt8        func(dst []float32, q []int8, a float32)
-	productInt8     func(dst []int32, a []int8, packed []int32, m, n, k int)
+	productInt8     func(p int8Product)
+	rescalesInt8    bool // whether productInt8 can rescale and clamp
 	rescale         func(dst []float32, q []int32, scales, bias []float32, scale float32)
 
 	exchange        func(tile, pairs []int32)

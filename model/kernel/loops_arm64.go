@@ -8,6 +8,7 @@ func (p *path) setLoopsNEON() {
 	p.maxPool, p.routePool = maxPoolNEON, routePoolNEON
 	p.relu, p.expSum, p.sigmoid, p.tanh = reluNEON, expSumNEON, sigmoidNEON, tanhNEON
 	p.reluGrad, p.sigmoidGrad, p.tanhGrad = reluGradNEON, sigmoidGradNEON, tanhGradNEON
+	p.gelu, p.shift, p.affine = geluNEON, shiftNEON, affineNEON
 	p.momentum = momentumNEON
 	p.adaptive = func(w, m, v, g []float32, s AdaptiveStep) {
 		adaptiveNEON(w, m, v, g, s.KeepM, s.AddM, s.KeepV, s.AddV, s.Rate, s.Root, s.Epsilon, s.Shrink)
@@ -18,15 +19,14 @@ func (p *path) setLoopsNEON() {
 	p.addScaled, p.addScaledDouble = addScaledNEON, addScaledDoubleNEON
 }
 
-// productInt8NEON passes all rows over a stripe of weights that fits the first-level cache.
-func productInt8NEON(dst []int32, a []int8, packed []int32, m, n, k int) {
-	const stripe = 4096 // words
-	stride := Int8Stride(k)
-	words := stride / 4
-	columns := max(16, stripe/words&^15)
-	for j := 0; j < n; j += columns {
-		for i := range m {
-			rowInt8NEON(dst[i*n+j:][:min(columns, n-j)], &a[i*stride], &packed[n+j], 4*n, words)
+// productInt8NEON passes all rows over one panel after the other.
+func productInt8NEON(p int8Product) {
+	stride := Int8Stride(p.k)
+	for j := 0; j < p.n; j += panelOutputs {
+		weights := &p.panel(j)[panelOutputs]
+		for i := range p.m {
+			rowInt8NEON(p.dst[i*p.dstStride+j:][:min(panelOutputs, p.n-j)], &p.a[i*stride], weights,
+				4*panelOutputs, stride/4)
 		}
 	}
 }

@@ -11,7 +11,8 @@ func TestProductInt8OfSmallestBytes(t *testing.T) {
 	const n, k = 16 + 4 + 1, 24
 	packed, dst := make([]int32, PackedInt8(n, k)), make([]int32, n)
 	PackInt8(packed, slices.Repeat([]int8{-128}, n*k), n, k)
-	neon.productInt8(dst, slices.Repeat([]int8{-128}, k), packed, 1, n, k)
+	neon.productInt8(int8Product{dst: dst, dstStride: n, a: slices.Repeat([]int8{-128}, k),
+		packed: packed, m: 1, n: n, k: k})
 	if want := slices.Repeat([]int32{128 * 128 * k}, n); !slices.Equal(dst, want) {
 		t.Errorf("%v, want %v", dst, want)
 	}

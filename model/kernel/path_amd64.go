@@ -32,6 +32,8 @@ var avx2 = &path{
 	add:        addAVX2,
 	multiply:   multiplyAVX2,
 	multiplyTo: multiplyToAVX2,
+	shift:      shiftAVX2,
+	affine:     affineAVX2,
 	dot:        dotAVX2,
 	sum:        sumAVX2,
 	maxAbs:     maxAbsAVX2,
@@ -56,6 +58,8 @@ var avx2 = &path{
 	expSum:      expSumAVX2,
 	sigmoid:     sigmoidAVX2,
 	tanh:        tanhAVX2,
+	gelu:        geluAVX2,
+	softmaxRows: softmaxRowsAVX2,
 	reluGrad:    reluGradAVX2,
 	sigmoidGrad: sigmoidGradAVX2,
 	tanhGrad:    tanhGradAVX2,
@@ -76,11 +80,12 @@ var avx2 = &path{
 		axpyInt8AVX2(dst[:whole], q[:whole], a)
 		axpyInt8Go(dst[whole:], q[whole:], a)
 	},
-	productInt8: tiledInt8(tilesInt8AVX2, 8),
-	rescale:     rescaleAVX2,
-	exchange:    exchangeAVX2,
-	addRows:     addRowsAVX2,
-	addDots:     tiledDots(widenAVX2, dotTileAVX2, dotRowsAVX2),
+	productInt8:  productInt8AVX2,
+	rescalesInt8: true,
+	rescale:      rescaleAVX2,
+	exchange:     exchangeAVX2,
+	addRows:      addRowsAVX2,
+	addDots:      tiledDots(widenAVX2, dotTileAVX2, dotRowsAVX2),
 	addScaled: func(acc []int64, q []int32, w int32) {
 		whole := len(acc) &^ 3
 		addScaledAVX2(acc[:whole], q[:whole], w)
@@ -107,6 +112,8 @@ func avx512(vnni bool) *path {
 		add:        addAVX512,
 		multiply:   multiplyAVX512,
 		multiplyTo: multiplyToAVX512,
+		shift:      shiftAVX512,
+		affine:     affineAVX512,
 		dot:        dotAVX512,
 		sum:        sumAVX512,
 		maxAbs:     maxAbsAVX512,
@@ -131,6 +138,8 @@ func avx512(vnni bool) *path {
 		expSum:      expSumAVX512,
 		sigmoid:     sigmoidAVX512,
 		tanh:        tanhAVX512,
+		gelu:        geluAVX512,
+		softmaxRows: softmaxRowsAVX2,
 		reluGrad:    reluGradAVX512,
 		sigmoidGrad: sigmoidGradAVX512,
 		tanhGrad:    tanhGradAVX512,
@@ -143,7 +152,8 @@ func avx512(vnni bool) *path {
 		fromFixed:       fromFixedAVX512,
 		quantise:        quantiseAVX512,
 		axpyInt8:        axpyInt8AVX512,
-		productInt8:     avx2.productInt8,
+		productInt8:     productInt8AVX2,
+		rescalesInt8:    true,
 		rescale:         rescaleAVX512,
 		exchange:        exchangeAVX512,
 		addRows:         addRowsAVX512,
@@ -160,7 +170,7 @@ func avx512(vnni bool) *path {
 		},
 	}
 	if vnni {
-		p.productInt8 = tiledInt8(tilesInt8AVX512, 16)
+		p.productInt8, p.rescalesInt8 = productInt8VNNI, false
 	}
 	return p
 }

@@ -16,6 +16,8 @@ var portable = &path{
 	add:             addGo,
 	multiply:        multiplyGo,
 	multiplyTo:      multiplyToGo,
+	shift:           shiftGo,
+	affine:          affineGo,
 	dot:             dotGo,
 	sum:             sumGo,
 	maxAbs:          maxAbsGo,
@@ -30,6 +32,7 @@ var portable = &path{
 	expSum:          expSumGo,
 	sigmoid:         sigmoidGo,
 	tanh:            tanhGo,
+	gelu:            geluGo,
 	reluGrad:        reluGradGo,
 	sigmoidGrad:     sigmoidGradGo,
 	tanhGrad:        tanhGradGo,
@@ -53,6 +56,19 @@ func axpbyGo(dst, x []float32, a, b float32) {
 	x = x[:len(dst)]
 	for i, v := range dst {
 		dst[i] = float32(b*v) + float32(a*x[i])
+	}
+}
+
+func shiftGo(dst []float32, a float32) {
+	for i := range dst {
+		dst[i] += a
+	}
+}
+
+func affineGo(dst, weight, bias []float32, a float32) {
+	weight, bias = weight[:len(dst)], bias[:len(dst)]
+	for i, v := range dst {
+		dst[i] = float32(a*v*weight[i]) + bias[i]
 	}
 }
 

@@ -85,3 +85,31 @@ func tanhGo(dst, x []float32) {
 		dst[i] = v * (p / q) // near 1 for v near 0, so that even subnormal v lose no digit
 	}
 }
+
+// geluGo takes Φ(x) as 1/2 + x·P(x²)/Q(x²), up to the point where it is 1 in float32. The
+// coefficients follow from those for erf in Eigen's generic_fast_erf_float.
+func geluGo(dst, x []float32) {
+	x = x[:len(dst)]
+	for i, v := range x {
+		const end = 5.6
+		if v < -end {
+			v = -end
+		}
+		within := v
+		if v > end {
+			within = end
+		}
+		s := within * within
+		p := float32(s*1.055746660e-10) - 2.145990475e-08
+		p = float32(s*p) + 3.254634398e-06
+		p = float32(s*p) + 1.763618782e-04
+		p = float32(s*p) + 4.554209307e-03
+		p = float32(s*p) + 3.661506798e-02
+		p = float32(s*p) + 3.989422545e-01
+		q := float32(s*6.382026949e-05) + 1.869768302e-03
+		q = float32(s*q) + 2.949277530e-02
+		q = float32(s*q) + 2.584459884e-01
+		q = float32(s*q) + 1
+		dst[i] = v * (float32(within*(p/q)) + .5)
+	}
+}

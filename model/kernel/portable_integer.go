@@ -74,19 +74,25 @@ func axpyInt8Go(dst []float32, q []int8, a float32) {
 	}
 }
 
-func productInt8Go(dst []int32, a []int8, packed []int32, m, n, k int) {
-	stride := Int8Stride(k)
-	for i := range m {
-		row := dst[i*n:][:n]
-		clear(row)
-		for l := 0; l < k; l += 4 {
-			x := a[i*stride+l:][:4]
-			x0, x1, x2, x3 := int32(x[0]), int32(x[1]), int32(x[2]), int32(x[3])
-			words := packed[(1+l/4)*n:][:len(row)]
-			for j, w := range words {
-				row[j] += x0*int32(int8(w)) + x1*int32(int8(w>>8)) + x2*int32(int8(w>>16)) + x3*(w>>24)
-			}
+func productInt8Go(p int8Product) {
+	stride := Int8Stride(p.k)
+	for j := 0; j < p.n; j += panelOutputs {
+		for i := range p.m {
+			rowInt8Go(p.dst[i*p.dstStride+j:][:min(panelOutputs, p.n-j)], p.a[i*stride:][:stride],
+				p.panel(j)[panelOutputs:])
 		}
+	}
+}
+
+// rowInt8Go multiplies one row by the weights of a panel.
+func rowInt8Go(dst []int32, x []int8, words []int32) {
+	clear(dst)
+	for len(x) >= 4 && len(words) >= panelOutputs && len(dst) <= panelOutputs {
+		x0, x1, x2, x3 := int32(x[0]), int32(x[1]), int32(x[2]), int32(x[3])
+		for j, w := range words[:len(dst)] {
+			dst[j] += x0*int32(int8(w)) + x1*int32(int8(w>>8)) + x2*int32(int8(w>>16)) + x3*(w>>24)
+		}
+		x, words = x[4:], words[panelOutputs:]
 	}
 }
 

@@ -215,31 +215,3 @@ func (p *product) stripes(tiles *[6]tile, width, first, height, times int) {
 		j = next
 	}
 }
-
-// tileInt8 computes a few rows of ProductInt8, like tile. Strides are in bytes; k counts words.
-type tileInt8 func(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k,
-	count int)
-
-// tiledInt8 returns ProductInt8 for tiles of vectors of width columns.
-func tiledInt8(
-	tiles [][]tileInt8, width int,
-) func(dst []int32, a []int8, packed []int32, m, n, k int) {
-	return func(dst []int32, a []int8, packed []int32, m, n, k int) {
-		for i := 0; i < m; i += len(tiles) {
-			stripe := tiles[min(len(tiles), m-i)-1]
-			for j, w := 0, len(stripe)-1; j < n; {
-				count, lanes := n-j, 1 // masked
-				if w > 0 {
-					lanes = [...]int{0, 1, 4}[w] * width
-					if count /= lanes; count == 0 {
-						w--
-						continue
-					}
-					count = min(count, max(1, block/(lanes*((k+3)/4)))) // as a call is not preempted
-				}
-				stripe[w](&dst[i*n+j], 4*n, &a[i*Int8Stride(k)], Int8Stride(k), &packed[j], 4*n, (k+3)/4, count)
-				j += count * lanes
-			}
-		}
-	}
-}

@@ -45,6 +45,12 @@ func multiplyNEON(dst []float32, x []float32, y []float32)
 func multiplyToNEON(dst []float32, x []float32, y []float32)
 
 //go:noescape
+func shiftNEON(dst []float32, a float32)
+
+//go:noescape
+func affineNEON(dst []float32, weight []float32, bias []float32, a float32)
+
+//go:noescape
 func dotNEON(x []float32, y []float32) float32
 
 //go:noescape
@@ -88,6 +94,9 @@ func sigmoidNEON(dst []float32, x []float32)
 
 //go:noescape
 func tanhNEON(dst []float32, x []float32)
+
+//go:noescape
+func geluNEON(dst []float32, x []float32)
 
 //go:noescape
 func rowInt8NEON(dst []int32, a *int8, weights *int32, stride, words int)

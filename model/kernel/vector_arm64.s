@@ -952,6 +952,110 @@ done6:
 	ADD $1, R0
 	RET
 
+// func shiftNEON(dst []float32, a float32)
+TEXT ·shiftNEON(SB), NOSPLIT, $0-28
+	MOVD dst_len+8(FP), R0
+	MOVD dst_base+0(FP), R1
+	MOVD R1, R2
+	MOVW a+24(FP), R15
+	VDUP R15, V0.S4
+	SUBS $16, R0
+	BLT done2
+again1:
+	VLD1.P 64(R1), [V1.S4, V2.S4, V3.S4, V4.S4]
+	WORD $0x4e20d421 // fadd v1.4s, v1.4s, v0.4s
+	WORD $0x4e20d442 // fadd v2.4s, v2.4s, v0.4s
+	WORD $0x4e20d463 // fadd v3.4s, v3.4s, v0.4s
+	WORD $0x4e20d484 // fadd v4.4s, v4.4s, v0.4s
+	VST1.P [V1.S4, V2.S4, V3.S4, V4.S4], 64(R2)
+	SUBS $16, R0
+	BGE again1
+done2:
+	ADD $16, R0
+	SUBS $4, R0
+	BLT done4
+again3:
+	VLD1.P 16(R1), [V1.S4]
+	WORD $0x4e20d421 // fadd v1.4s, v1.4s, v0.4s
+	VST1.P [V1.S4], 16(R2)
+	SUBS $4, R0
+	BGE again3
+done4:
+	ADD $4, R0
+	SUBS $1, R0
+	BLT done6
+again5:
+	VLD1R.P 4(R1), [V1.S4]
+	WORD $0x4e20d421 // fadd v1.4s, v1.4s, v0.4s
+	FMOVS.P F1, 4(R2)
+	SUBS $1, R0
+	BGE again5
+done6:
+	ADD $1, R0
+	RET
+
+// func affineNEON(dst []float32, weight []float32, bias []float32, a float32)
+TEXT ·affineNEON(SB), NOSPLIT, $0-76
+	MOVD dst_len+8(FP), R0
+	MOVD dst_base+0(FP), R1
+	MOVD R1, R2
+	MOVD weight_base+24(FP), R3
+	MOVD bias_base+48(FP), R5
+	MOVW a+72(FP), R15
+	VDUP R15, V0.S4
+	SUBS $16, R0
+	BLT done2
+again1:
+	VLD1.P 64(R1), [V1.S4, V2.S4, V3.S4, V4.S4]
+	VLD1.P 64(R3), [V5.S4, V6.S4, V7.S4, V8.S4]
+	VLD1.P 64(R5), [V9.S4, V10.S4, V11.S4, V12.S4]
+	WORD $0x6e20dc21 // fmul v1.4s, v1.4s, v0.4s
+	WORD $0x6e20dc42 // fmul v2.4s, v2.4s, v0.4s
+	WORD $0x6e20dc63 // fmul v3.4s, v3.4s, v0.4s
+	WORD $0x6e20dc84 // fmul v4.4s, v4.4s, v0.4s
+	WORD $0x6e25dc21 // fmul v1.4s, v1.4s, v5.4s
+	WORD $0x6e26dc42 // fmul v2.4s, v2.4s, v6.4s
+	WORD $0x6e27dc63 // fmul v3.4s, v3.4s, v7.4s
+	WORD $0x6e28dc84 // fmul v4.4s, v4.4s, v8.4s
+	WORD $0x4e29d421 // fadd v1.4s, v1.4s, v9.4s
+	WORD $0x4e2ad442 // fadd v2.4s, v2.4s, v10.4s
+	WORD $0x4e2bd463 // fadd v3.4s, v3.4s, v11.4s
+	WORD $0x4e2cd484 // fadd v4.4s, v4.4s, v12.4s
+	VST1.P [V1.S4, V2.S4, V3.S4, V4.S4], 64(R2)
+	SUBS $16, R0
+	BGE again1
+done2:
+	ADD $16, R0
+	SUBS $4, R0
+	BLT done4
+again3:
+	VLD1.P 16(R1), [V1.S4]
+	VLD1.P 16(R3), [V5.S4]
+	VLD1.P 16(R5), [V9.S4]
+	WORD $0x6e20dc21 // fmul v1.4s, v1.4s, v0.4s
+	WORD $0x6e25dc21 // fmul v1.4s, v1.4s, v5.4s
+	WORD $0x4e29d421 // fadd v1.4s, v1.4s, v9.4s
+	VST1.P [V1.S4], 16(R2)
+	SUBS $4, R0
+	BGE again3
+done4:
+	ADD $4, R0
+	SUBS $1, R0
+	BLT done6
+again5:
+	VLD1R.P 4(R1), [V1.S4]
+	VLD1R.P 4(R3), [V5.S4]
+	VLD1R.P 4(R5), [V9.S4]
+	WORD $0x6e20dc21 // fmul v1.4s, v1.4s, v0.4s
+	WORD $0x6e25dc21 // fmul v1.4s, v1.4s, v5.4s
+	WORD $0x4e29d421 // fadd v1.4s, v1.4s, v9.4s
+	FMOVS.P F1, 4(R2)
+	SUBS $1, R0
+	BGE again5
+done6:
+	ADD $1, R0
+	RET
+
 // func dotNEON(x []float32, y []float32) float32
 TEXT ·dotNEON(SB), NOSPLIT, $0-52
 	MOVD x_len+8(FP), R0
@@ -2239,6 +2343,179 @@ again5:
 	WORD $0x6e2ffcc6 // fdiv v6.4s, v6.4s, v15.4s
 	WORD $0x6e20dcc6 // fmul v6.4s, v6.4s, v0.4s
 	FMOVS.P F6, 4(R2)
+	SUBS $1, R0
+	BGE again5
+done6:
+	ADD $1, R0
+	RET
+
+// func geluNEON(dst []float32, x []float32)
+TEXT ·geluNEON(SB), NOSPLIT, $0-48
+	MOVD dst_len+8(FP), R0
+	MOVD dst_base+0(FP), R1
+	MOVD R1, R2
+	MOVD x_base+24(FP), R3
+	MOVD $0xc0b33333, R15 // -5.6
+	VDUP R15, V2.S4
+	MOVD $0x40b33333, R15 // 5.6
+	VDUP R15, V5.S4
+	MOVD $0x2ee82941, R15 // 1.05574666e-10
+	VDUP R15, V10.S4
+	MOVD $0xb2b856d4, R15 // -2.145990475e-08
+	VDUP R15, V11.S4
+	MOVD $0x365a6a31, R15 // 3.254634398e-06
+	VDUP R15, V12.S4
+	MOVD $0x3938edc8, R15 // 0.0001763618782
+	VDUP R15, V13.S4
+	MOVD $0x3b953b7a, R15 // 0.004554209307
+	VDUP R15, V14.S4
+	MOVD $0x3d15f9ae, R15 // 0.03661506798
+	VDUP R15, V15.S4
+	MOVD $0x3ecc4229, R15 // 0.3989422545
+	VDUP R15, V16.S4
+	MOVD $0x3885d73f, R15 // 6.382026949e-05
+	VDUP R15, V19.S4
+	MOVD $0x3af51303, R15 // 0.001869768302
+	VDUP R15, V20.S4
+	MOVD $0x3cf19ad5, R15 // 0.0294927753
+	VDUP R15, V21.S4
+	MOVD $0x3e845308, R15 // 0.2584459884
+	VDUP R15, V22.S4
+	MOVD $0x3f800000, R15 // 1
+	VDUP R15, V23.S4
+	MOVD $0x3f000000, R15 // 0.5
+	VDUP R15, V24.S4
+	SUBS $8, R0
+	BLT done2
+again1:
+	VLD1.P 32(R3), [V0.S4, V1.S4]
+	WORD $0x4e22f400 // fmax v0.4s, v0.4s, v2.4s
+	WORD $0x4e22f421 // fmax v1.4s, v1.4s, v2.4s
+	WORD $0x4ea5f403 // fmin v3.4s, v0.4s, v5.4s
+	WORD $0x4ea5f424 // fmin v4.4s, v1.4s, v5.4s
+	WORD $0x6e23dc66 // fmul v6.4s, v3.4s, v3.4s
+	WORD $0x6e24dc87 // fmul v7.4s, v4.4s, v4.4s
+	WORD $0x6e26dd48 // fmul v8.4s, v10.4s, v6.4s
+	WORD $0x6e27dd49 // fmul v9.4s, v10.4s, v7.4s
+	WORD $0x4e2bd508 // fadd v8.4s, v8.4s, v11.4s
+	WORD $0x4e2bd529 // fadd v9.4s, v9.4s, v11.4s
+	WORD $0x6e26dd08 // fmul v8.4s, v8.4s, v6.4s
+	WORD $0x6e27dd29 // fmul v9.4s, v9.4s, v7.4s
+	WORD $0x4e2cd508 // fadd v8.4s, v8.4s, v12.4s
+	WORD $0x4e2cd529 // fadd v9.4s, v9.4s, v12.4s
+	WORD $0x6e26dd08 // fmul v8.4s, v8.4s, v6.4s
+	WORD $0x6e27dd29 // fmul v9.4s, v9.4s, v7.4s
+	WORD $0x4e2dd508 // fadd v8.4s, v8.4s, v13.4s
+	WORD $0x4e2dd529 // fadd v9.4s, v9.4s, v13.4s
+	WORD $0x6e26dd08 // fmul v8.4s, v8.4s, v6.4s
+	WORD $0x6e27dd29 // fmul v9.4s, v9.4s, v7.4s
+	WORD $0x4e2ed508 // fadd v8.4s, v8.4s, v14.4s
+	WORD $0x4e2ed529 // fadd v9.4s, v9.4s, v14.4s
+	WORD $0x6e26dd08 // fmul v8.4s, v8.4s, v6.4s
+	WORD $0x6e27dd29 // fmul v9.4s, v9.4s, v7.4s
+	WORD $0x4e2fd508 // fadd v8.4s, v8.4s, v15.4s
+	WORD $0x4e2fd529 // fadd v9.4s, v9.4s, v15.4s
+	WORD $0x6e26dd08 // fmul v8.4s, v8.4s, v6.4s
+	WORD $0x6e27dd29 // fmul v9.4s, v9.4s, v7.4s
+	WORD $0x4e30d508 // fadd v8.4s, v8.4s, v16.4s
+	WORD $0x4e30d529 // fadd v9.4s, v9.4s, v16.4s
+	WORD $0x6e26de71 // fmul v17.4s, v19.4s, v6.4s
+	WORD $0x6e27de72 // fmul v18.4s, v19.4s, v7.4s
+	WORD $0x4e34d631 // fadd v17.4s, v17.4s, v20.4s
+	WORD $0x4e34d652 // fadd v18.4s, v18.4s, v20.4s
+	WORD $0x6e26de31 // fmul v17.4s, v17.4s, v6.4s
+	WORD $0x6e27de52 // fmul v18.4s, v18.4s, v7.4s
+	WORD $0x4e35d631 // fadd v17.4s, v17.4s, v21.4s
+	WORD $0x4e35d652 // fadd v18.4s, v18.4s, v21.4s
+	WORD $0x6e26de31 // fmul v17.4s, v17.4s, v6.4s
+	WORD $0x6e27de52 // fmul v18.4s, v18.4s, v7.4s
+	WORD $0x4e36d631 // fadd v17.4s, v17.4s, v22.4s
+	WORD $0x4e36d652 // fadd v18.4s, v18.4s, v22.4s
+	WORD $0x6e26de31 // fmul v17.4s, v17.4s, v6.4s
+	WORD $0x6e27de52 // fmul v18.4s, v18.4s, v7.4s
+	WORD $0x4e37d631 // fadd v17.4s, v17.4s, v23.4s
+	WORD $0x4e37d652 // fadd v18.4s, v18.4s, v23.4s
+	WORD $0x6e31fd08 // fdiv v8.4s, v8.4s, v17.4s
+	WORD $0x6e32fd29 // fdiv v9.4s, v9.4s, v18.4s
+	WORD $0x6e23dd08 // fmul v8.4s, v8.4s, v3.4s
+	WORD $0x6e24dd29 // fmul v9.4s, v9.4s, v4.4s
+	WORD $0x4e38d508 // fadd v8.4s, v8.4s, v24.4s
+	WORD $0x4e38d529 // fadd v9.4s, v9.4s, v24.4s
+	WORD $0x6e20dd08 // fmul v8.4s, v8.4s, v0.4s
+	WORD $0x6e21dd29 // fmul v9.4s, v9.4s, v1.4s
+	VST1.P [V8.S4, V9.S4], 32(R2)
+	SUBS $8, R0
+	BGE again1
+done2:
+	ADD $8, R0
+	SUBS $4, R0
+	BLT done4
+again3:
+	VLD1.P 16(R3), [V0.S4]
+	WORD $0x4e22f400 // fmax v0.4s, v0.4s, v2.4s
+	WORD $0x4ea5f403 // fmin v3.4s, v0.4s, v5.4s
+	WORD $0x6e23dc66 // fmul v6.4s, v3.4s, v3.4s
+	WORD $0x6e26dd48 // fmul v8.4s, v10.4s, v6.4s
+	WORD $0x4e2bd508 // fadd v8.4s, v8.4s, v11.4s
+	WORD $0x6e26dd08 // fmul v8.4s, v8.4s, v6.4s
+	WORD $0x4e2cd508 // fadd v8.4s, v8.4s, v12.4s
+	WORD $0x6e26dd08 // fmul v8.4s, v8.4s, v6.4s
+	WORD $0x4e2dd508 // fadd v8.4s, v8.4s, v13.4s
+	WORD $0x6e26dd08 // fmul v8.4s, v8.4s, v6.4s
+	WORD $0x4e2ed508 // fadd v8.4s, v8.4s, v14.4s
+	WORD $0x6e26dd08 // fmul v8.4s, v8.4s, v6.4s
+	WORD $0x4e2fd508 // fadd v8.4s, v8.4s, v15.4s
+	WORD $0x6e26dd08 // fmul v8.4s, v8.4s, v6.4s
+	WORD $0x4e30d508 // fadd v8.4s, v8.4s, v16.4s
+	WORD $0x6e26de71 // fmul v17.4s, v19.4s, v6.4s
+	WORD $0x4e34d631 // fadd v17.4s, v17.4s, v20.4s
+	WORD $0x6e26de31 // fmul v17.4s, v17.4s, v6.4s
+	WORD $0x4e35d631 // fadd v17.4s, v17.4s, v21.4s
+	WORD $0x6e26de31 // fmul v17.4s, v17.4s, v6.4s
+	WORD $0x4e36d631 // fadd v17.4s, v17.4s, v22.4s
+	WORD $0x6e26de31 // fmul v17.4s, v17.4s, v6.4s
+	WORD $0x4e37d631 // fadd v17.4s, v17.4s, v23.4s
+	WORD $0x6e31fd08 // fdiv v8.4s, v8.4s, v17.4s
+	WORD $0x6e23dd08 // fmul v8.4s, v8.4s, v3.4s
+	WORD $0x4e38d508 // fadd v8.4s, v8.4s, v24.4s
+	WORD $0x6e20dd08 // fmul v8.4s, v8.4s, v0.4s
+	VST1.P [V8.S4], 16(R2)
+	SUBS $4, R0
+	BGE again3
+done4:
+	ADD $4, R0
+	SUBS $1, R0
+	BLT done6
+again5:
+	VLD1R.P 4(R3), [V0.S4]
+	WORD $0x4e22f400 // fmax v0.4s, v0.4s, v2.4s
+	WORD $0x4ea5f403 // fmin v3.4s, v0.4s, v5.4s
+	WORD $0x6e23dc66 // fmul v6.4s, v3.4s, v3.4s
+	WORD $0x6e26dd48 // fmul v8.4s, v10.4s, v6.4s
+	WORD $0x4e2bd508 // fadd v8.4s, v8.4s, v11.4s
+	WORD $0x6e26dd08 // fmul v8.4s, v8.4s, v6.4s
+	WORD $0x4e2cd508 // fadd v8.4s, v8.4s, v12.4s
+	WORD $0x6e26dd08 // fmul v8.4s, v8.4s, v6.4s
+	WORD $0x4e2dd508 // fadd v8.4s, v8.4s, v13.4s
+	WORD $0x6e26dd08 // fmul v8.4s, v8.4s, v6.4s
+	WORD $0x4e2ed508 // fadd v8.4s, v8.4s, v14.4s
+	WORD $0x6e26dd08 // fmul v8.4s, v8.4s, v6.4s
+	WORD $0x4e2fd508 // fadd v8.4s, v8.4s, v15.4s
+	WORD $0x6e26dd08 // fmul v8.4s, v8.4s, v6.4s
+	WORD $0x4e30d508 // fadd v8.4s, v8.4s, v16.4s
+	WORD $0x6e26de71 // fmul v17.4s, v19.4s, v6.4s
+	WORD $0x4e34d631 // fadd v17.4s, v17.4s, v20.4s
+	WORD $0x6e26de31 // fmul v17.4s, v17.4s, v6.4s
+	WORD $0x4e35d631 // fadd v17.4s, v17.4s, v21.4s
+	WORD $0x6e26de31 // fmul v17.4s, v17.4s, v6.4s
+	WORD $0x4e36d631 // fadd v17.4s, v17.4s, v22.4s
+	WORD $0x6e26de31 // fmul v17.4s, v17.4s, v6.4s
+	WORD $0x4e37d631 // fadd v17.4s, v17.4s, v23.4s
+	WORD $0x6e31fd08 // fdiv v8.4s, v8.4s, v17.4s
+	WORD $0x6e23dd08 // fmul v8.4s, v8.4s, v3.4s
+	WORD $0x4e38d508 // fadd v8.4s, v8.4s, v24.4s
+	WORD $0x6e20dd08 // fmul v8.4s, v8.4s, v0.4s
+	FMOVS.P F8, 4(R2)
 	SUBS $1, R0
 	BGE again5
 done6:

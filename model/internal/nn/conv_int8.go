@@ -5,23 +5,26 @@ import (
 	"choir.example/model/kernel"
 )
 
-// convInt8 is conv with int8 weights. An example's image is quantised as a whole, before its
-// windows are built.
+// convInt8 is conv with int8 weights. An example's image is quantised as a whole. Its windows are
+// then copied to the rows of a matrix, a band at a time; bytes make that cheap.
 type convInt8 struct {
 	*conv
-	groupWeights []int8Matrix
+	groupWeights []int8Matrix // of kernel rows × kernel columns × channels, as windows lie in images
 	bias         []float32
 }
 
 func (c *conv) int8(ts []flat.Int8Tensor) int8Layer {
 	q := &convInt8{conv: c, bias: ts[1].Floats}
-	filters, depth := c.filters/c.groups, c.depth()
+	filters, depth, seen := c.filters/c.groups, c.depth(), c.channels/c.groups
+	turned, taps := make([]int8, filters*depth), c.kernel*c.kernel
 	for g := range c.groups {
-		from := g * filters
+		weights := ts[0].Weights[g*len(turned):]
+		for i := range filters * taps {
+			tap := i % taps
+			copy(turned[(i-tap+tap%c.kernel*c.kernel+tap/c.kernel)*seen:][:seen], weights[i*seen:])
+		}
 		q.groupWeights = append(q.groupWeights, newInt8Matrix(flat.Int8Tensor{
-			Weights: ts[0].Weights[from*depth : (from+filters)*depth],
-			Scales:  ts[0].Scales[from : from+filters],
-		}, depth, filters))
+			Weights: turned, Scales: ts[0].Scales[g*filters:][:filters]}, depth, filters))
 	}
 	return q
 }
@@ -29,59 +32,89 @@ func (c *conv) int8(ts []flat.Int8Tensor) int8Layer {
 // imageSize is the number of values in an input.
 func (c *convInt8) imageSize() int { return c.height * c.width * c.channels }
 
-func (c *convInt8) work(int) int { return c.columns } // one scale for each window
-
-func (c *convInt8) integers(int) (bytes, words int) {
-	windows := c.columns * c.groupWeights[0].stride()
-	return c.imageSize() + c.turnedSize() + windows, c.groupWeights[0].words(c.columns)
+// paddedSize is the size of a group's image with its padding.
+func (c *convInt8) paddedSize() int {
+	return (c.height + 2*c.padding) * (c.width + 2*c.padding) * (c.channels / c.groups)
 }
 
-// turnedSize is the size of a group's turned image.
-func (c *convInt8) turnedSize() int {
-	v := c.input(0)
-	return (v.width + 2*v.padding) * v.column()
+// band is the number of windows in one product. Shallow ones stay in the first-level cache. Deep
+// ones are many enough to be worth a pass over the weights.
+func (c *convInt8) band() int {
+	stride := c.groupWeights[0].stride()
+	return min(c.rows*c.columns, max(1<<14/stride, min(64, 1<<19/stride))&^3)
+}
+
+func (c *convInt8) work(int) int { return c.band() } // one scale for each window
+
+func (c *convInt8) integers(int) (bytes, words int) {
+	m := &c.groupWeights[0]
+	return c.imageSize() + c.paddedSize() + c.band()*m.stride(), m.words(c.band())
 }
 
 func (c *convInt8) forward(p *pass) {
 	size := c.imageSize()
-	image, turned := p.bytes[:size], p.bytes[size:][:c.turnedSize()]
-	windows := p.bytes[size+len(turned):]
-	scales := p.work[:c.columns]
+	image, scales := p.bytes[:size], p.work[:c.band()]
 	for example := range p.n {
 		scale := kernel.QuantiseRow(image, p.in[0][example*size:][:size])
 		for i := range scales {
 			scales[i] = scale
 		}
 		for g := range c.groups {
-			c.turn(turned, image, g)
-			for y := range c.rows {
-				c.windows(windows, turned, y)
-				filters := c.filters / c.groups
-				out := p.out[(example*c.rows+y)*c.columns*c.filters+g*filters:]
-				c.groupWeights[g].multiply(out, c.filters, windows, scales, c.bias[g*filters:][:filters], c.act,
-					p.words)
-			}
+			c.convolveGroup(p.out[example*c.rows*c.columns*c.filters:], g, p)
 		}
 	}
 }
 
-// turn does what window.turn does, for int8.
-func (c *convInt8) turn(dst, image []int8, group int) {
-	v := c.input(group)
-	clear(dst)
-	for i := range v.height * v.width {
-		copy(dst[v.at(i%v.width, i/v.width):][:v.seen], image[i*v.channels+v.from:])
+// convolveGroup computes a group's filters for the image and the scales that p holds.
+func (c *convInt8) convolveGroup(out []float32, group int, p *pass) {
+	m, all, band := &c.groupWeights[group], c.rows*c.columns, c.band()
+	image, spare := p.bytes[:c.imageSize()], p.bytes[c.imageSize():]
+	if c.padding > 0 || c.groups > 1 {
+		c.pad(spare[:c.paddedSize()], image, group)
+		image, spare = spare[:c.paddedSize()], spare[c.paddedSize():]
+	}
+	for first := 0; first < all; first += band {
+		n, windows := min(band, all-first), spare
+		if c.kernel == 1 && c.stride == 1 && m.inputs == m.stride() {
+			windows = image[first*m.inputs:]
+		} else {
+			c.windows(windows[:n*m.stride()], image, first)
+		}
+		m.multiply(out[first*c.filters+group*m.outputs:], c.filters, windows, p.work[:n],
+			c.bias[group*m.outputs:][:m.outputs], c.act, p.words)
 	}
 }
 
-// windows writes the windows of a row of the output as separate matrix rows, which int8 products
-// need.
-func (c *convInt8) windows(dst, turned []int8, y int) {
-	v, stride := c.input(0), c.groupWeights[0].stride()
-	for x := range c.columns {
+// pad copies a group's channels of the image, with zeros around them.
+func (c *convInt8) pad(dst, image []int8, group int) {
+	seen, width := c.channels/c.groups, c.width+2*c.padding
+	clear(dst)
+	for y := range c.height {
+		to := dst[((y+c.padding)*width+c.padding)*seen:][:c.width*seen]
+		from := image[y*c.width*c.channels+group*seen:]
+		if c.groups == 1 {
+			copy(to, from)
+			continue
+		}
+		for x := range c.width {
+			copy(to[x*seen:][:seen], from[x*c.channels:])
+		}
+	}
+}
+
+// windows fills dst with the windows of a padded image from the first on, each as a matrix row.
+func (c *convInt8) windows(dst, padded []int8, first int) {
+	seen, stride := c.channels/c.groups, c.groupWeights[0].stride()
+	run, line := c.kernel*seen, (c.width+2*c.padding)*seen
+	for x, y := first%c.columns, first/c.columns; len(dst) > 0; dst = dst[stride:] {
+		from := padded[(y*line+x*seen)*c.stride:]
 		for k := range c.kernel {
-			copy(dst[x*stride+k*v.block():][:v.block()],
-				turned[(x*v.stride+k)*v.column()+y*v.stride*v.seen:])
+			copy(dst[k*run:][:run], from[k*line:])
+		}
+		clear(dst[c.kernel*run : stride]) // an old negative byte would make the product slower
+		x++
+		if x == c.columns {
+			x, y = 0, y+1
 		}
 	}
 }

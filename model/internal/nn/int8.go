@@ -73,10 +73,10 @@ func (m *int8Matrix) stride() int { return kernel.Int8Stride(m.inputs) }
 
 // words is the length of sums that multiply needs for a number of rows.
 func (m *int8Matrix) words(rows int) int {
-	if len(m.parts) > 1 {
-		rows++ // the products of a part
+	if len(m.parts) == 1 {
+		return 0
 	}
-	return rows * m.outputs
+	return (rows + 1) * m.outputs // with the products of a part
 }
 
 // multiply is out = act(x·W + bias) for quantised rows x, each with its own scale.
@@ -84,12 +84,13 @@ func (m *int8Matrix) multiply(
 	out []float32, outStride int, x []int8, scales []float32, bias []float32, act kernel.Activation,
 	sums []int32,
 ) {
-	rows := len(scales)
 	if len(m.parts) == 1 {
-		kernel.ProductInt8(sums, x, m.parts[0], rows, m.outputs, m.inputs)
-	} else {
-		m.deep(sums, x, rows)
+		l := kernel.Int8Layer{Inputs: m.inputs, Outputs: m.outputs, Packed: m.parts[0], Scales: m.scales,
+			Bias: bias}
+		l.Apply(matrix(out, outStride), x, scales, act)
+		return
 	}
+	m.deep(sums, x, len(scales))
 	for i, scale := range scales {
 		kernel.Rescale(out[i*outStride:][:m.outputs], sums[i*m.outputs:][:m.outputs], m.scales, bias,
 			scale, act)

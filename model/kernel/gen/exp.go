@@ -13,7 +13,14 @@ var (
 		5.12229709037114e-8, 1.48572235717979e-5, 6.37261928875436e-4, 4.89352455891786e-3}
 	tanhDenominator = []float64{1.19825839466702e-6, 1.18534705686654e-4, 2.26843463243900e-3,
 		4.89352518554385e-3}
+	// Φ(x) is 1/2 + x·P(x²)/Q(x²) up to ±normalEnd; see geluGo in package kernel.
+	normalNumerator = []float64{1.055746660e-10, -2.145990475e-08, 3.254634398e-06,
+		1.763618782e-04, 4.554209307e-03, 3.661506798e-02, 3.989422545e-01}
+	normalDenominator = []float64{6.382026949e-05, 1.869768302e-03, 2.949277530e-02,
+		2.584459884e-01, 1}
 )
+
+const normalEnd = 5.6
 
 // exponential returns a function that replaces x by e^x. With n = round(x/ln 2) and r = x - n·ln 2,
 // in two parts, it is 2^n times a polynomial of degree 7 in r (Cephes, expf.c: relative error below
@@ -85,6 +92,25 @@ func (g *generator) exponentials() {
 		}
 	})
 	g.tanh()
+	g.gelu()
+}
+
+func (g *generator) gelu() {
+	g.each("gelu", "dst x", "", "is GELU.", 2, func() func(w *walk) {
+		high, low := g.float32s(normalEnd), g.float32s(-normalEnd)
+		return func(w *walk) {
+			x, within, square, p, q := w.get("x"), g.vec(), g.vec(), g.vec(), g.vec()
+			g.VMAXPS(x, low, x) // in this order NaN stays
+			g.VMINPS(x, high, within)
+			g.VMULPS(within, within, square)
+			g.polynomial(square, p, normalNumerator...)
+			g.polynomial(square, q, normalDenominator...)
+			g.VDIVPS(q, p, p)
+			g.VFMADD213PS(g.data(.5), within, p)
+			g.VMULPS(x, p, p)
+			w.put(p, "dst")
+		}
+	})
 }
 
 // tanh is x·P(x²)/Q(x²), fitted up to the point where tanh is 1 in float32 (Eigen,

@@ -137,13 +137,16 @@ func (g *generator) float64s(x float64) reg.VecVirtual {
 }
 
 // data returns a vector of x in memory, as an operand that needs no register.
-func (g *generator) data(x float64) operand.Mem {
-	name := fmt.Sprintf("data%08x", math.Float32bits(float32(x)))
+func (g *generator) data(x float64) operand.Mem { return g.dataWords(math.Float32bits(float32(x))) }
+
+// dataWords is data for a 32-bit pattern.
+func (g *generator) dataWords(bits uint32) operand.Mem {
+	name := fmt.Sprintf("data%08x", bits)
 	if _, ok := g.consts[name]; !ok {
 		m := g.StaticGlobal(name + g.name)
 		g.DataAttributes(attr.RODATA | attr.NOPTR)
 		for i := range g.width {
-			g.AddDatum(4*i, operand.U32(math.Float32bits(float32(x))))
+			g.AddDatum(4*i, operand.U32(bits))
 		}
 		g.consts[name] = m
 	}

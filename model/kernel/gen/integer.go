@@ -1,8 +1,6 @@
 package main
 
 import (
-	"fmt"
-
 	"github.com/mmcloughlin/avo/attr"
 	"github.com/mmcloughlin/avo/operand"
 	"github.com/mmcloughlin/avo/reg"
@@ -289,115 +287,5 @@ func (g *generator) storeBytes(v reg.VecVirtual, m operand.Mem) {
 		g.VPACKSSDW(high.AsX(), v.AsX(), v.AsX())
 		g.VPACKSSWB(v.AsX(), v.AsX(), v.AsX())
 		g.VMOVQ(v.AsX(), m)
-	}
-}
-
-// tilesInt8 emits the tiles of ProductInt8: rows of a times vectors of packed outputs. Each step
-// handles four inputs.
-func (g *generator) tilesInt8() {
-	widths := []tile{{vectors: 1, masked: true}, {vectors: 1}}
-	if g.wide() {
-		widths = append(widths, tile{vectors: 4})
-	}
-	fmt.Fprintf(&g.tables,
-		"\n// tilesInt8%s are by rows, from 1, and vectors: masked, 1, 4.\nvar tilesInt8%s = [][]tileInt8{\n", g.name, g.name)
-	for rows := 1; rows <= 4; rows++ {
-		for i, t := range widths {
-			t.rows = rows
-			fmt.Fprintf(&g.tables, "%s%sInt8%s", []string{"\t{", ", ", ", "}[i], t.name(), g.name)
-			g.tileInt8(t)
-		}
-		fmt.Fprint(&g.tables, "},\n")
-	}
-	fmt.Fprint(&g.tables, "}\n")
-}
-
-const tileInt8Signature = "func(dst *int32, dstStride int, a *int8, aRow int, packed *int32, packedStride int, k, count int)"
-
-// tileInt8 emits one tile. Strides are in bytes, and k counts steps.
-func (g *generator) tileInt8(t tile) {
-	g.begin(t.name()+"Int8", tileInt8Signature,
-		fmt.Sprintf("computes %d rows of %d vectors.", t.rows, t.vectors))
-	if t.masked {
-		g.setMask(g.word("count"))
-	}
-	next, loop, done := g.label("next"), g.label("loop"), g.label("done")
-	g.Label(next)
-	a := g.rowsAt(g.word("a"), g.word("aRow"), t.rows)
-	packed, stride, k := g.word("packed"), g.word("packedStride"), g.word("k")
-	at := func(j int) operand.Mem { return operand.Mem{Base: packed, Disp: j * g.bytes()} }
-	var acc [][]reg.VecVirtual
-	for range t.rows {
-		var row []reg.VecVirtual
-		for j := range t.vectors {
-			if g.wide() {
-				row = append(row, g.load(at(j))) // corrects for flipping the highest bit of the inputs
-			} else {
-				row = append(row, g.zero())
-			}
-		}
-		acc = append(acc, row)
-	}
-	g.ADDQ(stride, packed)
-	flip := g.words(0x80808080)
-	g.TESTQ(k, k)
-	g.JEQ(operand.LabelRef(done))
-	g.Label(loop)
-	g.multiplyInt8(t, a, at, flip, acc)
-	g.ADDQ(operand.Imm(4), a.base)
-	g.ADDQ(stride, packed)
-	g.DECQ(k)
-	g.JNZ(operand.LabelRef(loop))
-	g.Label(done)
-	dst := g.rowsAt(g.word("dst"), g.word("dstStride"), t.rows)
-	for i := range acc {
-		for j, v := range acc[i] {
-			g.store(v, dst.row(i).Offset(j*g.bytes()))
-		}
-	}
-	if !t.masked {
-		g.ADDQ(operand.I32(t.vectors*g.bytes()), g.address("dst"))
-		g.ADDQ(operand.I32(t.vectors*g.bytes()), g.address("packed"))
-		g.DECQ(g.address("count"))
-		g.JNZ(operand.LabelRef(next))
-	}
-	g.mask = nil
-	g.end()
-}
-
-// multiplyInt8 adds the products of four inputs to the accumulators.
-func (g *generator) multiplyInt8(
-	t tile, a rowsAt, at func(int) operand.Mem, flip reg.VecVirtual, acc [][]reg.VecVirtual,
-) {
-	if g.wide() {
-		var w []reg.VecVirtual
-		for j := range t.vectors {
-			w = append(w, g.load(at(j)))
-		}
-		for i := range t.rows {
-			x := g.vec()
-			g.VPBROADCASTD(a.row(i), x)
-			g.VPXORD(flip, x, x)
-			for j, y := range w {
-				g.raw("VPDPBUSD", y, x, acc[i][j])
-			}
-		}
-		return
-	}
-	// Bytes 0 and 2 of a word, and then 1 and 3, become pairs of 16-bit integers.
-	odd, even := g.load(at(0)), g.vec()
-	g.VPSLLW(operand.Imm(8), odd, even)
-	g.VPSRAW(operand.Imm(8), even, even)
-	g.VPSRAW(operand.Imm(8), odd, odd)
-	for i := range t.rows {
-		x, y := g.vec(), g.vec()
-		g.VPBROADCASTD(a.row(i), x)
-		g.VPSLLW(operand.Imm(8), x, y)
-		g.VPSRAW(operand.Imm(8), y, y)
-		g.VPSRAW(operand.Imm(8), x, x)
-		g.VPMADDWD(even, y, y)
-		g.VPMADDWD(odd, x, x)
-		g.VPADDD(y, acc[i][0], acc[i][0])
-		g.VPADDD(x, acc[i][0], acc[i][0])
 	}
 }

@@ -24,6 +24,10 @@ var floatLoops = []laneLoop{
 	{name: "multiply", params: threeFloats, body: `load x; load y; fmul.4s dst x y; store dst`},
 	{name: "multiplyTo", params: threeFloats,
 		body: `load dst; load x; load y; fmla.4s dst x y; store dst`},
+	{name: "shift", params: "dst []float32, a float32", body: `load dst; fadd.4s dst dst a; store dst`},
+	{name: "affine", params: "dst []float32, weight []float32, bias []float32, a float32", body: `
+		load dst; load weight; load bias; fmul.4s dst dst a; fmul.4s dst dst weight
+		fadd.4s dst dst bias; store dst`},
 
 	{name: "dot", params: "x []float32, y []float32", total: summed,
 		body: `load x; load y; once x; once y; fmla.4s total x y`},
@@ -69,6 +73,10 @@ var floatLoops = []laneLoop{
 		load x; fmin.4s x x #7.90531110763549805; fmax.4s x x #-7.90531110763549805
 		fmul.4s square x x` + horner("dst", "square", tanhNumerator) +
 		horner("q", "square", tanhDenominator) + `fdiv.4s dst dst q; fmul.4s dst dst x; store dst`},
+	{name: "gelu", params: twoFloats, copies: 2, body: fmt.Sprintf(`
+		load x; fmax.4s x x #-%[1]v; fmin.4s within x #%[1]v; fmul.4s square within within`, normalEnd) +
+		horner("dst", "square", normalNumerator) + horner("q", "square", normalDenominator) + `
+		fdiv.4s dst dst q; fmul.4s dst dst within; fadd.4s dst dst #0.5; fmul.4s dst dst x; store dst`},
 }
 
 // laneExp is dst = e^x, computed like generator.exponential. It overwrites x. A word with only its

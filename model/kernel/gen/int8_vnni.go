@@ -1,0 +1,70 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/mmcloughlin/avo/operand"
+	"github.com/mmcloughlin/avo/reg"
+)
+
+// tilesVNNI emits the tiles of ProductInt8 for AVX-512: rows of a times panels, each of which is
+// one vector wide. Each step handles four inputs.
+func (g *generator) tilesVNNI() {
+	fmt.Fprintf(&g.tables,
+		"\n// tilesInt8%s are by rows, from 1, and vectors: masked, 1, 4.\nvar tilesInt8%s = [][]tileInt8{\n", g.name, g.name)
+	for rows := 1; rows <= 4; rows++ {
+		for i, t := range []tile{{vectors: 1, masked: true}, {vectors: 1}, {vectors: 4}} {
+			t.rows = rows
+			fmt.Fprintf(&g.tables, "%s%sInt8%s", []string{"\t{", ", ", ", "}[i], t.name(), g.name)
+			g.tileVNNI(t)
+		}
+		fmt.Fprint(&g.tables, "},\n")
+	}
+	fmt.Fprint(&g.tables, "}\n")
+}
+
+const tileInt8Signature = "func(dst *int32, dstStride int, a *int8, aRow int, packed *int32, " +
+	"panelStride int, k, count int)"
+
+// tileVNNI emits one tile. Strides are in bytes, k counts steps, and count is the number of columns
+// of a masked tile.
+func (g *generator) tileVNNI(t tile) {
+	g.begin(t.name()+"Int8", tileInt8Signature,
+		fmt.Sprintf("computes %d rows of %d vectors.", t.rows, t.vectors))
+	if t.masked {
+		g.setMask(g.word("count"))
+	}
+	a := g.rowsAt(g.word("a"), g.word("aRow"), t.rows)
+	panels := g.rowsAt(g.word("packed"), g.word("panelStride"), t.vectors)
+	acc := make([][]reg.VecVirtual, t.rows)
+	for i := range acc {
+		for j := range t.vectors {
+			acc[i] = append(acc[i], g.load(panels.row(j))) // corrects for flipping the inputs' signs
+		}
+	}
+	flip := g.words(0x80808080)
+	g.times("k", func() {
+		g.ADDQ(operand.Imm(panelRow), panels.base)
+		var w []reg.VecVirtual
+		for j := range t.vectors {
+			w = append(w, g.load(panels.row(j)))
+		}
+		for i := range t.rows {
+			x := g.vec()
+			g.VPBROADCASTD(a.row(i), x)
+			g.VPXORD(flip, x, x)
+			for j, y := range w {
+				g.raw("VPDPBUSD", y, x, acc[i][j])
+			}
+		}
+		g.ADDQ(operand.Imm(4), a.base)
+	})
+	dst := g.rowsAt(g.word("dst"), g.word("dstStride"), t.rows)
+	for i := range acc {
+		for j, v := range acc[i] {
+			g.store(v, dst.row(i).Offset(j*g.bytes()))
+		}
+	}
+	g.mask = nil
+	g.end()
+}

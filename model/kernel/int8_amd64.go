@@ -1,0 +1,119 @@
+package kernel
+
+// AVX2 multiplies unsigned by signed bytes, and adds the products in pairs in 16 bits, where they
+// saturate. Each of these forms of a tile keeps the sums exact in its own way.
+const (
+	formSigned   = iota // moves the sign of each input to its weights
+	formUnsigned        // for inputs from 0 to 127, as after ReLU
+	formNarrow          // for weights of QuantiseNarrow, and inputs to which 128 was added
+)
+
+// stripesCall has the arguments of a tile of AVX2, which multiplies stripes of equal height by one
+// panel, or by half of it. Distances are in bytes.
+type stripesCall = struct {
+	dst       *int32
+	dstStride int
+	a         *int8
+	aStride   int
+	weights   *int32 // at the row of corrections
+	stripes   int
+	columns   int // of a masked tile
+
+	// The tile prefetches the next panel, which begins at this distance from the weights, and moves
+	// on by ahead for each eight inputs.
+	next, ahead int
+
+	rowScales, scales, bias *float32 // nil: the tile stores integers
+	low, high               float32
+}
+
+const stripeRows = 4
+
+// productInt8AVX2 passes all rows over one panel after the other.
+func productInt8AVX2(p int8Product) {
+	tiles := &stripesInt8AVX2[p.prepareAVX2()]
+	stride, whole, left := Int8Stride(p.k), p.m/stripeRows, p.m%stripeRows
+	c := stripesCall{dstStride: 4 * p.dstStride, aStride: stride, next: 4 * panelWords(p.k),
+		low: p.low, high: p.high}
+	ahead := min(64, 128/max(whole, 1)+1) // so that the whole stripes together fetch the panel
+	for j := 0; j < p.n; j += c.columns {
+		var width int
+		width, c.columns = widthAVX2(p.n - j)
+		c.weights = &p.panel(j)[j%panelOutputs]
+		if p.scales != nil {
+			c.scales, c.bias = &p.scales[j], &p.bias[j]
+		}
+		if whole > 0 {
+			c.stripes, c.ahead = whole, ahead
+			tiles[stripeRows-1][width](p.from(&c, 0, j))
+		}
+		if left > 0 {
+			c.stripes, c.ahead = 1, 0
+			tiles[left-1][width](p.from(&c, p.m-left, j))
+		}
+	}
+}
+
+// prepareAVX2 returns the fastest form that is exact for the product, and adapts the inputs to it.
+func (p *int8Product) prepareAVX2() (form int) {
+	whole := len(p.a) &^ 31
+	if p.narrow {
+		flipSignsAVX2(p.a[:whole])
+		for i := whole; i < len(p.a); i++ {
+			p.a[i] ^= -128
+		}
+		return formNarrow
+	}
+	signs := signs8AVX2(p.a[:whole])
+	for _, v := range p.a[whole:] {
+		signs |= int(v >> 7)
+	}
+	if signs != 0 {
+		return formSigned
+	}
+	return formUnsigned
+}
+
+// widthAVX2 chooses the tile for the next of the columns that are left, and says how many it does.
+func widthAVX2(left int) (width, columns int) {
+	switch {
+	case left >= 16:
+		return 2, 16
+	case left >= 8:
+		return 1, 8
+	}
+	return 0, left
+}
+
+// from returns the call that begins at row i and column j.
+func (p *int8Product) from(c *stripesCall, i, j int) stripesCall {
+	c.dst, c.a = &p.dst[i*p.dstStride+j], &p.a[i*c.aStride]
+	if p.scales != nil {
+		c.rowScales = &p.rowScales[i]
+	}
+	return *c
+}
+
+// tileInt8 computes a few rows of ProductInt8 with VNNI, like tile. Each vector is a panel. Strides
+// are in bytes; k counts words; only a masked tile reads count, its number of columns.
+type tileInt8 func(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k,
+	count int)
+
+// productInt8VNNI passes all rows over four panels at a time, and then over single ones.
+func productInt8VNNI(p int8Product) { p.tiled(tilesInt8AVX512) }
+
+func (p *int8Product) tiled(tiles [][]tileInt8) {
+	stride := Int8Stride(p.k)
+	for j, w := 0, len(tiles[0])-1; j < p.n; {
+		columns := [...]int{p.n - j, panelOutputs, 4 * panelOutputs}[w]
+		if columns > p.n-j {
+			w--
+			continue
+		}
+		for i := 0; i < p.m; i += len(tiles) {
+			tiles[min(len(tiles), p.m-i)-1][w](&p.dst[i*p.dstStride+j], 4*p.dstStride, &p.a[i*stride],
+				stride, &p.panel(j)[0], 4*panelWords(p.k), stride/4, columns)
+		}
+		j += columns
+	}
+}

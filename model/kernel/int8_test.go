@@ -1,0 +1,100 @@
+package kernel
+
+import (
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+// Each case has the bytes that come closest to overflowing 16 bits in its form of AVX2's tiles.
+func TestInt8LayerIsExact(t *testing.T) {
+	one := func(rng *rand.Rand, of ...int8) int8 { return of[rng.IntN(len(of))] }
+	onPaths(t, func(t *testing.T) {
+		rng := rand.New(rand.NewPCG(8, 8))
+		for _, c := range []struct {
+			name   string
+			inputs []int8
+			narrow bool
+		}{
+			{"signed", []int8{-128, -128, 127, 127, 0, -3}, false},
+			{"unsigned", []int8{127, 127, 127, 0, 5}, false},
+			{"narrow", []int8{-128, 127, 127, 127, 9}, true},
+		} {
+			shapes := [][3]int{{131, 40, 2100}, {700, 50, 12}, {9, 17, 1 << 16}}
+			for i := range 300 {
+				shapes = append(shapes, [3]int{1 + i%11, 1 + i%83, 1 + i%41})
+			}
+			for i, s := range shapes {
+				m, n, k := s[0], s[1], s[2]
+				a, weights := make([]int8, m*Int8Stride(k)), make([]int8, n*k)
+				for i := range a {
+					a[i] = one(rng, c.inputs...)
+				}
+				for row := range slices.Chunk(weights, k) {
+					floats := make([]float32, k)
+					for l := range row {
+						row[l] = one(rng, -127, 127, 127, 40)
+						floats[l] = float32(row[l])
+					}
+					if c.narrow {
+						QuantiseNarrow(row, floats)
+					}
+				}
+				l := Int8Layer{k, n, make([]int32, PackedInt8(n, k)), random(rng, n), random(rng, n), c.narrow}
+				PackInt8(l.Packed, weights, n, k)
+				act := []Activation{Identity, ReLU, ReLU6, Tanh, Identity}[i%5]
+				if !appliesExactly(t, &l, weights, a, random(rng, m), act) {
+					t.Fatalf("%s, %d×%d×%d with activation %d is wrong", c.name, m, n, k, act)
+				}
+			}
+		}
+	})
+}
+
+// appliesExactly compares Apply with DotInt8 and Rescale. The rows of dst have gaps.
+func appliesExactly(t *testing.T, l *Int8Layer, weights, a []int8, scales []float32, act Activation) bool {
+	n, k, stride := l.Outputs, l.Inputs, l.Outputs+3
+	got := newGuarded(len(scales)*stride-3, 1, float32(77))
+	want, sums := slices.Clone(got.x), make([]int32, n)
+	for i, scale := range scales {
+		for j := range sums {
+			sums[j] = DotInt8(a[i*Int8Stride(k):][:k], weights[j*k:][:k])
+		}
+		Rescale(want[i*stride:][:n], sums, l.Scales, l.Bias, scale, act)
+	}
+	l.Apply(Matrix{got.x, stride}, a, scales, act)
+	got.check(t, "Apply")
+	return slices.Equal(got.x, want)
+}
+
+func TestOneNegativeInputIsNoticed(t *testing.T) {
+	onPaths(t, func(t *testing.T) {
+		const k = 100
+		packed, dst := make([]int32, PackedInt8(1, k)), []int32{0}
+		PackInt8(packed, slices.Repeat([]int8{2}, k), 1, k)
+		for l := range k {
+			a := make([]int8, k)
+			a[l] = -1
+			ProductInt8(dst, a, packed, 1, 1, k)
+			if dst[0] != -2 {
+				t.Fatalf("with -1 at %d the product is %d, want -2", l, dst[0])
+			}
+		}
+	})
+}
+
+func TestQuantiseNarrow(t *testing.T) {
+	onPaths(t, func(t *testing.T) {
+		// The positive ones of places 0, 1, 4 and 5 add up to 252, more than any others.
+		x, q := []float32{101, 51, -120, 90, 100, -200, -120, 0, 7}, make([]int8, 9)
+		scale := QuantiseNarrow(q, x)
+		if want := []int8{50, 26, -60, 45, 50, -100, -60, 0, 4}; scale != 2 || !slices.Equal(q, want) {
+			t.Errorf("%v with the scale %v, want %v and 2", q, scale, want)
+		}
+		scale = QuantiseNarrow(q[:2], []float32{1, float32(math.NaN())})
+		if scale == scale || q[0] != 0 {
+			t.Errorf("beside NaN: %v with the scale %v", q[:2], scale)
+		}
+	})
+}
