@@ -82,6 +82,7 @@ var layers = map[string][]string{
 	"cmd/libchoir":                   sharedAnd("node"),
 	"web":                            {"model", "internal/predictor"},
 	"bench":                          {"model"},
+	"bench/int8":                     {"model", "internal/encoder"},
 	"examples":                       sharedAnd("coordinator", "node", "simulate"),
 	"live":                           {},
 }

@@ -1,0 +1,201 @@
+//go:build unix
+
+// Command int8 measures int8 predictions on one core: all-MiniLM-L6-v2 against onnxruntime's int8,
+// and that encoder, ResNet-18 and MobileNet v2 against our float32. It exits with 1 if a ratio
+// misses its goal.
+//
+//	go run ./bench/int8 -python python3 -questions banking77/test.csv
+//
+// The two sides of a row take turns, and the median of the turns' ratios counts. Times are CPU
+// times, and those of a question include its tokenising. Python needs the packages of
+// .ci/requirements.txt. It downloads the encoders, and exports the networks with random weights.
+package main
+
+import (
+	"cmp"
+	"encoding/csv"
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"syscall"
+	"time"
+
+	"choir.example/internal/encoder"
+	"choir.example/model"
+	"choir.example/model/kernel"
+)
+
+var (
+	python    = flag.String("python", "python3", "the Python `program`")
+	questions = flag.String("questions", "", "CSV `file` with a header, and texts in its first column")
+	models    = flag.String("models", "build/networks", "`directory` that keeps the exported networks")
+	turns     = flag.Int("turns", 31, "number of turns")
+)
+
+// Work in one turn.
+const textsInTurn, imagesInTurn = 40, 3
+
+// A side does one turn's work, and returns the time for each piece of it.
+type side func(turn int) time.Duration
+
+type row struct {
+	name, against string
+	goal          float64
+	ours, theirs  side
+}
+
+func main() {
+	log.SetFlags(0)
+	flag.Parse()
+	runtime.GOMAXPROCS(1)
+	err := run()
+	if err != nil {
+		log.Fatal("int8: ", err)
+	}
+}
+
+func run() error {
+	if *questions == "" || *turns < 1 {
+		return errors.New("want -questions FILE, and at least one turn")
+	}
+	texts, err := readTexts(*questions)
+	if err != nil {
+		return err
+	}
+	rival, err := startRival(*python)
+	if err != nil {
+		return err
+	}
+	defer rival.stop()
+	rows, err := encoderRows(rival, texts)
+	if err != nil {
+		return err
+	}
+	for _, r := range []row{{name: "resnet18", goal: 1.3}, {name: "mobilenet_v2", goal: 1}} {
+		r.against = "float32"
+		r.ours, r.theirs, err = imageSides(r.name)
+		if err != nil {
+			return fmt.Errorf("%s: %w", r.name, err)
+		}
+		rows = append(rows, r)
+	}
+	fmt.Printf("kernel %s, onnxruntime %s, %d turns\n", kernel.Path(), rival.Version, *turns)
+	fmt.Printf("%-17s %-17s %8s %9s %6s %5s\n", "int8", "against", "ours, ms", "theirs", "ratio", "goal")
+	for _, r := range rows {
+		err = errors.Join(err, r.compare())
+	}
+	return cmp.Or(rival.err, err)
+}
+
+// compare prints a row, and returns an error if it misses its goal.
+func (r row) compare() error {
+	var ours, theirs, ratios []float64
+	_, _ = r.ours(0), r.theirs(0) // to allocate
+	for turn := range *turns {
+		a, b := 1e3*r.ours(turn).Seconds(), 1e3*r.theirs(turn).Seconds()
+		ours, theirs, ratios = append(ours, a), append(theirs, b), append(ratios, b/a)
+	}
+	fmt.Printf("%-17s %-17s %8.2f %9.2f %6.2f %5.1f\n", r.name, r.against, median(ours),
+		median(theirs), median(ratios), r.goal)
+	if !(median(ratios) >= r.goal) {
+		return fmt.Errorf("%s misses its goal against %s", r.name, r.against)
+	}
+	return nil
+}
+
+func median(x []float64) float64 { return slices.Sorted(slices.Values(x))[len(x)/2] }
+
+// readTexts returns the texts of each turn, drawn from the whole file.
+func readTexts(path string) ([][]string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	records, err := csv.NewReader(f).ReadAll()
+	if err != nil || len(records) < 2 {
+		return nil, fmt.Errorf("read %s: %w", path, cmp.Or(err, errors.New("it has no texts")))
+	}
+	texts, rng := make([][]string, *turns), rand.New(rand.NewPCG(1, 1))
+	for i := range *turns * textsInTurn {
+		texts[i%*turns] = append(texts[i%*turns], records[1+rng.IntN(len(records)-1)][0])
+	}
+	return texts, nil
+}
+
+func encoderRows(r *rival, texts [][]string) ([]row, error) {
+	sides := map[encoder.Precision]side{}
+	for _, p := range []encoder.Precision{encoder.Int8, encoder.Float32} {
+		file, err := encoder.Convert(os.DirFS(r.Folder), p)
+		if err != nil {
+			return nil, err
+		}
+		e, err := encoder.Open(file)
+		if err != nil {
+			return nil, err
+		}
+		vector := make([]float32, e.Width())
+		sides[p] = timed(textsInTurn, func(turn, i int) { e.Encode(texts[turn][i], vector) })
+	}
+	const name = "all-MiniLM-L6-v2"
+	theirs := func(turn int) time.Duration { return r.encode(texts[turn]) / textsInTurn }
+	return []row{{name, "onnxruntime int8", 1.1, sides[encoder.Int8], theirs},
+		{name, "float32", 1.5, sides[encoder.Int8], sides[encoder.Float32]}}, nil
+}
+
+// imageSides returns the predictors that a node would have for the variants of a network.
+func imageSides(name string) (rounded, whole side, err error) {
+	path := filepath.Join(*models, name+"-legacy.onnx")
+	if _, err := os.Stat(path); err != nil {
+		export := exec.Command(*python, "model/internal/importer/testdata/networks.py", "--full",
+			*models, name)
+		out, err := export.CombinedOutput()
+		if err != nil {
+			return nil, nil, fmt.Errorf("export: %w\n%s", err, out)
+		}
+	}
+	file, err := os.ReadFile(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	m, err := model.ImportONNX(file, model.ONNXSource{})
+	if err != nil {
+		return nil, nil, err
+	}
+	tensors, err := model.Quantise(m.Network, m.Params)
+	if err != nil {
+		return nil, nil, err
+	}
+	image, out := make([]float32, m.Network.Inputs()), make([]float32, m.Network.Outputs())
+	rng := rand.New(rand.NewPCG(2, 2))
+	for i := range image {
+		image[i] = float32(rng.NormFloat64())
+	}
+	of := func(p *model.Predictor) side {
+		return timed(imagesInTurn, func(int, int) { p.Predict(image, out) })
+	}
+	return of(model.NewInt8Predictor(m.Network, tensors)), of(m.Predictor()), nil
+}
+
+func timed(pieces int, piece func(turn, i int)) side {
+	return func(turn int) time.Duration {
+		start := cpuTime()
+		for i := range pieces {
+			piece(turn, i)
+		}
+		return (cpuTime() - start) / time.Duration(pieces)
+	}
+}
+
+func cpuTime() time.Duration {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // it fails only for wrong arguments
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
