@@ -54,6 +54,7 @@ type description struct {
 	SkipPrompt bool          `json:"skip_prompt,omitempty"` // whether pooling leaves it out
 	Lower      bool          `json:"lower,omitempty"`       // whether texts are lowered first
 	Tokeniser  tokens.Config `json:"tokeniser"`
+	Bert       *bertSettings `json:"bert,omitempty"` // they override the tokeniser's; may be nil
 }
 
 // Precision is the type of an encoder's weights.
@@ -120,7 +121,7 @@ func open(file []byte) (*Encoder, error) {
 		return nil, err
 	}
 	named := safetensors.ByName(f.Tensors)
-	e.tokeniser, err = tokens.New(e.Tokeniser, tokens.Tables{Pieces: named["tokens.pieces"].Body,
+	e.tokeniser, err = tokens.New(e.tokenising(), tokens.Tables{Pieces: named["tokens.pieces"].Body,
 		Entries: named["tokens.entries"].Body, Charsmap: named["tokens.charsmap"].Body}, e.IDs)
 	if err != nil {
 		return nil, err
@@ -149,11 +150,7 @@ const tokeniserBytes = 512 << 10
 
 // Tokenise returns the tokens that Encode reads, and whether the text has lost its end.
 func (e *Encoder) Tokenise(text string) (ids []int32, cut bool) {
-	text = strings.ToValidUTF8(e.Prompt+text, "\ufffd")
-	if e.Lower {
-		text = tokens.Lower(text)
-	}
-	return e.tokeniser.Append(nil, text, e.Tokens)
+	return e.tokeniser.Append(nil, strings.ToValidUTF8(e.Prompt+text, "\ufffd"), e.Tokens)
 }
 
 // Encode writes a text's vector, of any length in space, to Width numbers. It reports whether the
@@ -179,12 +176,11 @@ func (e *Encoder) Round(text string) (_ textvalue.Rounded, cut bool) {
 // pool makes one vector of those of the tokens.
 func (e *Encoder) pool(states, vector []float32) {
 	n := len(states) / e.Dim
-	if e.Pooling == "cls" {
-		copy(vector, states)
-		return
-	}
 	from := min(e.skipped, n-1)
 	copy(vector, states[from*e.Dim:])
+	if e.Pooling == "cls" {
+		return
+	}
 	for t := from + 1; t < n; t++ {
 		for i, x := range states[t*e.Dim:][:e.Dim] {
 			if e.Pooling == "max" {

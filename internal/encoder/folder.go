@@ -32,32 +32,62 @@ func Check(folder fs.FS) error {
 
 // describe reads all of a folder but its weights and its tokeniser.
 func describe(folder fs.FS) (d description, err error) {
-	if err := d.readModel(folder); err != nil {
-		return d, err
+	for _, read := range []func(fs.FS) error{d.readModel, d.readModules, d.readTransformer,
+		d.readPrompt} {
+		if err := read(folder); err != nil {
+			return d, err
+		}
 	}
-	if err := d.readModules(folder); err != nil {
-		return d, err
+	return d, nil
+}
+
+// readTransformer reads how texts become tokens, apart from the tokeniser itself.
+func (d *description) readTransformer(folder fs.FS) error {
+	const name = "sentence_bert_config.json"
+	var c struct {
+		Length int    `json:"max_seq_length"`
+		Lower  bool   `json:"do_lower_case"`
+		Task   string `json:"transformer_task"`
 	}
-	var reading struct {
-		Length int  `json:"max_seq_length"`
-		Lower  bool `json:"do_lower_case"`
+	var all map[string]any
+	t, err := readTokenizerConfig(folder)
+	if err := cmp.Or(err, optional(readJSON(folder, name, &c)),
+		optional(readJSON(folder, name, &all))); err != nil {
+		return err
 	}
-	var prompting struct {
+	if c.Task != "" && c.Task != "feature-extraction" {
+		return fmt.Errorf("its task is %.30q, want feature-extraction", c.Task)
+	}
+	for _, key := range []string{"processing_kwargs", "processor_kwargs", "tokenizer_args",
+		"config_kwargs", "config_args"} {
+		if arguments, _ := all[key].(map[string]any); len(arguments) > 0 {
+			return fmt.Errorf("%s has %s, which are not supported", name, key)
+		}
+	}
+	length := cmp.Or(c.Length, int(min(max(t.Length, -1), maxTokens)), maxTokens)
+	d.Tokens, d.Lower, d.Bert = min(d.Tokens, length, maxTokens), c.Lower, t.bert()
+	return nil
+}
+
+// readPrompt reads the prompt that sentence-transformers uses if its caller names none.
+func (d *description) readPrompt(folder fs.FS) error {
+	var c struct {
 		Prompts map[string]string
 		Default string `json:"default_prompt_name"`
+		Dim     int    `json:"truncate_dim"`
 	}
-	var tokenizer struct {
-		Length float64 `json:"model_max_length"`
+	if err := optional(readJSON(folder, "config_sentence_transformers.json", &c)); err != nil {
+		return err
 	}
-	err = cmp.Or(optional(readJSON(folder, "sentence_bert_config.json", &reading)),
-		optional(readJSON(folder, "config_sentence_transformers.json", &prompting)))
-	if err == nil && reading.Length == 0 {
-		err = optional(readJSON(folder, "tokenizer_config.json", &tokenizer))
+	prompt, has := c.Prompts[c.Default]
+	switch {
+	case c.Default != "" && !has:
+		return fmt.Errorf("its default_prompt_name %.30q is not among its prompts", c.Default)
+	case c.Dim != 0 && c.Dim < d.Dim:
+		return fmt.Errorf("its truncate_dim is %d, want whole vectors", c.Dim)
 	}
-	d.Tokens = min(d.Tokens, cmp.Or(reading.Length, int(min(tokenizer.Length, maxTokens)), maxTokens),
-		maxTokens)
-	d.Lower, d.Prompt = reading.Lower, prompting.Prompts[prompting.Default]
-	return d, err
+	d.Prompt = prompt
+	return nil
 }
 
 func (d *description) readModel(folder fs.FS) error {
@@ -77,9 +107,11 @@ func (d *description) readModel(folder fs.FS) error {
 	switch err := readJSON(folder, "config.json", &c); {
 	case err != nil:
 		return err
-	case c.Type != "bert" || c.Decoder:
+	case c.Decoder:
+		return errors.New("it is a decoder, want an encoder of the type bert")
+	case c.Type != "bert":
 		return fmt.Errorf("it is a model of the type %.30q, want an encoder of the type bert", c.Type)
-	case c.Activation != "gelu":
+	case cmp.Or(c.Activation, "gelu") != "gelu":
 		return fmt.Errorf("its activation is %.30q, want gelu", c.Activation)
 	case cmp.Or(c.Positions, "absolute") != "absolute":
 		return fmt.Errorf("its positions are %.30q, want absolute ones", c.Positions)
@@ -100,7 +132,10 @@ func (d *description) readModules(folder fs.FS) error {
 	}
 	var kinds []string
 	for _, m := range modules {
-		kinds = append(kinds, m.Type[strings.LastIndex(m.Type, ".")+1:])
+		if strings.HasPrefix(m.Type, "sentence_transformers.") { // others are the folder's own code
+			m.Type = m.Type[strings.LastIndex(m.Type, ".")+1:]
+		}
+		kinds = append(kinds, m.Type)
 	}
 	usual := []string{"Transformer", "Pooling", "Normalize"}
 	if !slices.Equal(kinds, usual) && !slices.Equal(kinds, usual[:2]) || modules[0].Path != "" {
@@ -123,6 +158,7 @@ func (d *description) readModules(folder fs.FS) error {
 	slices.Sort(modes)
 	d.Pooling = strings.TrimSuffix(strings.TrimSuffix(strings.Join(modes, " and "), "_tokens"),
 		"_sqrt_len") // which has the mean's direction
+	d.Pooling = cmp.Or(d.Pooling, "mean")
 	d.SkipPrompt = pooling["include_prompt"] == false
 	return nil
 }
@@ -145,8 +181,13 @@ func readJSON(folder fs.FS, name string, v any) error {
 	return nil
 }
 
+// readFile reads a regular file of at most so many bytes. As in transformers, a vocab.txt stands in
+// for a missing tokenizer.json.
 func readFile(folder fs.FS, name string, most int64) ([]byte, error) {
 	info, err := fs.Stat(folder, name)
+	if name == "tokenizer.json" && errors.Is(err, fs.ErrNotExist) {
+		return fromVocabulary(folder)
+	}
 	if err != nil {
 		return nil, err
 	}

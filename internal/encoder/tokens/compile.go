@@ -169,10 +169,10 @@ func (f *file) special(c *Config) error {
 	}
 	c.First, c.Last = first.IDs[0], last.IDs[0]
 	for _, a := range f.Added {
-		if a.Normalized || a.SingleWord {
-			return fmt.Errorf("the added token %.30q is normalized or single_word", a.Content)
+		if a.SingleWord {
+			return fmt.Errorf("the added token %.30q is single_word, which is not supported", a.Content)
 		}
-		c.Added = append(c.Added, Added{a.Content, a.ID, a.Lstrip, a.Rstrip})
+		c.Added = append(c.Added, Added{a.Content, a.ID, a.Lstrip, a.Rstrip, a.Normalized})
 	}
 	return nil
 }

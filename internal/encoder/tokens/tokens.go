@@ -20,6 +20,8 @@ type Config struct {
 	First   int32   `json:"first"` // the token before each text
 	Last    int32   `json:"last"`  // and after it
 	Added   []Added `json:"added"`
+	// whether texts are lowered before the normaliser reads them
+	LowerFirst bool `json:"lower_first,omitempty"`
 
 	// WordPiece:
 	Clean   bool   `json:"clean,omitempty"`   // whether control characters are dropped
@@ -33,12 +35,14 @@ type Config struct {
 	Penalty float64 `json:"penalty,omitempty"` // the score of an unknown character
 }
 
-// Added is a token that is found in the raw text, such as [SEP].
+// Added is a token that is found before a text is split into words, such as [SEP].
 type Added struct {
 	Text  string `json:"text"`
 	ID    int32  `json:"id"`
 	Left  bool   `json:"left,omitempty"` // whether it takes the blanks before it
 	Right bool   `json:"right,omitempty"`
+	// whether it is found in the normalised text, and not in the raw one
+	Normalised bool `json:"normalised,omitempty"`
 }
 
 // Tables are the large part of a tokeniser.
@@ -53,6 +57,8 @@ type Tokeniser struct {
 	Config
 	vocabulary vocabulary
 	charsmap   charsmap
+
+	raw, normalised []Added
 }
 
 // New checks a tokeniser whose ids must be below ids. It keeps the tables, and only reads them.
@@ -72,34 +78,67 @@ func New(c Config, t Tables, ids int) (*Tokeniser, error) {
 		return nil, err
 	}
 	m, err := readCharsmap(t.Charsmap)
-	return &Tokeniser{c, v, m}, err
+	if err != nil {
+		return nil, err
+	}
+	made := &Tokeniser{Config: c, vocabulary: v, charsmap: m}
+	for _, a := range c.Added {
+		if !a.Normalised {
+			made.raw = append(made.raw, a)
+		} else if a.Text = made.normalise(a.Text); a.Text != "" {
+			made.normalised = append(made.normalised, a)
+		}
+	}
+	return made, nil
+}
+
+func (t *Tokeniser) normalise(text string) string {
+	if t.LowerFirst {
+		text = lower(text)
+	}
+	if t.Unigram {
+		return t.charsmap.normalise(text)
+	}
+	return t.normaliseAsBert(text)
 }
 
 // Append appends the tokens of a text in UTF-8 to ids, between First and Last. It appends at most
 // so many, which must be 2 or more, and reports whether the text has lost its end.
 func (t *Tokeniser) Append(ids []int32, text string, most int) (_ []int32, cut bool) {
 	end := len(ids) + most - 1
-	ids = append(ids, t.First)
-	for text != "" && len(ids) <= end {
-		before, added, after := t.cutAdded(text)
-		if t.Unigram {
-			ids = t.appendUnigrams(ids, before, end)
-		} else {
-			ids = t.appendWordPieces(ids, before, end)
-		}
+	ids = appendAround(append(ids, t.First), text, end, t.raw, t.appendRaw)
+	return append(ids[:min(len(ids), end)], t.Last), len(ids) > end
+}
+
+// appendRaw appends the tokens of a text without raw added tokens, until ids is longer than most.
+func (t *Tokeniser) appendRaw(ids []int32, text string, most int) []int32 {
+	pieces := t.appendWordPieces
+	if t.Unigram {
+		pieces = t.appendUnigrams
+	}
+	return appendAround(ids, t.normalise(text), most, t.normalised, pieces)
+}
+
+// appendAround appends a text's added tokens, and lets between append the text around them.
+func appendAround(
+	ids []int32, text string, most int, all []Added, between func([]int32, string, int) []int32,
+) []int32 {
+	for text != "" && len(ids) <= most {
+		before, added, after := cutAdded(text, all)
+		ids = between(ids, before, most)
 		if added != nil {
 			ids = append(ids, added.ID)
 		}
 		text = after
 	}
-	return append(ids[:min(len(ids), end)], t.Last), len(ids) > end
+	return ids
 }
 
 // cutAdded cuts a text around its first added token, the longest if several begin there.
-func (t *Tokeniser) cutAdded(text string) (before string, found *Added, after string) {
+func cutAdded(text string, all []Added) (before string, found *Added, after string) {
 	at := len(text)
-	for i := range t.Added {
-		a := &t.Added[i]
+	for i := range all {
+		a := &all[i]
 		k := strings.Index(text, a.Text)
 		if k >= 0 && (k < at || k == at && len(a.Text) > len(found.Text)) {
 			at, found = k, a

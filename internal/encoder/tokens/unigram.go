@@ -11,7 +11,7 @@ const blank = "▁"
 
 // appendUnigrams appends the pieces of a text's words, until ids is longer than most.
 func (t *Tokeniser) appendUnigrams(ids []int32, text string, most int) []int32 {
-	for field := range strings.FieldsSeq(t.charsmap.normalise(text)) {
+	for field := range strings.FieldsSeq(text) {
 		for word := range strings.SplitSeq(strings.TrimPrefix(field, blank), blank) {
 			if len(ids) > most {
 				return ids

@@ -11,7 +11,7 @@ import (
 
 // appendWordPieces appends the pieces of a text's words, until ids is longer than most.
 func (t *Tokeniser) appendWordPieces(ids []int32, text string, most int) []int32 {
-	for word := range words(t.normalise(text)) {
+	for word := range words(text) {
 		if len(ids) > most {
 			break
 		}
@@ -40,12 +40,14 @@ func (t *Tokeniser) appendWord(ids []int32, word string) []int32 {
 	return ids
 }
 
-// normalise is BERT's normaliser.
-func (t *Tokeniser) normalise(text string) string {
+// normaliseAsBert is BERT's normaliser.
+func (t *Tokeniser) normaliseAsBert(text string) string {
 	var b strings.Builder
 	for _, r := range text {
 		switch {
 		case t.Clean && isControl(r):
+		case t.Clean && unicode.IsSpace(r):
+			b.WriteByte(' ')
 		case t.Chinese && isChinese(r):
 			b.WriteString(" " + string(r) + " ")
 		default:
@@ -57,13 +59,13 @@ func (t *Tokeniser) normalise(text string) string {
 		text = strings.Map(withoutAccent, norm.NFD.String(text))
 	}
 	if t.Lower {
-		text = Lower(text)
+		text = lower(text)
 	}
 	return text
 }
 
-// Lower lowers each character alone, as Rust does.
-func Lower(text string) string { return strings.ToLower(strings.ReplaceAll(text, "İ", "i\u0307")) }
+// lower lowers each character alone, as Rust does.
+func lower(text string) string { return strings.ToLower(strings.ReplaceAll(text, "İ", "i\u0307")) }
 
 func withoutAccent(r rune) rune {
 	accent := unicode.Is(unicode.Mn, r) && !isNewer(r) && !unicode.Is(formerPunctuation, r)

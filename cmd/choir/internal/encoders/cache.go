@@ -89,7 +89,7 @@ func stampOf(folder string) string {
 	}
 	program, _ := os.Executable() // without it, the folder alone decides
 	add(program)
-	for _, pattern := range []string{"*.json", "*/*.json", "*.safetensors"} {
+	for _, pattern := range []string{"*.json", "*/*.json", "*.safetensors", "vocab.txt"} {
 		names, _ := fs.Glob(os.DirFS(folder), pattern) // the patterns are valid
 		for _, name := range names {
 			add(filepath.Join(folder, name))
