@@ -15,6 +15,7 @@ install_program() {
   pip) python3 -m pip --version || apt_install python3-pip ;;
   npm) have npm node || apt_install nodejs npm ;;
   python-*) install_environment "${1#python-}" ;;
+  encoders) in_python libraries fetch_encoders ;;
   qemu) have qemu-aarch64 qemu-arm || apt_install qemu-user ;;
   llvm) have llvm-mc || apt_install llvm ;;
   cortex-m)

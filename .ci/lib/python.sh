@@ -1,7 +1,7 @@
 # Environments with Python's libraries, and the Go tests that need them.
 
 # The sections of .ci/requirements.txt. A variable may name a Python that already has a section's
-# libraries. Only the stage python uses it.
+# libraries. Only the stages python and encoders use it.
 environments=(libraries flower oldest-flower)
 given_libraries=${CHOIR_PYTHON:-}
 unset CHOIR_PYTHON
@@ -53,6 +53,12 @@ in_python() (
   unset PYTHONDONTWRITEBYTECODE # or each process would compile PyTorch again
   "${@:2}"
 )
+
+# fetch_encoders downloads the pretrained encoders into the hub's cache, as the HF_* variables say.
+given_offline=${HF_HUB_OFFLINE:-0}
+fetch_encoders() {
+  HF_HUB_OFFLINE=$given_offline "$CHOIR_PYTHON" internal/encoder/testdata/published.py fetch
+}
 
 # python_tests [ENVIRONMENT] prints the pattern of the tests that need more than Python's standard
 # library, which they call "json": all, or those of one environment. Such a test asks for its
