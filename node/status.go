@@ -58,6 +58,8 @@ type Status struct {
 	Mended []Mended `json:"mended,omitempty"`
 	// releases that it lacks memory for, or serves in a smaller variant, and what would do
 	TooLarge []string `json:"too_large,omitempty"`
+	// other releases that it was offered and does not serve, and why
+	Unserved []string `json:"unserved,omitempty"`
 	// the models that the node's configuration limits it to
 	OnlyModels []string `json:"only_models,omitempty"`
 	Spent      *Spent   `json:"spent,omitempty"`   // in private jobs
@@ -125,6 +127,7 @@ func (n *Node) Status() (*Status, error) {
 	s.Erasures, s.Hours = n.erasures.Pending(false), n.schedule.DescribeHours()
 	limits := n.trainer.Examples.Budget()
 	s.Memory, s.TooLarge = limits.Memory, n.releases.Shortages()
+	s.Unserved = n.releases.Unserved()
 	historyRows := limits.HistoryRows()
 	if n.server != nil {
 		historyRows = n.server.HistoryRows()

@@ -179,7 +179,8 @@ func (f *Follower) betweenDownloads(ctx context.Context, do func() error) error 
 	}
 }
 
-var errNoSchema = refusal.New("without a schema nobody knows its inputs",
+var errNoSchema = refusal.New("without a schema nobody knows its inputs; "+
+	"give the job one, in which a text column with keep: true hands its texts to the trainer",
 	"the release has no schema")
 
 // Take fetches a release and uses it. It reports whether the release is settled: in use, or

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/node/internal/compare"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/transport"
 	"choir.example/node/store"
@@ -34,6 +35,21 @@ func (f *Follower) Trouble() *refusal.Error {
 		}
 	}
 	return nil
+}
+
+// Unserved tells the owner why offered releases are not in use. It leaves out those that the
+// configuration excludes, and those of which Shortages and the comparisons tell.
+func (f *Follower) Unserved() (texts []string) {
+	all, _ := f.offers.list()
+	for _, one := range all {
+		if one.err != nil && !one.repeated && f.serves(one.Model) &&
+			!errors.Is(one.err, errTooLarge) && !errors.Is(one.err, compare.ErrWorse) {
+			texts = append(texts,
+				fmt.Sprintf("does not serve release %d of %s: %v", one.Version, one.Model, one.err))
+		}
+	}
+	slices.Sort(texts)
+	return texts
 }
 
 // ModelReports tells operators which releases the node serves, sorted by model.

@@ -123,7 +123,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	for _, p := range s.Personal {
 		fmt.Fprintln(t.Out, p)
 	}
-	for _, why := range s.TooLarge {
+	for _, why := range slices.Concat(s.TooLarge, s.Unserved) {
 		fmt.Fprintln(t.Out, why)
 	}
 	printLocalEvaluations(t, s.Worth)
