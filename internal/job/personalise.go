@@ -21,8 +21,8 @@ func (d *Description) personalisesByDefault(b Basis) bool {
 	if reflect.DeepEqual(d.Architecture, model.Architecture{Name: model.TreesName}) {
 		unnamed.Architecture = model.Architecture{}
 	}
-	brought := d.Start != "" && (b.Start == nil || isImported(b.Start) || b.names("rounds") &&
-		d.Rounds == 0)
+	brought := d.Start != "" && (b.Start == nil || isImported(b.Start) ||
+		b.Start.Architecture.IsExternal() || b.names("rounds") && d.Rounds == 0)
 	return unnamed.HasDefaultSettings() && personal.Suits(b.Schema) && !brought &&
 		!b.Earlier && !b.SharedOnly && !d.Privacy.Protects() && d.Publish != jobspec.PublishNone
 }
