@@ -10,6 +10,7 @@ import (
 
 	"choir.example/internal/safetensors"
 	"choir.example/internal/setting"
+	"choir.example/internal/textvalue"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/external"
 	"choir.example/model/internal/families"
@@ -138,6 +139,8 @@ func (m trainerFormat) export() ([]byte, error) {
 func (m trainerFormat) native() (_ *Model, err error) {
 	e, native := m.External, *m.Model
 	switch {
+	case m.Schema != nil && m.Schema.Inputs() == textvalue.Inputs:
+		return nil, fmt.Errorf("%w: it reads texts", ErrExternal)
 	case len(e.Personal) > 0:
 		err = errors.New("each node has personal tensors")
 	case len(e.Frozen) > 0:

@@ -175,6 +175,7 @@ func (t *trial) withSession(
 		return err
 	}
 	defer s.Close()
+	s.SetSchema(t.data.Schema)
 	s.Settings, s.Reports = t.trainers.settings, true
 	if own, ok := t.trainers.personal.Load(node); ok {
 		s.Personal = own.([]byte)

@@ -102,6 +102,7 @@ class Task:
     learning_rate = mu = 0.0
     deadline = math.inf  # seconds since 1970
     shift = None
+    texts = ()  # for each text column that keeps its texts: its name, and its place in the node's rows
     steps = 0  # set it if the loop does not take one step for each batch of each epoch
     corrected = False  # set it if the loop adds FedProx's term by itself
 
@@ -133,7 +134,11 @@ class Task:
 
 
 class Rows:
-    """A node's rows. Each loop over them gives batches (x, y) in a new order, as a DataLoader does."""
+    """A node's rows. Each loop over them gives batches (x, y) in a new order, as a DataLoader does.
+
+    A column that keeps its texts gives a list of strings. If there are several, or other features,
+    x is a tuple: these lists in the schema's order, and then the other features.
+    """
 
     drop_last = False  # set it to leave out a short last batch, unless that is the only one
 
@@ -154,7 +159,30 @@ class Rows:
             count = min(size, self._task.rows - at)
             self._wire.send({"read": {"epoch": epoch, "from": at, "count": count}})
             values = memoryview(self._wire.receive()[1]).cast("f")
-            yield self._adapter.batch(values, count, self._task)
+            batch = self._with_texts if self._task.texts else self._adapter.batch
+            yield batch(values, count, self._task)
+
+    def _with_texts(self, values, count, task):
+        width, numbers = task.input[0], array.array("f")
+        others = width - sum(text["count"] for text in task.texts)
+        parts = [[] for _ in task.texts]
+        for row in range(0, count * width, width):
+            at = row
+            for texts, text in zip(parts, task.texts):
+                numbers.extend(values[at:row + text["from"]])
+                texts.append(_text(values[row + text["from"]:]))
+                at = row + text["from"] + text["count"]
+            numbers.extend(values[at:row + width] if others else [0])  # no library takes rows without features
+        numbers.extend(values[count * width:])
+        x, y = self._adapter.batch(memoryview(numbers), count, Task({"input": [others or 1], "loss": task.loss}))
+        parts += [x] if others else []
+        return parts[0] if len(parts) == 1 else tuple(parts), y
+
+
+def _text(features):
+    """Returns the text in a row's features: its length in bytes, and three bytes in each number."""
+    length = int(features[0])
+    return b"".join(int(v).to_bytes(3, "little") for v in features[1:1 + (length + 2) // 3])[:length].decode()
 
 
 # Files
@@ -849,7 +877,7 @@ def _hello(request):
         os.dup2(log, 1)
         os.dup2(log, 2)
         sys.stdout = sys.stderr = open(log, "w", buffering=1, errors="replace")
-    return {"protocol": PROTOCOL, "user": os.getuid()}
+    return {"protocol": PROTOCOL, "user": os.getuid(), "texts": True}
 
 
 def _load(adapter, task, personal):

@@ -130,7 +130,9 @@ func TestRefusalsNameMissingAndDamagedFiles(t *testing.T) {
 		},
 		weights:                   func(f fstest.MapFS) { delete(f, weights) },
 		weights + ": want a file": func(f fstest.MapFS) { f[weights].Mode = fs.ModeNamedPipe },
-		"encoder.layer.2":         func(f fstest.MapFS) { patch(f, "config.json", "num_hidden_layers", "3") },
+		"encoder.layer.2": func(f fstest.MapFS) {
+			patch(f, "config.json", "num_hidden_layers", "3")
+		},
 		"want floats of [13 8]": func(f fstest.MapFS) {
 			patch(f, "config.json", "intermediate_size", "13")
 		},

@@ -1,6 +1,6 @@
 """The types of __init__.py, which is also the single file examples/trainer/choir.py."""
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 
 from typing_extensions import TypeAlias
@@ -27,6 +27,7 @@ class Task:
     batch: int
     rows: int
     input: list[int]
+    texts: Sequence[Mapping[str, Any]]
     outputs: int
     learning_rate: float
     mu: float

@@ -99,6 +99,8 @@ class Estimator(_Tensors):
         self.outputs = task.outputs
 
     def check_rows(self, task: Task, features: int, units: int) -> None:
+        if task.texts:
+            raise ValueError(f"{self.name} reads no texts; give column {task.texts[0]['name']} an encoder")
         classes = task.loss in ("logistic", "softmax")
         if classes != is_classifier(self.given):
             raise ValueError(f"the job's label needs a {'classifier' if classes else 'regressor'}, not {self.name}")

@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/capability"
 	"choir.example/internal/family"
 	"choir.example/internal/setting"
+	"choir.example/internal/textvalue"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -25,6 +26,11 @@ func View(s *fedavg.Settings, schema *data.Schema) (*data.Schema, error) {
 		return nil, nil
 	}
 	f := family.Part(s.Family(s.Architecture))
+	if f.Has(capability.Trainer) {
+		if view, err := withTexts(schema, s.Inputs); view != nil || err != nil {
+			return view, err
+		}
+	}
 	view, err := schema.WithInputs(cmp.Or(s.Inputs, f.Inputs))
 	if err != nil {
 		return nil, err
@@ -40,13 +46,26 @@ func View(s *fedavg.Settings, schema *data.Schema) (*data.Schema, error) {
 	case f.Inputs != "":
 		return nil, setting.At("inputs", &capability.Refusal{Part: needs.Or(""), Other: f,
 			Missing: "a model that reads other inputs than " + f.Inputs})
-	case inputs == data.InputsBins || inputs == data.InputsRawNaN:
+	case inputs == data.InputsBins || inputs == data.InputsRawNaN || inputs == textvalue.Inputs:
 		return nil, setting.Errorf("inputs",
 			" is %s, which %s cannot read; want standard, piecewise or raw", inputs, f.Name)
 	case inputs == data.InputsStandard || inputs == data.InputsRaw: // they need no histograms
 		return view, nil
 	}
 	return view, Declared{Family: f, Protection: protectionOf(s.Privacy)}.Check(needs)
+}
+
+// withTexts returns the view in which a trainer gets the kept texts, or nil if there are none.
+func withTexts(schema *data.Schema, inputs string) (*data.Schema, error) {
+	view, err := schema.WithInputs(textvalue.Inputs)
+	switch {
+	case err != nil || view.Inputs() != textvalue.Inputs:
+		return nil, err
+	case inputs != "" && inputs != data.InputsStandard && inputs != textvalue.Inputs:
+		return nil, setting.Errorf("inputs",
+			" is %.40q, but a trainer gets kept texts only beside standard inputs; leave it out", inputs)
+	}
+	return view, nil
 }
 
 // Unread returns a note that names the columns without bins if the inputs of a view are bins, and

@@ -22,7 +22,8 @@ type process struct {
 	log    string    // named pipe for the output of a trainer behind a socket
 	output *output
 
-	greeting chan error // gets the result of the greeting; nil once that was read
+	greeting   chan error // gets the result of the greeting; nil once that was read
+	takesTexts bool       // as it said in the greeting
 }
 
 // start starts the command, or connects to the socket.

@@ -266,6 +266,7 @@ func (p *Program) greet(ctx context.Context, c *process) error {
 	if r.Protocol != version {
 		return fmt.Errorf("it speaks protocol %d, want %d", r.Protocol, version)
 	}
+	c.takesTexts = r.Texts
 	if r.User != nil {
 		p.user.Store(*r.User)
 	}

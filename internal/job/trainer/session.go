@@ -33,12 +33,14 @@ type Session struct {
 	model   model.Model // without parameters
 	file    *os.File
 	header  []byte
+	texts   []text
 }
 
 // Open writes an external model into a file. The session does not keep the model's parameters.
 func (p *Program) Open(m *model.Model, who Who) (_ *Session, err error) {
 	s := &Session{program: p, who: who, model: *m}
 	s.model.Params = nil
+	s.SetSchema(m.Schema)
 	s.file, s.header, err = p.write(m)
 	return s, err
 }
@@ -84,6 +86,7 @@ func (s *Session) request(do string, rows int) *request {
 	n := s.model.Network
 	if rows > 0 {
 		q.Rows, q.Input, q.Outputs, q.Loss = rows, n.Spec().Input, n.Outputs(), n.Spec().Loss
+		q.Texts = s.texts
 	}
 	return q
 }

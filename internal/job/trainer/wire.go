@@ -37,6 +37,7 @@ type request struct {
 	Input   []int  `json:"input,omitempty"`
 	Outputs int    `json:"outputs,omitempty"`
 	Loss    string `json:"loss,omitempty"`
+	Texts   []text `json:"texts,omitempty"`
 
 	Settings     json.RawMessage `json:"settings,omitempty"`
 	NodeSettings map[string]any  `json:"node_settings,omitempty"`
@@ -60,6 +61,7 @@ type reply struct {
 	Error     string  `json:"error"`
 	Protocol  int     `json:"protocol"`
 	User      *int64  `json:"user"`
+	Texts     bool    `json:"texts"`
 	Examples  int     `json:"examples"`
 	Steps     int     `json:"steps"`
 	Corrected bool    `json:"corrected"`
@@ -84,6 +86,9 @@ var (
 
 // ask sends a request, serves rows until the reply comes, and returns that.
 func (c *process) ask(ctx context.Context, q *request, rows *stream) (*reply, error) {
+	if q.Texts != nil && !c.takesTexts {
+		return nil, errNoTexts
+	}
 	if deadline, ok := ctx.Deadline(); ok {
 		q.Deadline = float64(deadline.UnixMilli()) / 1e3
 	}

@@ -24,6 +24,12 @@ func (c *Column) KeepsText() bool { return c.Kind == Text && (c.Keep || c.Encode
 // hashesText reports whether the column's features are hashed n-grams.
 func (c *Column) hashesText() bool { return c.Kind == Text && c.Encoder == "" }
 
+// keepsForTrainer reports whether a trainer gets the column's texts.
+func (c *Column) keepsForTrainer() bool { return c.Keep && c.hashesText() }
+
+// passesText reports whether the column's features in this view are the text itself.
+func (s *Schema) passesText(c *Column) bool { return s.view.texts && c.keepsForTrainer() }
+
 // holdsIDs reports whether the column's features are ids.
 func (c *Column) holdsIDs() bool { return c.Kind == ID || c.Kind == Sequence || c.hashesText() }
 
@@ -95,6 +101,22 @@ func (c *Column) keptFeatures(rows []Row, from int, x []float32, width int) {
 		}
 	}
 }
+
+// textFeatures is keptFeatures for a view that passes the text on. Hashes become NaN.
+func textFeatures(rows []Row, from int, x []float32, width int) {
+	for k, row := range rows {
+		switch textvalue.FormOf(row[from:]) {
+		case textvalue.Missing:
+		case textvalue.Text:
+			textvalue.FeaturesOf(row[from:], x[k*width:])
+		default:
+			x[k*width] = float32(math.NaN())
+		}
+	}
+}
+
+// drawText draws the features of a text of one letter.
+func drawText(rng *rand.Rand, x []float32) { x[0], x[1] = 1, float32('a'+rng.IntN(26)) }
 
 // drawVector draws the features of a column with an encoder.
 func drawVector(rng *rand.Rand, x []float32) {

@@ -14,7 +14,7 @@ var schemaKeys = []string{
 	"name", "columns", "label", "unit", "ignore", "image", "grow",
 	"kind", "min", "max", "categories", "longTail", "required",
 	"length", "buckets", "words", "characters", "seed", "hashed", "of", "by", "part",
-	"owner", "open", "key", "shape", "aliases", "zone",
+	"owner", "open", "key", "shape", "aliases", "zone", "keep", "encoder", "digest", "dim",
 }
 
 // checkKeys returns an error for JSON that encoding/json would silently accept: keys in the wrong

@@ -378,6 +378,8 @@ func (t *Statistics) chunkFeatures(rows []Row, x []float32, width int) {
 		n := c.values()
 		if c.Name != t.schema.Label && c.Feature() {
 			switch {
+			case t.schema.passesText(c):
+				textFeatures(rows, from, x[at:], width)
 			case c.KeepsText():
 				c.keptFeatures(rows, from, x[at:], width)
 			case t.schema.isRaw(c):
@@ -506,6 +508,8 @@ func (t *Statistics) Synthetic(n int, seed uint64) []float32 {
 			switch {
 			case c.Name == t.schema.Label || !c.Feature():
 				continue
+			case t.schema.passesText(c):
+				drawText(rng, row[at:])
 			case t.schema.isRaw(c):
 				row[at] = t.rawDraw(i, rng)
 			case t.schema.changes(c):

@@ -4,6 +4,8 @@ import (
 	"math"
 	"reflect"
 	"slices"
+
+	"choir.example/internal/textvalue"
 )
 
 // Terms converts rows from one schema to another. It matches columns, categories and listed ids by
@@ -31,7 +33,7 @@ func NewTerms(from, to *Schema) *Terms {
 		t.source[i] = -1
 		if k := from.column(c.Name); k >= 0 && c.Alike(&from.Columns[k]) {
 			t.source[i], t.words[i] = k, c.valuesOf(from.Columns[k].Categories)
-			t.same[i] = c.same(&from.Columns[k])
+			t.same[i] = c.same(&from.Columns[k]) && !to.passesText(c)
 			if from.Grow && Folds(from, &from.Columns[k]) && !t.same[i] {
 				c.respell(from.Columns[k].Categories, t.words[i])
 			}
@@ -124,7 +126,8 @@ func (t *Terms) Related() bool {
 func (t *Terms) Keep() bool {
 	for i, k := range t.source {
 		c := &t.to.Columns[i]
-		if k >= 0 && !t.same[i] && t.from.Columns[k].Buckets > 0 && !c.readsHashesOf(&t.from.Columns[k]) {
+		if k >= 0 && !t.same[i] && t.from.Columns[k].Buckets > 0 &&
+			(t.to.passesText(c) || !c.readsHashesOf(&t.from.Columns[k])) {
 			return false
 		}
 		if t.same[i] || !c.Required && c.Name != t.to.Label {
@@ -185,7 +188,8 @@ func (t *Terms) Into(out, row Row) (valid bool) {
 		c, into := &t.to.Columns[i], out[t.places[i]:t.places[i+1]]
 		clear(into)
 		if c.Kind == Text && k >= 0 {
-			valid = c.convertText(&t.from.Columns[k], values, into) && valid
+			valid = c.convertText(&t.from.Columns[k], values, into) && valid &&
+				!(t.to.passesText(c) && textvalue.FormOf(values) == textvalue.Hashes)
 		} else {
 			t.convert(i, values, into)
 		}

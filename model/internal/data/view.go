@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/setting"
+	"choir.example/internal/textvalue"
 )
 
 // A job chooses how columns become a model's inputs. Nodes store their schema without that choice,
@@ -40,6 +41,7 @@ const (
 type view struct {
 	ramps, bins int    // the most that a numeric column has
 	raw         string // InputsRaw or InputsRawNaN
+	texts       bool   // standard inputs, but kept texts as they are; see textvalue.Inputs
 }
 
 // cuts reports whether the view cuts numbers at their quantiles. Only then its statistics have more
@@ -58,6 +60,8 @@ func (s *Schema) WithInputs(name string) (*Schema, error) {
 		v.view.bins = maxBins
 	case InputsRaw, InputsRawNaN:
 		v.view.raw = name
+	case textvalue.Inputs:
+		v.view.texts = slices.ContainsFunc(v.Columns, func(c Column) bool { return c.keepsForTrainer() })
 	default:
 		return nil, setting.Errorf("inputs", " is %.40q, want standard, piecewise, bins or raw", name)
 	}
@@ -86,6 +90,8 @@ func (s *Schema) Inputs() string {
 		return InputsPiecewise
 	case s.view.bins > 0:
 		return InputsBins
+	case s.view.texts:
+		return textvalue.Inputs
 	}
 	return cmp.Or(s.view.raw, InputsStandard)
 }
@@ -155,7 +161,9 @@ func (s *Schema) width(c *Column) int {
 		return s.view.ramps + 1
 	case s.view.ramps > 0 && c.choices() > 0:
 		return c.choices()
-	case s.view != view{} && c.choices() > 0:
+	case s.passesText(c):
+		return textvalue.Features
+	case s.view != view{} && !s.view.texts && c.choices() > 0:
 		return 1
 	}
 	return c.width()

@@ -16,6 +16,7 @@ import (
 	"choir.example/internal/family"
 	"choir.example/internal/setting"
 	"choir.example/internal/setting/nearest"
+	"choir.example/internal/textvalue"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/losses"
@@ -177,6 +178,9 @@ type (
 func (c *Compiled) CheckTables(s *data.Schema) error {
 	if c.Spec.Repeats() && s.LabelColumn().Kind != data.ID {
 		return fmt.Errorf("the last layer has repeats, and label %s is no id", s.Label)
+	}
+	if s.Inputs() == textvalue.Inputs && !c.Part.Has(capability.Trainer) {
+		return fmt.Errorf("only a trainer reads the inputs %s; leave inputs out", s.Inputs())
 	}
 	if f, ok := c.Family.(columnReader); ok {
 		return f.checkTables(s)

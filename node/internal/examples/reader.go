@@ -12,6 +12,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/review"
+	"choir.example/internal/textvalue"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -89,7 +90,7 @@ func (r *Reader) As(schema *data.Schema) (*Reader, error) {
 	switch own := r.snapshot.Schema(); {
 	case own == nil:
 		return nil, &ReadError{store.ErrNoSchema}
-	case own.Digest() == other.digest:
+	case own.Digest() == other.digest && schema.Inputs() != textvalue.Inputs: // which skip hashes
 	case store.Misfit(own, schema) != "":
 		return nil, &ReadError{fmt.Errorf("the table has rows of another schema than %s: %s",
 			schema.Name, store.Misfit(own, schema))}

@@ -133,6 +133,7 @@ func (byTrainer) open(w *Trainer, t *choirv1.Task, s *ParsedJob, m *model.Model)
 	if err != nil {
 		return nil, err
 	}
+	session.SetSchema(s.Schema)
 	session.Settings = []byte(s.spec.Declared.Settings)
 	session.Reports = s.Reports() && t.Protocol >= protocol.V3 // older coordinators cannot read them
 	return byTrainer{w, session}, nil

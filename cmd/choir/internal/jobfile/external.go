@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/model"
+	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -23,7 +24,11 @@ func (s *source) readExternal(j *job.Description, talk io.Writer) ([]byte, error
 	}
 	input, outputs := []int{1}, int(job.OwnData().Outputs)
 	if schema != nil {
-		input, outputs = schema.Input(), schema.Classes()
+		view, err := jobspec.View(&j.Settings, schema)
+		if err != nil {
+			return nil, err
+		}
+		input, outputs, schema = view.Input(), view.Classes(), view
 	}
 	yamlfile.ResolvePaths(path, &j.Architecture.Model)
 	m, err := j.Architecture.ReadExternal(j.Head, input, outputs, schema)
@@ -33,7 +38,7 @@ func (s *source) readExternal(j *job.Description, talk io.Writer) ([]byte, error
 	if err := j.FitTo(m.External); err != nil {
 		return nil, err
 	}
-	s.decideImport(j, *m, talk)
+	s.decideImport(j, *m, schema, talk)
 	j.Architecture = m.Network.Architecture()
 	if j.Start != "" {
 		return nil, nil
@@ -42,14 +47,13 @@ func (s *source) readExternal(j *job.Description, talk io.Writer) ([]byte, error
 }
 
 // decideImport gives an external model variants if choir can run it, and otherwise says why not.
-func (s *source) decideImport(j *job.Description, m model.Model, talk io.Writer) {
-	if s.schema == nil || j.Publish == jobspec.PublishNone {
+func (s *source) decideImport(
+	j *job.Description, m model.Model, view *data.Schema, talk io.Writer,
+) {
+	if view == nil || j.Publish == jobspec.PublishNone {
 		return
 	}
-	var err error
-	if m.Schema, err = s.schema.WithInputs(j.Inputs); err != nil {
-		return // resolve reports it
-	}
+	m.Schema = view
 	if _, err := m.Native(); err != nil {
 		fmt.Fprintf(talk, "%s: releases get no int8 and no student, and nodes need the trainer to "+
 			"answer: %v\n", s.path, err)

@@ -1,0 +1,116 @@
+//go:build unix
+
+package trainer
+
+import (
+	"errors"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"choir.example/fedavg"
+	"choir.example/internal/testutil/python"
+	"choir.example/internal/testutil/slow"
+	"choir.example/internal/textvalue"
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+// reading fails unless its job's name is true of each batch.
+const reading = `
+import choir
+def check(x, y=None):
+    assert eval(job), (x, y)
+    return [0]
+choir.predictor(lambda model, x: check(x))
+@choir.trainer
+def train(model, rows, task):
+    global job
+    job = task.job
+    for x, y in rows:
+        check(x, y)
+choir.serve({"w": [1]})
+`
+
+// readTexts lets the script reading train on one row of these columns, and predict it.
+func readTexts(
+	t *testing.T, command []string, start, want string, columns []data.Column, values ...any,
+) error {
+	s := &data.Schema{Name: "s", Unit: "row", Label: "y",
+		Columns: append(columns, data.Column{Name: "y", Kind: data.Boolean})}
+	s.Complete()
+	view, err := s.WithInputs(textvalue.Inputs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	row := make(data.Row, s.Values())
+	for i, value := range append(values, 1.) {
+		from, to := s.Place(s.Columns[i].Name)
+		if text, ok := value.(string); ok {
+			textvalue.PutText(row[from:to], text)
+		} else {
+			row[from] = value.(float64)
+		}
+	}
+	stats, err := data.NewStatistics(view, data.Collect(view, []data.Row{row}))
+	m, unread := model.Architecture{Model: start}.ReadExternal(model.Head{}, view.Input(), 1, view)
+	if err := errors.Join(err, unread); err != nil {
+		t.Fatal(err)
+	}
+	p := New(Config{Command: command, Files: t.TempDir()})
+	defer p.Close()
+	session, err := p.Open(m, Who{Job: want})
+	if err != nil {
+		t.Fatal(err)
+	}
+	session.SetSchema(view)
+	session.X, session.Y = stats.Matrix([]data.Row{row})
+	_, _, err = session.Train(t.Context(), fedavg.LocalConfig{Epochs: 1}, func(int, []float32) {})
+	if err != nil {
+		return err
+	}
+	return session.Predict(t.Context(), session.X, make([]float32, 1))
+}
+
+func keptText(name string) data.Column {
+	return data.Column{Name: name, Kind: data.Text, Keep: true}
+}
+
+func TestTrainerGetsTexts(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	dir := t.TempDir()
+	command, start := python.Trainer(t, dir, "json", reading)
+	alone := []data.Column{keptText("q")}
+	mixed := []data.Column{{Name: "c", Kind: data.Category, Categories: []string{"a", "b"}},
+		keptText("q"), keptText("r"), {Name: "n", Kind: data.Numeric, Max: 9}, keptText("s")}
+	if err := errors.Join(
+		readTexts(t, command, start, `x == ["Où\0 est 📦?"] and y in (None, [1])`, alone, "Où\x00 est 📦?"),
+		readTexts(t, command, start, `x == (["包" * 1024], [""], ["a"], [[0, 1, 0]]) and y != [0]`,
+			mixed, 1., strings.Repeat("包", 2000), "", math.NaN(), "a"),
+	); err != nil {
+		t.Error(err)
+	}
+
+	silent := strings.Replace(python.Example(t, "choir.py"), `, "texts": True`, "", 1)
+	if err := os.WriteFile(filepath.Join(dir, "choir.py"), []byte(silent), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := readTexts(t, command, start, "True", alone, "late"); !errors.Is(err, errNoTexts) {
+		t.Errorf("a trainer that knows no texts: %v", err)
+	}
+}
+
+func TestTrainerOfPyTorchGetsTexts(t *testing.T) {
+	slow.Proof(t)
+	t.Parallel()
+	command, start := python.Trainer(t, t.TempDir(), "torch",
+		"import torch"+strings.Replace(reading, `{"w": [1]}`, "torch.nn.Linear(1, 1)", 1))
+	want := `x[0] == ["late"] and x[1].equal(torch.ones(1, 1)) and (y is None or y.item() == 1)`
+	columns := []data.Column{{Name: "b", Kind: data.Boolean}, keptText("q")}
+	if err := readTexts(t, command, start, want, columns, 1., "late"); err != nil {
+		t.Error(err)
+	}
+}
