@@ -9,6 +9,7 @@ import (
 	"choir.example/internal/mend"
 	"choir.example/node/inference"
 	"choir.example/node/internal/adapt"
+	"choir.example/node/internal/backlog"
 	"choir.example/node/internal/columns"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/witness"
@@ -42,6 +43,8 @@ type Status struct {
 	Erasures []Erasure `json:"erasures,omitempty"`
 	// which rows it leaves out, and what sets the limit
 	Cuts []string `json:"cuts,omitempty"`
+	// how far kept texts are encoded, and rows that have only hashes; stays on this machine
+	Texts []backlog.Status `json:"texts,omitempty"`
 	// what jobs' schemas leave out of its rows, and columns that are far from the federation's
 	Fit []JobFit `json:"fit,omitempty"`
 	// records under the newest head of the audit log that the node has verified
@@ -136,6 +139,7 @@ func (n *Node) Status() (*Status, error) {
 	for _, table := range tables {
 		s.Cuts = append(s.Cuts, limits.Cuts(table, historyRows)...)
 	}
+	s.Texts = backlog.Statuses(tables)
 	s.Fit = n.trainer.Columns.Findings(context.Background())
 	waiting, err := n.outbox.Spool.Names()
 	s.Waiting = len(waiting)

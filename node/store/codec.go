@@ -11,7 +11,7 @@ import (
 // The plaintext of a block is the number of its rows and then its columns: part, arrival, first
 // seen, answers and one for each value of a row. A column of numbers starts with its form,
 // the narrowest that keeps every bit. Each form is also the number of bytes that it takes for a
-// row. An image has a form of its own, formPixels.
+// row. Images and kept texts have forms of their own, formPixels and formTexts.
 const (
 	formConstant = 0 // one float64 for all rows
 	formByte     = 1 // whole numbers; the largest stands for a missing value
@@ -54,6 +54,10 @@ func (b *Batch) encode(sh *shape) []byte {
 	for k := 0; k < b.width; k++ {
 		if from, to := sh.image[0], sh.image[1]; k == from && to > from {
 			out, k = b.appendPixels(out, from, to), to-1
+			continue
+		}
+		if to, is := sh.texts[k]; is {
+			out, k = b.appendTexts(out, k, to), to-1
 			continue
 		}
 		for i := range b.column {
@@ -155,8 +159,11 @@ func (b *Batch) decode(plain []byte, width int, w *widening) error {
 // values that each row got, 1 to most.
 func (b *Batch) readValues(r *canon.Reader, place, most int) int {
 	form := r.Uint()
-	if form == formPixels {
+	switch form {
+	case formPixels:
 		return b.readPixels(r, place, most)
+	case formTexts:
+		return b.readTexts(r, place, most)
 	}
 	readColumn(r, form, b.values[place:], b.Len(), b.width)
 	return 1

@@ -67,6 +67,11 @@ func (c *change) commit() error {
 
 // wrappingKey returns the box for the directory of the next state, and names its key there.
 func (c *change) wrappingKey(next *state) (*seal.Box, error) {
+	if keepsTexts(next.schema) && !c.s.keys.texts {
+		if err := c.s.exclusively(c.s.keys.markTexts); err != nil {
+			return nil, err
+		}
+	}
 	if c.destroys {
 		next.key = next.key.next()
 		if err := c.s.exclusively(func() error { return c.s.keys.renew(next.key) }); err != nil {
@@ -92,6 +97,7 @@ func (c *change) nextState() (*state, error) {
 	if err := c.recount(); err != nil {
 		return nil, err
 	}
+	c.siftVectors()
 	base := c.base.state
 	if len(c.written) > 0 && c.findValue(shapeName(c.shape.id)) == nil {
 		if err := c.put(shapeName(c.shape.id), c.shape.encoded); err != nil {

@@ -15,6 +15,9 @@ type content struct {
 	places []int // of the values that count
 	seeds  [2]maphash.Seed
 	buffer []byte
+
+	hashed hashedColumns // their texts equal the hashes that older rows have
+	row    data.Row      // buffer
 }
 
 // newContent returns a hash of the columns that count. Gathered histories never do: they follow
@@ -37,6 +40,7 @@ func newContent(schema *data.Schema, counts func(*data.Column) bool) *content {
 }
 
 func (h *content) hash(row data.Row) overlap.Hash {
+	row = h.hashed.asHashes(row, &h.row)
 	for i, at := range h.places {
 		x := row[at]
 		if math.IsNaN(x) {

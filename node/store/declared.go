@@ -30,7 +30,7 @@ func (s *Store) declared() *declared {
 }
 
 func jobDigest(schema *data.Schema) string {
-	return fmt.Sprintf("%x", schema.WithoutKeys().Digest())
+	return fmt.Sprintf("%x", withoutDigests(schema).WithoutKeys().Digest())
 }
 
 // with returns the record with one more schema. d may be nil.

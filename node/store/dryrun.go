@@ -17,10 +17,10 @@ type dryRun struct {
 	held, next *data.Schema
 }
 
-// identifies reports whether the schema has a key or an owner, which a known file could bring.
+// identifies reports whether the schema has a key, an owner or texts, which a known file could bring.
 func (d *dryRun) identifies() bool {
-	return d != nil && d.schema != nil &&
-		slices.ContainsFunc(d.schema.Columns, func(c data.Column) bool { return c.Key || c.Owner })
+	return d != nil && d.schema != nil && slices.ContainsFunc(d.schema.Columns,
+		func(c data.Column) bool { return c.Key || c.Owner || c.KeepsText() })
 }
 
 // DryRun returns what SetSchema and then an import would do, or why they would fail, and changes

@@ -131,7 +131,7 @@ func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, 
 
 func (s *Store) importFile(ctx context.Context, r io.Reader, src Source) (Imported, error) {
 	settled := func(old *Import) bool {
-		return old != nil && !s.mayGainOwners(old) && !src.dry.identifies()
+		return old != nil && !s.mayGainOwners(old) && !s.mayGainTexts(old) && !src.dry.identifies()
 	}
 	old, err := s.importedBefore(ctx, r, &src)
 	if err != nil || settled(old) {

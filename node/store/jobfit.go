@@ -13,7 +13,9 @@ import (
 // matter, nor does the order of columns: data.Terms converts its rows. So no row can change the
 // answer, and the text shows nothing that came with rows.
 func Misfit(own, job *data.Schema) string {
-	switch {
+	switch hashed := hashedWhereNeeded(own, job); {
+	case hashed != "":
+		return hashed
 	case own.Grow:
 		return growingMisfit(own, job)
 	case own.Covers(job):

@@ -30,6 +30,7 @@ type keyFile struct {
 	path        string
 	box         *seal.Box
 	keys        map[string][]byte // by name; in layout 2, by the id of an import
+	texts       bool              // it has the version keysOfTexts
 	beforeWrite func() error
 }
 
@@ -47,6 +48,7 @@ func (n keyName) next() keyName  { return keyName{n.store, n.generation + 1} }
 const (
 	keysOfLayout2 = 1
 	keysOfLayout3 = 3
+	keysOfTexts   = 4 // layout 3, of a table that keeps texts
 )
 
 // openKeyFile reads the keys. If the error is fs.ErrNotExist or errDamaged, it returns an empty
@@ -94,7 +96,9 @@ func (k *keyFile) check() error {
 
 func (k *keyFile) decode(plain []byte) error {
 	r := canon.NewReader(plain)
-	if v := r.Uint(); r.Err() == nil && v != keysOfLayout2 && v != keysOfLayout3 {
+	v := r.Uint()
+	k.texts = v == keysOfTexts
+	if r.Err() == nil && v != keysOfLayout2 && v != keysOfLayout3 && !k.texts {
 		return fmt.Errorf("%s: unknown version %d: %s", k.path, v, newerCure)
 	}
 	for range r.Len(1) {
@@ -161,6 +165,14 @@ func (k *keyFile) finish(current keyName) error {
 		current.next().String(): k.box.NewKey()})
 }
 
+// markTexts makes programs that cannot read kept texts refuse the store.
+func (k *keyFile) markTexts() error {
+	k.texts = true
+	err := k.write(k.keys)
+	k.texts = err == nil
+	return err
+}
+
 // newPath is the path of the next file while it is written. Open destroys one that a crash left,
 // because it has keys that a later destruction would miss.
 func (k *keyFile) newPath() string { return k.path + ".new" }
@@ -171,7 +183,11 @@ var errKeysAsBefore = errors.New("the keys were not written")
 // write replaces the file and overwrites the old one.
 func (k *keyFile) write(keys map[string][]byte) error {
 	var w canon.Writer
-	w.Uint(keysOfLayout3)
+	if k.texts {
+		w.Uint(keysOfTexts)
+	} else {
+		w.Uint(keysOfLayout3)
+	}
 	w.Uint(uint64(len(keys)))
 	for _, id := range slices.Sorted(maps.Keys(keys)) {
 		w.String(id)

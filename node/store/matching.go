@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"maps"
+	"math/bits"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -37,9 +38,16 @@ type marks map[uint64]uint64
 func (m marks) add(n uint64)      { m[n/64] |= 1 << (n % 64) }
 func (m marks) has(n uint64) bool { return m[n/64]>>(n%64)&1 != 0 }
 
+func (m marks) count() (n int) {
+	for _, word := range m {
+		n += bits.OnesCount64(word)
+	}
+	return n
+}
+
 func (m marks) addAll(other marks) {
-	for k, bits := range other {
-		m[k] |= bits
+	for k, word := range other {
+		m[k] |= word
 	}
 }
 
@@ -134,6 +142,7 @@ func (m *matching) compare(
 ) (verdicts []overlap.Verdict, copies int, err error) {
 	h := newContent(m.c.schema,
 		func(c *data.Column) bool { return m.compares(c) && !slices.Contains(without, c.Name) })
+	h.hashed = hashedIn(m.c.schema, m.c.value)
 	numbers, f := m.importNumbers(), overlap.New(filepath.Dir(m.c.s.path), len(chosen))
 	defer f.Close()
 	err = m.file(func(n int, row data.Row) error {

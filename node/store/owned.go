@@ -57,6 +57,8 @@ type OwnedRows struct {
 	Columns []string `json:"columns"` // all columns, in order
 	Hashed  []string `json:"hashed"`  // columns that are stored only as hashes
 	Count   int      `json:"count"`   // of rows
+	// columns of which the table also caches vectors; these go with their rows
+	Encoded []string `json:"encoded,omitempty"`
 	// when the table first had one of the rows that rounds read; zero if all are held out
 	Since time.Time `json:"since,omitzero"`
 	// rows of the table with an empty owner column, such as those from before it had an owner column
@@ -186,6 +188,11 @@ func (t *Tables) searchAll(ctx context.Context, o *Owned, values bool) error {
 func (o *Owned) search(v *sieve, found *OwnedRows, values bool, now int64) error {
 	owners, times := forget.OwnersOf(v.schema), forget.TimesOf(v.schema)
 	describer := found.describe(v.schema)
+	for _, e := range parseEncodings(v.value(encodingsName)) {
+		if !slices.Contains(found.Encoded, e.Column) {
+			found.Encoded = append(found.Encoded, e.Column)
+		}
+	}
 	return v.scan(func(b *block, row data.Row, m *Meta) {
 		if !o.wants(owners, row, &found.Ownerless) {
 			return

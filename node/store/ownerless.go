@@ -44,13 +44,18 @@ func (s *Store) mayGainOwners(r *Import) bool {
 	if len(owners) == 0 || r.Schema == hex.EncodeToString(digest[:]) {
 		return false
 	}
+	return sn.importHas(r.ID, func(row data.Row, _ *Meta) bool { return owners.Lacks(row) })
+}
+
+// importHas reports whether an import has such a row, which may be hidden.
+func (sn *Snapshot) importHas(id string, such choice) bool {
 	var rows Batch
 	for _, b := range sn.state.blocks {
-		if b.owner != r.ID || sn.readFrom(s.readBlob, sn.state.shape, b, &rows) != nil {
+		if b.owner != id || sn.read(b, &rows) != nil {
 			continue // others report damage
 		}
 		for i := range rows.Len() {
-			if owners.Lacks(rows.Row(i)) {
+			if such(rows.Row(i), &rows.Meta[i]) {
 				return true
 			}
 		}
@@ -69,14 +74,18 @@ func (f *importWriter) mergeKeyless(
 	if err != nil {
 		return nil, err
 	}
-	staged := f.file.to.record
-	done.Named, done.Added = done.Named+named, done.Added-named
+	filled, err := f.giveTexts(ctx, old, n.absent, n.paired)
+	if err != nil {
+		return nil, err
+	}
+	staged, known := f.file.to.record, n.paired.count()
+	done.Named, done.Replaced, done.Added = done.Named+named, done.Replaced+filled, done.Added-known
 	if old != nil || done.Added == 0 {
 		done.Added = 0
 		f.c.dropImport(staged.ID)
 		return nil, nil
 	}
-	if named > 0 {
+	if known > 0 {
 		err = f.file.drop(n.paired)
 	}
 	if err == nil {

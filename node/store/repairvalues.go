@@ -61,6 +61,8 @@ func describeValue(name string) string {
 	switch {
 	case strings.HasPrefix(name, tokenIndexName):
 		return "the list of recent batches"
+	case strings.HasPrefix(name, vectorsPrefix) || name == encodingsName:
+		return "the cached vectors of its texts"
 	case name == dialectValue:
 		return "the memory of how its files are written"
 	case strings.HasPrefix(name, keyIndexName) || name == keyGapsName:

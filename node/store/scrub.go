@@ -135,6 +135,9 @@ func (s *Store) scrubBlock(place uint64, rows *Batch) error {
 func (s *Store) scrubDirectory(pace *slowReader) error {
 	for _, name := range s.names("") {
 		b, err := s.value(name)
+		if errors.Is(err, errDamaged) && strings.HasPrefix(name, vectorsPrefix) { // they come back
+			err = s.dropValue(pace.ctx, name)
+		}
 		if err := errors.Join(err, pace.wait(len(b))); err != nil {
 			return err
 		}

@@ -46,6 +46,7 @@ type schemaChange struct {
 
 // nextSchema returns nil if there is nothing to change. The caller holds mu.
 func (s *Store) nextSchema(given *data.Schema) (_ *schemaChange, err error) {
+	given = withoutDigests(given)
 	st, record := s.state.Load(), s.declared()
 	held, schema, next := st.schema, given, &schemaChange{}
 	switch {
@@ -108,7 +109,7 @@ func (c *change) stageSchema(next *schemaChange) (err error) {
 	}
 	if err == nil && next.schema != nil {
 		err = cmp.Or(c.changeKey(next.schema), c.noteGained(next.schema), c.leaveZone(next.schema),
-			c.takeHoursAsWritten(next.schema))
+			c.takeHoursAsWritten(next.schema), c.noteHashed(next.schema))
 		c.setSchema(next.schema)
 	}
 	return err

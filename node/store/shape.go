@@ -19,6 +19,7 @@ type shape struct {
 	columns map[string][2]int // start and width, by name
 	blank   data.Row          // a row whose values are all missing
 	image   [2]int            // start and end of the packed pixels; zero if there are none
+	texts   map[int]int       // the end of each column that keeps texts, by its start
 }
 
 // shapePrefix starts the names of the values that hold shapes.
@@ -27,7 +28,7 @@ const shapePrefix = "shape/"
 func shapeName(id uint64) string { return fmt.Sprintf("%s%016x", shapePrefix, id) }
 
 func shapeOf(schema *data.Schema) *shape {
-	sh := &shape{columns: map[string][2]int{}}
+	sh := &shape{columns: map[string][2]int{}, texts: map[int]int{}}
 	var w canon.Writer
 	for i := range schema.Columns {
 		c, start := &schema.Columns[i], len(sh.blank)
@@ -35,6 +36,9 @@ func shapeOf(schema *data.Schema) *shape {
 		case data.Text, data.Sequence:
 			from, to := schema.Place(c.Name)
 			sh.blank = append(sh.blank, make(data.Row, to-from)...)
+			if c.KeepsText() {
+				sh.texts[from] = to
+			}
 		case data.Image:
 			from, to := schema.Place(c.Name)
 			sh.blank = append(sh.blank, make(data.Row, to-from)...)
@@ -68,10 +72,12 @@ func (sh *shape) widen(from uint64, encoded []byte) (widening, error) {
 	r := canon.NewReader(encoded)
 	for r.More() {
 		column, width := sh.columns[r.String()], r.Uint()
-		if width == 0 || uint64(column[1]) != width {
+		_, keepsText := sh.texts[column[0]] // it was narrower while it held only hashes
+		if width == 0 || width > uint64(column[1]) || width < uint64(column[1]) && !keepsText {
 			r.Fail("a column is gone or has another width")
+			break
 		}
-		for k := range column[1] {
+		for k := range int(width) {
 			w.places = append(w.places, column[0]+k)
 		}
 	}

@@ -133,10 +133,15 @@ func (f *importWriter) mergeSheet(
 	if err == nil {
 		done.Named, err = f.nameShared(ctx, s.holders, done.Skipped.Absent)
 	}
+	for i := 0; err == nil && i < len(s.holders); i++ {
+		var filled int
+		filled, err = f.giveTexts(ctx, s.holders[i], done.Skipped.Absent, marks{})
+		done.Replaced += filled
+	}
 	if err != nil {
 		return nil, nil, err
 	}
-	done.Added, done.Unchanged = f.file.rows-s.count, max(0, s.count-done.Named)
+	done.Added, done.Unchanged = f.file.rows-s.count, max(0, s.count-max(done.Named, done.Replaced))
 	staged := f.file.to.record
 	if f.repeatsCommand(&s, done) {
 		f.c.dropImport(staged.ID)

@@ -71,6 +71,7 @@ type Store struct {
 	broken  atomic.Bool
 	damages damages
 	counts  counts
+	hashed  hashedCounts
 	stream  stream
 	refusal atomic.Pointer[importlog.Refusal] // the latest, also if it could not be saved
 

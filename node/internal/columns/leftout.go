@@ -73,6 +73,9 @@ func (l *leftOut) see(row data.Row) {
 
 // present counts the values that are neither missing nor unused places.
 func (d differing) present(values []float64) (n int) {
+	if d.kind == data.Text { // it is whole or missing, in whatever form
+		values = values[:min(len(values), 1)]
+	}
 	for _, x := range values {
 		if !math.IsNaN(x) && (x != 0 || d.kind != data.Sequence && d.kind != data.Text) {
 			n++

@@ -12,6 +12,7 @@ import (
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
+	"choir.example/node/internal/backlog"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/lowpriority"
 	"choir.example/node/internal/schedule"
@@ -75,7 +76,8 @@ func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
 				e.AloneOf(m) // notices if that model is gone
 			}
 			err := when.UntilPause(ctx, func(ctx context.Context) (err error) {
-				if e.isDue(used.Name, looks[used.Name], now) && when.Rests() == "" {
+				if e.isDue(used.Name, looks[used.Name], now) && when.Rests() == "" &&
+					!e.awaitsVectors(used.Name) {
 					lowpriority.Run(func() { now.rest, err = e.refresh(ctx, used.Name) })
 					looks[used.Name] = now
 				}
@@ -93,6 +95,17 @@ func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
 		}
 		_ = pause.For(ctx, wait) // ctx ends the loop
 	}
+}
+
+// awaitsVectors reports whether the background has yet to encode many rows for a release in use.
+func (e *Evaluator) awaitsVectors(name string) bool {
+	m, _ := e.Server.Model(name)
+	if m == nil {
+		return false
+	}
+	table := e.TableOf(m)
+	return table != nil && backlog.IsWanted(table, m.Schema) &&
+		backlog.Left(table, m.Schema) > backlog.Small
 }
 
 // isDue reports whether a release in use needs a look.

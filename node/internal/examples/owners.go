@@ -102,6 +102,9 @@ func (o *owners) fill() error {
 			if h <= to && o.w.full() {
 				large[h]++
 			} else if h <= to {
+				if mine {
+					row = o.withVectors(row)
+				}
 				o.w.add(row)
 				o.hashes, o.mine = append(o.hashes, h), append(o.mine, mine)
 				if mine && o.tag != nil {

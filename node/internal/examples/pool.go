@@ -6,6 +6,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/model/data"
+	"choir.example/node/internal/backlog"
 	"choir.example/node/store"
 )
 
@@ -13,6 +14,9 @@ import (
 // table's last round while there is room, and drops them when rows are erased or expire. It is safe
 // for concurrent use, with one Round at a time.
 type Pool struct {
+	// Backlog encodes the texts that readers find without vectors. It may be nil.
+	Backlog *backlog.Worker
+
 	budget Budget
 
 	turn  chan struct{} // holds one element while a claim waits; the others queue for it
@@ -61,7 +65,7 @@ func (p *Pool) Bytes() (bytes int64) {
 
 // Round returns a reader of the table's present rows, in terms of a job's schema.
 func (p *Pool) Round(table *store.Store, schema *data.Schema) (*Reader, error) {
-	r, err := p.reader(table.Snapshot(), schema, p.forRows()/4*3)
+	r, err := p.reader(table, schema, p.forRows()/4*3)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +92,7 @@ func (p *Pool) Round(table *store.Store, schema *data.Schema) (*Reader, error) {
 // Aside is Round for the node's own comparisons. The reader has a smaller share of the budget, and
 // the pool keeps nothing of it.
 func (p *Pool) Aside(table *store.Store, schema *data.Schema) (*Reader, error) {
-	return p.reader(table.Snapshot(), schema, p.forRows()/4)
+	return p.reader(table, schema, p.forRows()/4)
 }
 
 // reserve records that a round is about to hold so many bytes, of which some stay. It drops the

@@ -140,7 +140,7 @@ func (p *Private) drawRows(stats *data.Statistics, sample func(int) []int32) fun
 			if err := p.read(block, func(row data.Row, _ bool) {
 				if at++; len(drawn) > 0 && drawn[0] == at {
 					drawn = drawn[1:]
-					if w.add(row) {
+					if w.add(p.withVectors(row)) && p.unencoded == nil {
 						flush()
 					}
 				}

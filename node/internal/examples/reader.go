@@ -27,6 +27,7 @@ var ErrNone = errors.New("there are no training rows")
 // not for concurrent use.
 type Reader struct {
 	pool     *Pool
+	table    *store.Store
 	snapshot *store.Snapshot
 	schema   *data.Schema
 	conversion
@@ -48,6 +49,9 @@ type Reader struct {
 	bands        []stamp // see bandStarts
 
 	batch store.Batch
+
+	encoded []encoded
+	watched func() context.Context // returns that of Watch, which ends encoding; may be nil
 }
 
 // conversion puts a table's rows in terms of a schema.
@@ -67,9 +71,10 @@ type set struct {
 	rows []data.Row
 }
 
-// reader takes over the snapshot.
-func (p *Pool) reader(sn *store.Snapshot, schema *data.Schema, room int64) (*Reader, error) {
-	r := &Reader{pool: p, snapshot: sn, room: room, order: &order{}}
+// reader takes a snapshot of a table.
+func (p *Pool) reader(table *store.Store, schema *data.Schema, room int64) (*Reader, error) {
+	sn := table.Snapshot()
+	r := &Reader{pool: p, table: table, snapshot: sn, room: room, order: &order{}}
 	r, err := r.As(schema)
 	if err != nil {
 		sn.Close()
@@ -85,7 +90,8 @@ func (r *Reader) As(schema *data.Schema) (*Reader, error) {
 	other := &Reader{pool: r.pool, snapshot: r.snapshot, schema: schema, values: schema.Values(),
 		gathers: schema.Gathers(), room: r.room, kept: &kept{},
 		least: maps.Clone(r.least), train: r.train, judge: r.judge, unread: r.unread,
-		since: r.since, arrived: r.arrived, coarse: r.coarse, order: r.order}
+		since: r.since, arrived: r.arrived, coarse: r.coarse, order: r.order,
+		table: r.table, encoded: encodedIn(schema), watched: r.watched}
 	other.digest = schema.Digest()
 	switch own := r.snapshot.Schema(); {
 	case own == nil:
@@ -116,6 +122,7 @@ func (r *Reader) Snapshot() *store.Snapshot { return r.snapshot }
 // Watch returns a context that also ends as soon as Err is not nil.
 func (r *Reader) Watch(ctx context.Context) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
+	r.watched = func() context.Context { return ctx }
 	unwatch := r.snapshot.AfterErase(cancel)
 	return ctx, func() {
 		unwatch()
@@ -174,7 +181,7 @@ func (r *Reader) Statistics(most int64) (sums []int64, summed int64, err error) 
 	if all <= UsualRows && !windowed || r.schema.LabelColumn().Kind == data.ID {
 		all = most
 	}
-	sums = make([]int64, r.schema.StatLen())
+	sums, s.asTexts = make([]int64, r.schema.StatLen()), true
 	err = s.inOrder(r.fit(min(r.room/8, inOrderBytes)), func(rows []data.Row) error {
 		taken := rows[:0]
 		for _, row := range rows {
@@ -309,6 +316,7 @@ func (r *Reader) Digest(h hash.Hash) error {
 			return err
 		}
 		fmt.Fprintf(h, " %d", s.n)
+		s.asTexts = true
 		var b []byte
 		if err := s.inOrder(r.fit(mib/8), func(rows []data.Row) error {
 			for _, row := range rows {

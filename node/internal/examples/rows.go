@@ -22,6 +22,10 @@ type rows struct {
 	// With tag, tags has its result for each of the rows that each or inOrder passes on.
 	tag  func(stamp) uint8
 	tags []uint8
+
+	block, index int   // of the row that read passes on
+	asTexts      bool  // whether withVectors leaves rows as they are
+	unencoded    error // of withVectors
 }
 
 // filter says which rows of a table are wanted.
@@ -163,6 +167,10 @@ func (s *rows) read(block int, each func(row data.Row, mine bool)) error {
 	if err := s.snapshot.Read(block, &s.batch); err != nil {
 		return &ReadError{err}
 	}
+	s.block = block
+	for i := range s.encoded {
+		s.encoded[i].block = nil
+	}
 	others, either := s.gathers && s.part != "" && !s.raw, s.part == "" || s.part == both
 	stamped, barred := s.stamped || s.tag != nil || s.cuts(), s.wasRead(block, s.part)
 	for i := range s.batch.Len() {
@@ -190,7 +198,11 @@ func (s *rows) read(block int, each func(row data.Row, mine bool)) error {
 			s.days.split(row, &s.batch.Meta[i])
 		}
 		if mine || others {
+			s.index = i
 			each(row, mine)
+		}
+		if s.unencoded != nil {
+			return cmp.Or(s.Err(), s.unencoded)
 		}
 	}
 	return nil
@@ -219,7 +231,7 @@ func (s *rows) inOrder(most int, do func([]data.Row) error) error {
 			if mine && s.tag != nil {
 				s.tags = append(s.tags, s.tag(s.at))
 			}
-			if mine && w.add(row) {
+			if mine && w.add(s.withVectors(row)) && s.unencoded == nil {
 				flush()
 			}
 		}); err != nil || failed != nil {

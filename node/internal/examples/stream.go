@@ -129,7 +129,8 @@ func (s *stream) fill() error {
 func (s *stream) fillBlocks() error {
 	s.w.reset()
 	for len(s.blocks) > 0 && len(s.w.rows)+int(s.counts[s.blocks[0]]) <= cap(s.w.rows) {
-		if err := s.read(int(s.blocks[0]), func(row data.Row, _ bool) { s.w.add(row) }); err != nil {
+		err := s.read(int(s.blocks[0]), func(row data.Row, _ bool) { s.w.add(s.withVectors(row)) })
+		if err != nil {
 			return err
 		}
 		s.blocks = s.blocks[1:]

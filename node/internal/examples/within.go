@@ -253,11 +253,12 @@ func (r *Reader) ByAge(do func(band int, judged bool, c Chunk) error) error {
 }
 
 // Judged calls do with the training and validation rows of the judging window, some at a time and
-// without histories. They are valid during the call.
+// without histories or vectors. They are valid during the call.
 func (r *Reader) Judged(do func(rows []data.Row) error) error {
 	s, err := r.rowsOf(both, r.judge, allRows)
 	if err != nil {
 		return err
 	}
+	s.asTexts = true
 	return s.inOrder(r.fit(min(r.room/8, inOrderBytes)), do)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
+	"choir.example/internal/encoder/vectors"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/refusal"
@@ -62,6 +63,9 @@ func (plain) checkCount(w *Trainer, job *Spec, schema *data.Schema) error {
 			job.Name, job.MinimumExamples, n),
 			fmt.Sprintf("it has fewer than %d training examples", job.MinimumExamples))
 	}
+	if err == nil && n < leastOwners && vectors.Needed(schema) {
+		return tooFewOwners(job, n)
+	}
 	return err
 }
 
@@ -90,6 +94,9 @@ const askTheOwner = "choir node status on its machine names the difference"
 func (plain) compute(
 	ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob,
 ) (*fedavg.Update, error) {
+	if err := w.checkOwners(s); err != nil {
+		return nil, err
+	}
 	switch t.Kind {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		return w.statistics(ctx, s)

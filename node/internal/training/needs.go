@@ -25,7 +25,7 @@ func (w *Trainer) checkExamples(of Needs) error {
 		refusalOf(w.Examples.CheckModel(of.memory, 0))); err != nil || of.schema == nil {
 		return err
 	}
-	return of.job.guard.checkRows(w, of)
+	return cmp.Or(of.job.guard.checkRows(w, of), w.checkBacklog(of.job, of.schema))
 }
 
 // memoryFor estimates what the model of a task takes. A statistics round already asks for what

@@ -193,6 +193,9 @@ func (w *Trainer) computeOnce(
 	if err != nil {
 		return nil, err
 	}
+	if err := w.encodeTexts(ctx, t, s, table); err != nil {
+		return nil, err
+	}
 	rows, err := w.Examples.Round(table, s.Schema)
 	if err != nil {
 		return nil, err
@@ -238,7 +241,7 @@ func (w *Trainer) narrow(t *choirv1.Task, s *ParsedJob) error {
 	}
 	w.rows.Within(w.boundWindows(t, s, train, judge))
 	w.rows.NewSince(judge.At)
-	w.rows.AtLeast(store.Train, int(min(t.Job.MinimumExamples, fedavg.MaxWeight)))
+	w.rows.AtLeast(store.Train, leastRows(t, s))
 	w.rows.AtLeast(store.Validation, leastJudged)
 	return nil
 }

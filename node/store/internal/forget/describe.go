@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/imagefile"
+	"choir.example/internal/textvalue"
 	"choir.example/model/data"
 )
 
@@ -30,7 +31,8 @@ func NewDescriber(s *data.Schema) *Describer {
 			of = d.all[i].Column
 		}
 		d.Columns, d.ids = append(d.Columns, c.Name), append(d.ids, of)
-		if c.Hashed || c.Kind == data.Text || c.Kind == data.Key || of != nil && of.Hashed {
+		if c.Hashed || c.Kind == data.Text && !c.KeepsText() || c.Kind == data.Key ||
+			of != nil && of.Hashed {
 			d.Hashed = append(d.Hashed, c.Name)
 		}
 	}
@@ -43,6 +45,10 @@ func (d *Describer) Values(row data.Row) map[string]any {
 	values := make(map[string]any, len(d.all))
 	for i, c := range d.all {
 		switch x := row[c.from]; {
+		case c.KeepsText() && textvalue.FormOf(row[c.from:c.to]) == textvalue.Text:
+			values[c.Name] = textvalue.TextOf(row[c.from:c.to])
+		case c.KeepsText() && textvalue.FormOf(row[c.from:c.to]) != textvalue.Hashes:
+			values[c.Name] = nil
 		case c.Kind == data.Text || c.Kind == data.Sequence:
 			list := []any{}
 			for _, id := range row[c.from:c.to] {

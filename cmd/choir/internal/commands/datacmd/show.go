@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
@@ -21,9 +22,10 @@ type showCommand struct{ ownerFlags }
 // Help is the text of --help.
 func (showCommand) Help() string {
 	return `Searches every table with an owner column, and the predictions that the node remembers. It shows
-hidden rows too, and names what it cannot search, with the cure. Texts, keys and hashed ids are
-stored only as hashes. It names the models that have learnt from the rows, for which it asks a
-coordinator about the whole node. The command works whether the node runs or not.
+hidden rows too, and names what it cannot search, with the cure. Keys and hashed ids are stored
+only as hashes, and so are texts unless their column keeps them. It names the models that have
+learnt from the rows, for which it asks a coordinator about the whole node. The command works
+whether the node runs or not.
 
 Example: choir data show --owner u247`
 }
@@ -59,6 +61,9 @@ func printOwned(w io.Writer, what string, rows store.OwnedRows) error {
 	if len(rows.Hashed) > 0 {
 		fmt.Fprintf(w, "; stored only as hashes: %s", strings.Join(rows.Hashed, ", "))
 	}
+	if len(rows.Encoded) > 0 {
+		fmt.Fprintf(w, "; also cached as vectors: %s", strings.Join(rows.Encoded, ", "))
+	}
 	fmt.Fprintln(w)
 	tab := cli.NewTable(append([]string{"FROM", "ARRIVED", "PART"}, rows.Columns...)...)
 	for _, row := range rows.Rows {
@@ -82,6 +87,9 @@ func valueText(value any) string {
 	case string:
 		if strings.HasPrefix(v, "data:image/png;") {
 			return "(an image; -o json has it)"
+		}
+		if strings.ContainsFunc(v, unicode.IsControl) { // a customer wrote it
+			return strconv.Quote(v)
 		}
 	case float64:
 		return strconv.FormatFloat(v, 'f', -1, 64)

@@ -88,6 +88,9 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	for _, cut := range s.Cuts {
 		fmt.Fprintln(t.Out, cut)
 	}
+	for _, texts := range s.Texts {
+		fmt.Fprintln(t.Out, strings.Join(texts.Lines(), "\n"))
+	}
 	for _, f := range s.Fit {
 		fmt.Fprintln(t.Out, strings.Join(f.Lines(), "\n"))
 	}

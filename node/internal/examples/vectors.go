@@ -1,0 +1,107 @@
+package examples
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"choir.example/internal/textvalue"
+	"choir.example/internal/vectorcache"
+	"choir.example/model/data"
+	"choir.example/node/internal/backlog"
+	"choir.example/node/store"
+)
+
+// encoded is a column of the reader's schema that has an encoder.
+type encoded struct {
+	vectorcache.Encoding
+	from, to int
+	block    vectorcache.Block // of the rows that read passes on; nil until one is needed
+}
+
+func encodedIn(schema *data.Schema) (all []encoded) {
+	for _, e := range vectorcache.Encodings(schema) {
+		from, to := schema.Place(e.Column)
+		all = append(all, encoded{Encoding: e, from: from, to: to})
+	}
+	return all
+}
+
+// withVectors replaces the texts by their vectors in the row that read has just passed on. Only
+// rows that become examples pay for that. If it fails, read returns the error.
+func (s *rows) withVectors(row data.Row) data.Row {
+	for i := 0; i < len(s.encoded) && s.unencoded == nil && !s.asTexts; i++ {
+		s.unencoded = s.putVector(&s.encoded[i], row)
+	}
+	return row
+}
+
+func (s *rows) putVector(e *encoded, row data.Row) (err error) {
+	text := textvalue.TextOf(row[e.from:e.to])
+	if text == "" {
+		return nil
+	}
+	if e.block == nil {
+		e.block, _ = s.snapshot.Vectors(s.block, e.Encoding)
+	}
+	key := vectorcache.KeyOf(text)
+	if _, has := e.block[key]; !has {
+		if e.block, err = s.encodeBlock(e.Encoding); err != nil {
+			return err
+		}
+	}
+	v, has := e.block[key]
+	if !has {
+		return fmt.Errorf("a text of column %s has no vector", e.Column)
+	}
+	textvalue.PutVector(row[e.from:e.to], v.Rounded)
+	return nil
+}
+
+// encodeBlock encodes the texts that came after the last look of the background.
+func (s *rows) encodeBlock(e vectorcache.Encoding) (vectorcache.Block, error) {
+	if s.pool.Backlog == nil {
+		return nil, fmt.Errorf("column %s needs the encoder %s, which is not here", e.Column, e.Encoder)
+	}
+	ctx := context.Background()
+	if s.watched != nil {
+		ctx = s.watched()
+	}
+	_, _ = backlog.Want(ctx, s.table, s.schema) // without it they are only not saved
+	block, err := s.pool.Backlog.Encode(ctx, s.snapshot, s.block, &s.batch, e)
+	if errors.Is(err, backlog.ErrNotSaved) {
+		return block, nil
+	}
+	return block, err
+}
+
+// Owners counts the owners of the training rows that a round uses, up to most. A row without an
+// owner counts as one. It takes the table's owner, which a job's schema may lack.
+func (r *Reader) Owners(most int) (int, error) {
+	s, err := r.used(store.Train)
+	if err != nil {
+		return 0, err
+	}
+	own, fewest := r.snapshot.Schema(), min(s.n, most)
+	for _, c := range own.Columns {
+		if !c.Owner {
+			continue
+		}
+		place, _ := own.Place(c.Name)
+		seen, number := map[uint64]bool{}, uint64(0)
+		for block := 0; block < len(s.counts) && len(seen) < most; block++ {
+			if s.counts[block] == 0 {
+				continue
+			}
+			if err := s.read(block, func(_ data.Row, mine bool) {
+				if number++; mine {
+					seen[ownerID(s.batch.Row(s.index)[place], number)] = true
+				}
+			}); err != nil {
+				return 0, err
+			}
+		}
+		fewest = min(fewest, len(seen))
+	}
+	return fewest, nil
+}

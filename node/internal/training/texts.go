@@ -1,0 +1,108 @@
+package training
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/internal/encoder/vectors"
+	"choir.example/model/data"
+	"choir.example/node/internal/backlog"
+	"choir.example/node/internal/examples"
+	"choir.example/node/internal/refusal"
+	"choir.example/node/store"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// mostPatience bounds how long a large backlog of texts keeps the node from other jobs.
+const mostPatience = time.Minute
+
+// encodeTexts encodes what the background has not come to, so that no round uses a part of the
+// rows. It refuses the task if that would take half of the round's time. Where rows are hidden, the
+// task takes as long as it must: a refusal would tell of them.
+func (w *Trainer) encodeTexts(
+	ctx context.Context, t *choirv1.Task, s *ParsedJob, table *store.Store,
+) error {
+	if w.Examples.Backlog == nil || !vectors.Needed(s.Schema) {
+		return nil
+	}
+	if t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS { // it need not wait for the background
+		_, _ = backlog.Want(ctx, table, s.Schema) // the next task tells what is wrong
+		return nil
+	}
+	patience, hidden := mostPatience, w.hidesBacklog(s.spec)
+	if left := (Task{Task: t}).TimeLeft(); hidden {
+		patience = math.MaxInt64
+	} else if left > 0 {
+		patience = min(patience, left/2)
+	}
+	switch err := w.Examples.Backlog.Finish(ctx, table, s.Schema, patience); {
+	case errors.Is(err, backlog.ErrLong):
+		return stillEncoding(s.spec, backlog.Left(table, s.Schema))
+	case errors.Is(err, backlog.ErrNotSaved) && hidden: // its readers encode what they need
+		return nil
+	default:
+		return err
+	}
+}
+
+func (w *Trainer) hidesBacklog(job *Spec) bool {
+	return job.IsPrivate() || job.Declared.Masks.On || w.HidesRows()
+}
+
+func stillEncoding(job *Spec, rows int) error {
+	return refusal.New(fmt.Sprintf("job %s needs the vectors of %d more texts; the node takes part "+
+		"when it has encoded them", job.Name, rows), "it is still encoding its texts")
+}
+
+// checkBacklog says that a job must wait for the background.
+func (w *Trainer) checkBacklog(job *Spec, schema *data.Schema) error {
+	if !vectors.Needed(schema) || w.hidesBacklog(job) {
+		return nil
+	}
+	table, err := w.table(schema)
+	if err != nil {
+		return err
+	}
+	if left := backlog.Left(table, schema); left > backlog.Small && backlog.IsWanted(table, schema) {
+		return stillEncoding(job, left)
+	}
+	return nil
+}
+
+// leastOwners is the fewest owners, or rows without one, whose vectors an update without noise sums
+// up. The sum of fewer comes close to a single text's vector, which reveals the text.
+const leastOwners = 10
+
+func tooFewOwners(job *Spec, n int) error {
+	return refusal.New(fmt.Sprintf("job %s has an encoder and no privacy, so a round needs training "+
+		"rows of %d owners, or as many rows without one, but this node has %d; import more",
+		job.Name, leastOwners, n),
+		fmt.Sprintf("it has fewer than %d owners or rows, which a job with an encoder needs",
+			leastOwners))
+}
+
+// checkOwners refuses a round of a plain job with an encoder, unless it has enough owners. Windows
+// widen to so many rows, but not to so many owners.
+func (w *Trainer) checkOwners(s *ParsedJob) error {
+	if !vectors.Needed(s.Schema) {
+		return nil
+	}
+	n, err := w.rows.Owners(leastOwners)
+	if errors.Is(err, examples.ErrNone) || err == nil && n < leastOwners {
+		return tooFewOwners(s.spec, n)
+	}
+	return err
+}
+
+// leastRows is the number of training rows that a round's window holds, if the table has them.
+func leastRows(t *choirv1.Task, s *ParsedJob) int {
+	least := int(min(t.Job.MinimumExamples, fedavg.MaxWeight))
+	if vectors.Needed(s.Schema) {
+		return max(least, leastOwners)
+	}
+	return least
+}

@@ -1,0 +1,191 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+
+	"choir.example/internal/textvalue"
+	"choir.example/model/data"
+	"choir.example/node/store/internal/overlap"
+	"choir.example/node/store/internal/sorter"
+)
+
+// Rows from before a column kept its texts have only hashes, which no encoder can read. An import
+// gives them their texts. In a table with a key, upsert does that.
+
+// hashedName holds the names of the columns that began to keep texts while the table had rows.
+const hashedName = "hashed texts"
+
+// hashedColumns are those columns.
+type hashedColumns []hashedColumn
+
+type hashedColumn struct {
+	name     string
+	from, to int
+	terms    *data.Terms // from its values to their hashes
+	hashes   data.Row    // buffer
+}
+
+func hashedIn(schema *data.Schema, value func(string) ([]byte, error)) (all hashedColumns) {
+	var names []string
+	if b, _ := value(hashedName); json.Unmarshal(b, &names) != nil {
+		return nil
+	}
+	for _, c := range schema.Columns {
+		if !c.KeepsText() || c.Buckets == 0 || !slices.Contains(names, c.Name) {
+			continue
+		}
+		before := c
+		before.Keep, before.Encoder = false, ""
+		from, to := schema.Place(c.Name)
+		all = append(all, hashedColumn{c.Name, from, to, data.NewTerms(
+			&data.Schema{Columns: []data.Column{c}}, &data.Schema{Columns: []data.Column{before}}),
+			make(data.Row, c.Length)})
+	}
+	return all
+}
+
+// noteHashed records the columns that begin to keep texts with the next schema.
+func (c *change) noteHashed(next *data.Schema) error {
+	if len(c.base.state.imports) == 0 {
+		c.remove(hashedName)
+		return nil
+	}
+	var names []string
+	for _, known := range hashedIn(c.schema, c.value) {
+		names = append(names, known.name)
+	}
+	old, known := columnsOf(c.schema), len(names)
+	for _, n := range next.Columns {
+		if was := old[n.Name]; was != nil && n.KeepsText() && !was.KeepsText() {
+			names = append(names, n.Name)
+		}
+	}
+	if len(names) == known {
+		return nil
+	}
+	return c.putJSON(hashedName, names)
+}
+
+// lack reports whether a row has hashes in place of a text.
+func (all hashedColumns) lack(row data.Row, _ *Meta) bool {
+	return slices.ContainsFunc(all, func(c hashedColumn) bool { return c.lacks(row) })
+}
+
+func (c *hashedColumn) lacks(row data.Row) bool {
+	return textvalue.FormOf(row[c.from:c.to]) == textvalue.Hashes
+}
+
+// asHashes returns a row as it was stored before the columns kept texts. It may use a buffer.
+func (all hashedColumns) asHashes(row data.Row, buffer *data.Row) data.Row {
+	if len(all) == 0 {
+		return row
+	}
+	*buffer = append((*buffer)[:0], row...)
+	for _, c := range all {
+		c.terms.Into(c.hashes, row[c.from:c.to])
+		clear((*buffer)[c.from:c.to])
+		copy((*buffer)[c.from:], c.hashes)
+	}
+	return *buffer
+}
+
+// hashedCounts remembers how many rows of each block have hashes.
+type hashedCounts struct {
+	mu    sync.Mutex
+	known map[string]int // by the block's version
+}
+
+// HashedRows counts the rows that have only hashes in a column that keeps texts, and names these
+// columns. It leaves out damaged blocks.
+func (s *Store) HashedRows() (n int, columns []string) {
+	sn := s.snapshot(true)
+	defer sn.Close()
+	if !keepsTexts(sn.Schema()) {
+		return 0, nil
+	}
+	hashed := hashedIn(sn.Schema(), s.value)
+	if len(hashed) == 0 {
+		return 0, nil
+	}
+	for _, c := range hashed {
+		columns = append(columns, c.name)
+	}
+	s.hashed.mu.Lock()
+	defer s.hashed.mu.Unlock()
+	var rows Batch
+	counts := map[string]int{}
+	for i, b := range sn.state.inOrder() {
+		count, known := s.hashed.known[b.versionText()]
+		if !known && sn.Read(i, &rows) != nil {
+			continue
+		}
+		for k := 0; !known && k < rows.Len(); k++ {
+			if hashed.lack(rows.Row(k), nil) {
+				count++
+			}
+		}
+		counts[b.versionText()], n = count, n+count
+	}
+	s.hashed.known = counts
+	return n, columns
+}
+
+// mayGainTexts reports whether reading the file of an import again may give its rows texts.
+func (s *Store) mayGainTexts(r *Import) bool {
+	sn := s.snapshot(true)
+	defer sn.Close()
+	hashed := hashedIn(sn.Schema(), s.value)
+	return len(hashed) > 0 && sn.importHas(r.ID, hashed.lack)
+}
+
+// giveTexts gives stored rows the texts of the file's rows that have the same hashes and values.
+// They keep their import, split and arrival. It marks those rows of the file, and returns their
+// number. If old is not nil, only that import is compared.
+func (f *importWriter) giveTexts(
+	ctx context.Context, old *record, absent []string, paired marks,
+) (int, error) {
+	c := f.c
+	hashed := slices.DeleteFunc(hashedIn(c.schema, c.value),
+		func(h hashedColumn) bool { return slices.Contains(absent, h.name) })
+	if len(hashed) == 0 {
+		return 0, nil
+	}
+	blocks := slices.DeleteFunc(slices.Clone(c.base.state.inOrder()),
+		func(b *block) bool { return old != nil && b.owner != old.ID })
+	m := &matching{c: c, file: f.file.each, absent: absent, blocks: blocks, counts: hashed.lack,
+		trusts: func(v overlap.Verdict) bool {
+			return old != nil || v.Overlaps || v.Distinct && v.Equal == f.file.rows
+		}}
+	pairs := c.newSorter()
+	defer pairs.Close()
+	err := m.run(ctx, func(n, stored uint64) error { return pairs.Add(sorter.Record{stored, n}) })
+	if err != nil || pairs.Len() == 0 {
+		return 0, err
+	}
+	var rows Batch
+	err = pairs.Each(func(r *sorter.Record) (err error) {
+		if place := r[0] >> 16; rows.place != place {
+			if rows.Len() > 0 {
+				err = c.rewrite(&rows)
+			}
+			err = cmp.Or(err, ctx.Err(), c.read(place, &rows))
+		}
+		row, unread := f.file.row(int(r[1]))
+		if err = cmp.Or(err, unread); err != nil {
+			return err
+		}
+		for _, h := range hashed {
+			copy(rows.Row(int(r[0] & 0xffff))[h.from:h.to], row[h.from:h.to])
+		}
+		paired.add(r[1])
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	return pairs.Len(), c.rewrite(&rows)
+}
