@@ -121,7 +121,8 @@ func (s *Server) readWider(
 	own, further := table.Schema(), len(all.tensors) > len(read.tensors)
 	schema, rows := m.model.Schema, p.rows
 	if wider := m.wider.of(schema, own); wider != nil &&
-		(further || !odd.Empty() || hasPart(wider.Columns[len(schema.Columns):])) {
+		(further || !odd.Empty() || hasPart(wider.Columns[len(schema.Columns):]) ||
+			keepsMoreTexts(wider, schema)) {
 		again, warned := new(scratch), new(predictor.Warnings)
 		if p.widerRows, err = readRows(wider, all, warned.Add, again); err == nil {
 			p.wider, schema, rows, read, odd, space = wider, wider, p.widerRows, all, warned, again
@@ -137,6 +138,16 @@ func (s *Server) readWider(
 
 func hasPart(columns []data.Column) bool {
 	return slices.ContainsFunc(columns, func(c data.Column) bool { return c.Part != "" })
+}
+
+// keepsMoreTexts reports whether a wider schema keeps a text that the release only hashes.
+func keepsMoreTexts(wider, release *data.Schema) bool {
+	for i := range release.Columns {
+		if wider.Columns[i].KeepsText() && !release.Columns[i].KeepsText() {
+			return true
+		}
+	}
+	return false
 }
 
 // rowsForStore converts a prediction's rows to the store's schema; nil if that is unrelated.

@@ -1,0 +1,272 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/internal/textvalue"
+	"choir.example/internal/vectorcache"
+	"choir.example/model/data"
+	"choir.example/node/internal/nodetest"
+
+	"go.etcd.io/bbolt"
+)
+
+// Settings of the column n, for textSchema.
+const (
+	onlyHashes  = `"length":16,"buckets":5000,"words":2`
+	withEncoder = `"encoder":"tiny"`
+)
+
+// textSchema has the columns of forgetful.schema, with a text as n.
+func textSchema(t testing.TB, text, who string) *data.Schema {
+	return nodetest.ParseSchema(t, `{"name":"a","unit":"row","label":"y",
+		"columns":[{"name":"who","kind":"id",`+who+`},{"name":"at","kind":"time"},
+		{"name":"n","kind":"text",`+text+`},{"name":"y","kind":"boolean"}]}`)
+}
+
+func (f *forgetful) textTable(text, who string) *Store {
+	f.t.Helper()
+	s, err := f.SetSchema("a", textSchema(f.t, text, who))
+	f.ok(err)
+	return s
+}
+
+// textsIn returns the texts of the training rows, with # for hashes.
+func textsIn(t *testing.T, s *Store) string {
+	t.Helper()
+	rows, err := s.Rows(Train)
+	must(t, err)
+	from, to := s.Schema().Place("n")
+	var all []string
+	for _, row := range rows {
+		if textvalue.FormOf(row[from:to]) == textvalue.Hashes {
+			all = append(all, "#")
+		} else {
+			all = append(all, textvalue.TextOf(row[from:to]))
+		}
+	}
+	return strings.Join(all, " ")
+}
+
+func wantTexts(t *testing.T, s *Store, want string, hashed int) {
+	t.Helper()
+	if n, _ := s.HashedRows(); textsIn(t, s) != want || n != hashed {
+		t.Errorf("texts %q and %d hashed rows, want %q and %d", textsIn(t, s), n, want, hashed)
+	}
+}
+
+func TestTextsAreStoredCompactlyAndComeBack(t *testing.T) {
+	f := newForgetful(t)
+	long := strings.Repeat("卡", textvalue.MaxBytes/3)
+	f.textTable(withEncoder, numberedOwner)
+	f.add("a", "5@0=café 6@0= 7@0="+long+"片")
+	_, err := f.named("a").Append(t.Context(), strings.NewReader(f.csv("8@0=sent")),
+		Source{Name: "rows", Part: Train}, "")
+	f.ok(err)
+	f.restart()
+	s, want := f.named("a"), "café  "+long+" sent"
+	wantTexts(t, s, want, 0)
+	if n := len(sealedBlock(t, s, s.state.Load().blocks[0])); n > len(want)+150 {
+		t.Errorf("a block with %d bytes of text has %d", len(want), n)
+	}
+	if o := f.owner("5").Tables[0]; o.Rows[0].Values["n"] != "café" || len(o.Hashed) > 0 {
+		t.Errorf("shown: %+v", o)
+	}
+	if got := f.add("a", "5@0=café 6@0= 7@0="+long+"片"); !got.Already {
+		t.Errorf("the same file: %s", got)
+	}
+	lock, unlock := nodetest.LockPair(t)
+	restored := openTestStore(t, t.TempDir())
+	_, err = restored.Restore(t.Context(), bytes.NewReader(backup(t, s, lock)), unlock, 0, nil)
+	must(t, err)
+	wantTexts(t, restored, want, 0)
+	for _, s := range []*Store{s, restored} {
+		sealed, err := os.ReadFile(s.keys.path)
+		must(t, err)
+		if plain, err := s.keys.box.Open([]byte("keys"), sealed); err != nil || plain[0] != keysOfTexts {
+			t.Errorf("older programs would open the store (%v)", err)
+		}
+	}
+}
+
+func TestATableTakesNoDigest(t *testing.T) {
+	s := newForgetful(t).textTable(withEncoder+`,"dim":4,"digest":"`+toyEncoding.Digest+`"`, noOwner)
+	if c := s.Schema().Columns[2]; c.Digest != "" || c.Dim != 0 || c.Encoder != "tiny" {
+		t.Errorf("the table has %+v", c)
+	}
+}
+
+func TestAJobThatNeedsTextsDoesNotFitHashes(t *testing.T) {
+	own, job := textSchema(t, onlyHashes, noOwner), textSchema(t, withEncoder, noOwner)
+	for _, own.Grow = range []bool{false, true} {
+		if why := Misfit(own, job); !strings.Contains(why, "give it keep: true") {
+			t.Errorf("grow %v: %q", own.Grow, why)
+		}
+	}
+	if why := Misfit(job, own); why != "" {
+		t.Errorf("a table with texts does not serve a job of hashes: %s", why)
+	}
+}
+
+func TestImportingAgainGivesHashedRowsTheirTexts(t *testing.T) {
+	const first, second = "1@0=Lost 2@0=stolen 3@0=", "4@0=late 5@0=fee"
+	for name, who := range map[string]string{"keyless": noOwner, "keyed": noOwner + `,"key":true`} {
+		t.Run(name, func(t *testing.T) {
+			f := newForgetful(t)
+			f.textTable(onlyHashes, who)
+			f.add("a", first)
+			f.add("a", second)
+			dry, err := f.DryRun(t.Context(), "a", textSchema(t, withEncoder, who),
+				strings.NewReader(f.csv(first)), nil, Source{Name: "rows.csv", Part: Train})
+			if err != nil || dry.Replaced != 2 || dry.Added != 0 {
+				t.Errorf("dry run: %s (%v)", dry, err)
+			}
+			f.textTable(withEncoder, who)
+			f.add("a", "6@0=new")
+			f.restart()
+			s := f.named("a")
+			wantTexts(t, s, "# #  # # new", 4)
+			if got := f.add("a", first); got.Replaced != 2 || got.Added != 0 || got.Already {
+				t.Errorf("the first file again: %s", got)
+			}
+			wantTexts(t, s, "Lost stolen  # # new", 2)
+			if got := f.add("a", first); !got.Already {
+				t.Errorf("and once more: %s", got)
+			}
+			f.add("a", second)
+			wantTexts(t, s, "Lost stolen  late fee new", 0)
+			_, err = f.SetSchema("a", textSchema(t, onlyHashes, who))
+			nodetest.WantError(t, err, "column n")
+		})
+	}
+}
+
+func TestALongerExportGivesHashedRowsTheirTexts(t *testing.T) {
+	f := newForgetful(t)
+	var rows, texts []string
+	for i := range 120 {
+		rows, texts = append(rows, fmt.Sprintf("%d@0=w%d", i+1, i)), append(texts, fmt.Sprint("w", i))
+	}
+	f.textTable(onlyHashes, noOwner)
+	f.add("a", strings.Join(rows[:100], " "))
+	s := f.textTable(`"keep":true`, noOwner)
+	if got := f.add("a", strings.Join(rows, " ")); got.Replaced != 100 || got.Added != 20 {
+		t.Errorf("the export: %s", got)
+	}
+	wantTexts(t, s, strings.Join(texts, " "), 0)
+}
+
+var toyEncoding = vectorcache.Encoding{Column: "n", Encoder: "tiny",
+	Digest: strings.Repeat("ab", 32), Dim: 40}
+
+// toyVector spells its text.
+func toyVector(text string) vectorcache.Block {
+	rounded := make(textvalue.Rounded, textvalue.RoundedLen(toyEncoding.Dim))
+	copy(rounded, text+"\n")
+	return vectorcache.Block{vectorcache.KeyOf(text): {Rounded: rounded, Cut: text == "long"}}
+}
+
+// cache offers the vector of each text to each block.
+func cache(t *testing.T, s *Store, texts string) {
+	t.Helper()
+	must(t, s.ChangeEncodings(t.Context(), func([]vectorcache.Encoding) []vectorcache.Encoding {
+		return []vectorcache.Encoding{toyEncoding}
+	}))
+	sn := s.Snapshot()
+	defer sn.Close()
+	for i := range sn.Blocks() {
+		for text := range strings.FieldsSeq(texts) {
+			must(t, sn.SaveVectors(t.Context(), i, toyEncoding, toyVector(text)))
+		}
+	}
+}
+
+// wantVectors checks all vectors that the directory leads to.
+func wantVectors(t *testing.T, s *Store, texts string, want vectorcache.Progress) {
+	t.Helper()
+	var got []string
+	for _, name := range s.names(vectorsPrefix) {
+		b, err := s.value(name)
+		must(t, err)
+		for _, v := range vectorcache.Decode(b, toyEncoding.Dim) {
+			text, _, _ := strings.Cut(string(v.Rounded), "\n")
+			got = append(got, text)
+		}
+	}
+	slices.Sort(got)
+	sn := s.Snapshot()
+	defer sn.Close()
+	if _, p := sn.Unencoded(toyEncoding); strings.Join(got, " ") != texts || p != want {
+		t.Errorf("vectors of %q and %+v, want %q and %+v", got, p, texts, want)
+	}
+}
+
+func TestVectorsGoWithTheirRows(t *testing.T) {
+	f := newForgetful(t)
+	s := f.textTable(withEncoder, numberedOwner+`,"key":true`)
+	f.add("a", "1@-80=old 2@0=erased 3@0=long 4@0=replaced 6@0=stays")
+	deleted := f.add("a", "5@0=deleted").Import.ID
+	f.keeping(90)
+	cache(t, s, "old erased long replaced stays deleted absent")
+	f.restart()
+	s = f.named("a")
+	wantVectors(t, s, "deleted erased long old replaced stays", vectorcache.Progress{Rows: 6, Cut: 1})
+	if o := f.owner("2").Tables[0]; !slices.Equal(o.Encoded, []string{"n"}) {
+		t.Errorf("shown: %+v", o)
+	}
+
+	late := s.Snapshot()
+	defer late.Close()
+	f.erase("2")
+	must(t, late.SaveVectors(t.Context(), 0, toyEncoding, toyVector("erased")))
+	wantVectors(t, s, "deleted long old replaced stays", vectorcache.Progress{Rows: 5, Cut: 1})
+	f.run(11)
+	wantVectors(t, s, "deleted long replaced stays", vectorcache.Progress{Rows: 4, Cut: 1})
+
+	f.add("a", "4@0=other") // any later destruction takes what this has replaced
+	_, err := s.Delete(deleted)
+	must(t, err)
+	wantVectors(t, s, "long stays", vectorcache.Progress{Rows: 3, Left: 3})
+
+	lock, unlock := nodetest.LockPair(t)
+	restored := openTestStore(t, t.TempDir())
+	_, err = restored.Restore(t.Context(), bytes.NewReader(backup(t, s, lock)), unlock, 0, nil)
+	must(t, err)
+	wantVectors(t, restored, "", vectorcache.Progress{Rows: 3, Left: 3})
+	for name, file := range filesBelow(t, filepath.Dir(s.path)) {
+		if bytes.Contains(file, []byte("stays")) {
+			t.Errorf("%s has a text or its vector in the clear", name)
+		}
+	}
+	must(t, s.ChangeEncodings(t.Context(),
+		func([]vectorcache.Encoding) []vectorcache.Encoding { return nil }))
+	wantVectors(t, s, "", vectorcache.Progress{Rows: 3, Left: 3})
+}
+
+func TestDamagedVectorsStopNothing(t *testing.T) {
+	for name, after := range map[string]func(*forgetful, *Store){
+		"scrub":   func(f *forgetful, s *Store) { f.ok(s.Scrub(t.Context())) },
+		"erasure": func(f *forgetful, _ *Store) { f.erase("3") },
+	} {
+		f := newForgetful(t)
+		s := f.textTable(withEncoder, numberedOwner)
+		f.add("a", "1@0=a 2@0=b 3@0=c")
+		cache(t, s, "a b c")
+		damaged := &block{body: s.state.Load().value(s.names(vectorsPrefix)[0]).body}
+		must(t, s.update(func(tx *bbolt.Tx) error {
+			return blobOf(tx, damaged).Put(blobKey, make([]byte, 200))
+		}))
+		after(f, s)
+		rows, _ := s.Count(Train)
+		wantVectors(t, s, "", vectorcache.Progress{Rows: rows, Left: rows})
+		if s.Damage() != "" {
+			t.Errorf("after the %s: %s", name, s.Damage())
+		}
+	}
+}
