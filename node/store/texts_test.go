@@ -155,7 +155,7 @@ func TestALongerExportGivesHashedRowsTheirTexts(t *testing.T) {
 	}
 	f.textTable(onlyHashes, noOwner)
 	f.add("a", strings.Join(rows[:100], " "))
-	s := f.textTable(`"keep":true`, noOwner)
+	s := f.textTable(`"keep":true,`+onlyHashes, noOwner)
 	if got := f.add("a", strings.Join(rows, " ")); got.Replaced != 100 || got.Added != 20 {
 		t.Errorf("the export: %s", got)
 	}
@@ -209,13 +209,13 @@ func wantVectors(t *testing.T, s *Store, texts string, want vectorcache.Progress
 
 func TestVectorsGoWithTheirRows(t *testing.T) {
 	f := newForgetful(t)
-	s := f.textTable(withEncoder, numberedOwner+`,"key":true`)
+	f.textTable(withEncoder, numberedOwner+`,"key":true`)
 	f.add("a", "1@-80=old 2@0=erased 3@0=long 4@0=replaced 6@0=stays")
 	deleted := f.add("a", "5@0=deleted").Import.ID
 	f.keeping(90)
-	cache(t, s, "old erased long replaced stays deleted absent")
+	cache(t, f.named("a"), "old erased long replaced stays deleted absent")
 	f.restart()
-	s = f.named("a")
+	s := f.named("a")
 	wantVectors(t, s, "deleted erased long old replaced stays", vectorcache.Progress{Rows: 6, Cut: 1})
 	if o := f.owner("2").Tables[0]; !slices.Equal(o.Encoded, []string{"n"}) {
 		t.Errorf("shown: %+v", o)

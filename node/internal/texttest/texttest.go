@@ -1,0 +1,88 @@
+// Package texttest has a table of texts and a tiny encoder, for tests.
+package texttest
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"choir.example/internal/encoder/encodertest"
+	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/textvalue"
+	"choir.example/model/data"
+	"choir.example/node/internal/nodetest"
+	"choir.example/node/store"
+)
+
+// Schema has an owner, a text with some settings, and a label.
+func Schema(t testing.TB, settings string) *data.Schema {
+	t.Helper()
+	return nodetest.ParseSchema(t, `{"name":"texts","unit":"row","label":"y","columns":[
+		{"name":"who","kind":"id","owner":true,"min":1,"max":1e6},
+		{"name":"text","kind":"text",`+settings+`},{"name":"y","kind":"boolean"}]}`)
+}
+
+// Table makes a table keep its texts.
+func Table(t testing.TB, tables *store.Tables) *store.Store {
+	t.Helper()
+	table, err := tables.SetSchema("", Schema(t, `"encoder":"tiny"`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return table
+}
+
+// CSV returns the rows with some numbers. Each has an owner and a text of its own.
+func CSV(from, to int) string {
+	var b strings.Builder
+	b.WriteString("who,text,y\n")
+	for i := from; i < to; i++ {
+		words := encodertest.Words
+		fmt.Fprintf(&b, "%d,%s %s %d,%d\n", i+1, words[i%2], words[i/2%len(words)], i, i%2)
+	}
+	return b.String()
+}
+
+// Encoders has the tiny encoder, and counts its work.
+type Encoders struct {
+	Schema *data.Schema // of a job with that encoder
+	Set    vectors.Set  // does not count
+	Texts  atomic.Int64 // encoded so far
+	Gone   atomic.Bool  // whether the node has let the encoder go
+	Each   func()       // is called after each text; may be nil
+}
+
+// NewEncoders returns encoders that have done nothing yet.
+func NewEncoders(t testing.TB) *Encoders {
+	t.Helper()
+	e, file := encodertest.New(t, 1)
+	digest := vectors.Digest(file)
+	return &Encoders{Set: vectors.Set{digest: e},
+		Schema: Schema(t, fmt.Sprintf(`"encoder":"tiny","digest":%q,"dim":%d`, digest, encodertest.Dim))}
+}
+
+// Have reports whether the encoder is here.
+func (e *Encoders) Have(digest string) bool { return e.Set[digest] != nil && !e.Gone.Load() }
+
+// IsWanted is Have.
+func (e *Encoders) IsWanted(digest string) bool { return e.Have(digest) }
+
+// Acquire returns the encoder that counts.
+func (e *Encoders) Acquire(_ context.Context, digest string) (vectors.Encoder, func(), error) {
+	return counting{e, e.Set[digest]}, func() {}, nil
+}
+
+type counting struct {
+	in *Encoders
+	vectors.Encoder
+}
+
+func (c counting) Round(text string) (textvalue.Rounded, bool) {
+	c.in.Texts.Add(1)
+	if c.in.Each != nil {
+		c.in.Each()
+	}
+	return c.Encoder.Round(text)
+}
