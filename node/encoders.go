@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"sync"
 
+	"choir.example/node/internal/backlog"
 	"choir.example/node/internal/encoders"
 	"choir.example/node/internal/examples"
 )
@@ -17,6 +18,7 @@ func (n *Node) openEncoders(pool *examples.Pool) {
 	lanes := min(int(pool.Budget().Memory/memoryPerLane), runtime.GOMAXPROCS(0))
 	n.encoders = encoders.Open(n.cfg.Dir, n.box, encoders.Deps{Copy: n.client.Copy,
 		Reserve: pool.ReserveEncoder, Lanes: lanes, Now: n.deps.Now, Log: n.deps.Log})
+	pool.Backlog = backlog.New(n.tables, n.encoders, n.deps.Log)
 }
 
 // keepEncoders fetches and drops encoders until ctx ends or the returned function is called.

@@ -171,7 +171,7 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 	if err != nil {
 		return err
 	}
-	n.trainer.Pause = n.server.Pauser()
+	n.trainer.Pause, n.trainer.Examples.Backlog.Pause = n.server.Pauser(), n.server.Pauser()
 	n.tables.SetServed(n.servedSchemas)
 	return nil
 }

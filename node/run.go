@@ -159,13 +159,14 @@ func (n *Node) followOrders(ctx context.Context) (stop func()) {
 	}
 }
 
-// startBackground scrubs the store, compares its columns with the jobs', adapts releases,
-// measures them and compares them with a model trained alone, until ctx ends or the returned
-// function is called.
+// startBackground scrubs the store, encodes its texts, compares its columns with the jobs', adapts
+// releases, measures them and compares them with a model trained alone, until ctx ends or the
+// returned function is called.
 func (n *Node) startBackground(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { n.scrub(ctx) })
+	wg.Go(func() { n.trainer.Examples.Backlog.Run(ctx, n.schedule) })
 	wg.Go(func() { n.trainer.Columns.Run(ctx, func() bool { return n.schedule.Rests() != "" }) })
 	if n.server != nil {
 		wg.Go(func() { n.adapter.Run(ctx) })

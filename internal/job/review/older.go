@@ -11,10 +11,12 @@ import (
 )
 
 // Comparable reports whether a model of an older schema can be measured on a job's rows: they have
-// the same label, and all that the model reads.
+// the same label, and all that the model reads. Vectors serve only their own encoder.
 func Comparable(job, older *data.Schema) bool {
 	lacks := func(c data.Column) bool {
-		return !slices.ContainsFunc(job.Columns, func(o data.Column) bool { return o.Name == c.Name })
+		return !slices.ContainsFunc(job.Columns, func(o data.Column) bool {
+			return o.Name == c.Name && o.Digest == c.Digest && (o.KeepsText() || !c.KeepsText())
+		})
 	}
 	return data.NewTerms(job, older).Related() && reflect.DeepEqual(job.Image, older.Image) &&
 		!slices.ContainsFunc(older.FeatureColumns(), lacks)

@@ -106,6 +106,11 @@ func (w *Worker) Finish(
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotSaved, err)
 	}
+	for _, e := range wanted {
+		if err := w.await(ctx, e.Digest); err != nil {
+			return err
+		}
+	}
 	start, all, done := time.Now(), Left(table, schema), 0
 	for _, e := range wanted {
 		err := w.encodeTable(ctx, table, e, func(rows int) error {
@@ -122,6 +127,18 @@ func (w *Worker) Finish(
 		}
 	}
 	return nil
+}
+
+// await waits for an encoder that is on its way, whether or not any text needs it.
+func (w *Worker) await(ctx context.Context, digest string) error {
+	if w.encoders.Have(digest) {
+		return nil
+	}
+	_, release, err := w.encoders.Acquire(ctx, digest)
+	if err == nil {
+		release()
+	}
+	return err
 }
 
 // encodeTable encodes the blocks that need it. After each it tells next how many rows that had.

@@ -67,7 +67,7 @@ func measureBoth(
 ) (before, now measured, err error) {
 	rows.Limit(store.Validation, mostRows)
 	oldRows, terms, newLoss := rows, m, review.NewLossAs
-	if !review.Comparable(m.Schema, old.Schema) { // it reads a column that the new one has dropped
+	if !review.Comparable(m.Schema, old.Schema) { // it reads what the rows of the new one lack
 		if oldRows, err = rows.As(old.Schema); err != nil {
 			return before, now, err
 		}

@@ -29,7 +29,8 @@ func (w *Trainer) encodeTexts(
 	if w.Examples.Backlog == nil || !vectors.Needed(s.Schema) {
 		return nil
 	}
-	if t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS { // it need not wait for the background
+	// Only noised statistics read vectors.
+	if t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS && !s.spec.IsPrivate() {
 		_, _ = backlog.Want(ctx, table, s.Schema) // the next task tells what is wrong
 		return nil
 	}
