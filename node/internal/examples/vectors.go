@@ -94,7 +94,8 @@ func (r *Reader) Owners(most int) (int, error) {
 				continue
 			}
 			if err := s.read(block, func(_ data.Row, mine bool) {
-				if number++; mine {
+				number++
+				if mine {
 					seen[ownerID(s.batch.Row(s.index)[place], number)] = true
 				}
 			}); err != nil {

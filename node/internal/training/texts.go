@@ -35,9 +35,9 @@ func (w *Trainer) encodeTexts(
 		return nil
 	}
 	patience, hidden := mostPatience, w.hidesBacklog(s.spec)
-	if left := (Task{Task: t}).TimeLeft(); hidden {
+	if hidden {
 		patience = math.MaxInt64
-	} else if left > 0 {
+	} else if left := (Task{Task: t}).TimeLeft(); left > 0 {
 		patience = min(patience, left/2)
 	}
 	switch err := w.Examples.Backlog.Finish(ctx, table, s.Schema, patience); {

@@ -100,7 +100,8 @@ func TestVectorsOfFewOwnersDoNotLeave(t *testing.T) {
 	for csv, enough := range map[string]bool{texttest.CSV(0, 9): false, regulars: false,
 		texttest.CSV(0, 10): true, regulars + ",card,1\n": true} {
 		b, task := newTextTrainer(t, e, e.Schema, csv)
-		if _, err := b.work(t.Context(), task); !enough {
+		_, err := b.work(t.Context(), task)
+		if !enough {
 			wantPublic(t, err, "fewer than 10 owners or rows")
 		} else if err != nil {
 			t.Error(err)
