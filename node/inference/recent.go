@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -13,7 +14,7 @@ import (
 const (
 	recentRows = 100_000
 	recentTime = 24 * time.Hour
-	// bytes for all predictions while some are of large images, unless the server has another limit
+	// bytes for all predictions while some have images or kept texts, unless the server has a limit
 	recentImages = 128 << 20
 	recentSent   = 32 << 20 // bytes for the values that no schema knows
 )
@@ -194,15 +195,20 @@ func (m *recentPredictions) forget(now time.Time) {
 func (m *recentPredictions) fit() bool {
 	const entry = 160 // bytes in ring and order, which both grow by doubling
 	n, room := int64(m.next-m.first), m.room
-	if room == 0 && slices.ContainsFunc(m.models, knownModel.hasImageColumn) {
+	if room == 0 && slices.ContainsFunc(m.models, knownModel.hasWideRows) {
 		room = recentImages
 	}
 	return n <= 1 || 8*m.sent <= recentSent && (room == 0 || n*entry+8*(m.held-blockValues) <= room)
 }
 
-func (k knownModel) hasImageColumn() bool {
+// hasWideRows reports whether the rows have an image, or room for a kept text.
+func (k knownModel) hasWideRows() bool {
 	if k.model == nil || k.model.Schema == nil {
 		return false
+	}
+	keepsText := func(c data.Column) bool { return c.KeepsText() }
+	if slices.ContainsFunc(cmp.Or(k.wider, k.model.Schema).Columns, keepsText) {
+		return true
 	}
 	name := k.model.Schema.ImageInput()
 	return name != "" && hasColumn(k.model.Schema, name)

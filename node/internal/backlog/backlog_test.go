@@ -94,7 +94,7 @@ func TestRunEncodesEachTextOnce(t *testing.T) {
 
 func TestStatusCountsHashedRows(t *testing.T) {
 	tables := storetest.Tables(t, t.TempDir())
-	hashed := texttest.Schema(t, `"length":8,"buckets":100,"words":1`)
+	hashed := texttest.Schema(t, texttest.Hashes)
 	if err := tables.Main().SetSchema(hashed); err != nil {
 		t.Fatal(err)
 	}

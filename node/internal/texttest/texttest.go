@@ -11,10 +11,30 @@ import (
 	"choir.example/internal/encoder/encodertest"
 	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/textvalue"
+	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store"
 )
+
+// Hashes are the settings of a text that is only hashed.
+const Hashes = `"length":8,"buckets":100,"words":1`
+
+// Model returns an untrained model of a schema. It has the name toy.
+func Model(t testing.TB, schema *data.Schema) *model.Model {
+	t.Helper()
+	rows := []data.Row{make(data.Row, schema.Values())}
+	stats, err := data.NewStatistics(schema, data.Collect(schema, rows))
+	if err != nil {
+		t.Fatal(err)
+	}
+	network, err := model.MLP(schema.Features(), 4).Compile()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &model.Model{Name: "toy", Variant: model.VariantFloat32, Network: network, Schema: schema,
+		Statistics: stats, Params: network.Initial(1)}
+}
 
 // Schema has an owner, a text with some settings, and a label.
 func Schema(t testing.TB, settings string) *data.Schema {
@@ -57,10 +77,18 @@ type Encoders struct {
 // NewEncoders returns encoders that have done nothing yet.
 func NewEncoders(t testing.TB) *Encoders {
 	t.Helper()
-	e, file := encodertest.New(t, 1)
+	e := &Encoders{Set: vectors.Set{}}
+	e.Schema = e.Add(t, 1)
+	return e
+}
+
+// Add adds the encoder of a seed, and returns the schema of a job with it.
+func (e *Encoders) Add(t testing.TB, seed uint64) *data.Schema {
+	t.Helper()
+	encoder, file := encodertest.New(t, seed)
 	digest := vectors.Digest(file)
-	return &Encoders{Set: vectors.Set{digest: e},
-		Schema: Schema(t, fmt.Sprintf(`"encoder":"tiny","digest":%q,"dim":%d`, digest, encodertest.Dim))}
+	e.Set[digest] = encoder
+	return Schema(t, fmt.Sprintf(`"encoder":"tiny","digest":%q,"dim":%d`, digest, encodertest.Dim))
 }
 
 // Have reports whether the encoder is here.

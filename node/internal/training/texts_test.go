@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/backlog"
 	"choir.example/node/internal/budget"
@@ -31,12 +30,7 @@ func newTextTrainer(
 	b.Ledger = fedtest.Must(budget.OpenLedger(dir, fedtest.Box(t, dir)))
 	b.Examples.Backlog = backlog.New(b.Tables, e, slog.Default())
 	storetest.Import(t, b.store, store.Train, csv)
-	rows := []data.Row{make(data.Row, e.Schema.Values())}
-	rows[0][0] = 1
-	network := fedtest.Must(model.MLP(e.Schema.Features(), 4).Compile())
-	m := &model.Model{Name: "toy", Variant: "float32", Network: network, Schema: e.Schema,
-		Statistics: fedtest.Must(data.NewStatistics(e.Schema, data.Collect(e.Schema, rows))),
-		Params:     network.Initial(1)}
+	m := texttest.Model(t, e.Schema)
 	return b, b.task(func(t *choirv1.Task) {
 		t.Job.Schema, t.Job.WeightCap, t.Model = e.Schema.Encode(), 1<<20, b.publish(m)
 	})
@@ -111,7 +105,7 @@ func TestVectorsOfFewOwnersDoNotLeave(t *testing.T) {
 
 func TestAJobDoesNotMakeATableKeepTexts(t *testing.T) {
 	t.Parallel()
-	e, own := texttest.NewEncoders(t), texttest.Schema(t, `"length":8,"buckets":100,"words":1`)
+	e, own := texttest.NewEncoders(t), texttest.Schema(t, texttest.Hashes)
 	own.Grow = true
 	b, task := newTextTrainer(t, e, own, texttest.CSV(0, 20))
 	_, err := b.work(t.Context(), task)
