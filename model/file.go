@@ -78,6 +78,9 @@ func decode(b []byte) (*Model, error) {
 	if err != nil {
 		return nil, err
 	}
+	if f.HasAttachments() {
+		return nil, errors.New("it carries an encoder; package predict loads such files")
+	}
 	if _, named := f.Metadata[external.Key]; named {
 		return decodeExternal(f)
 	}

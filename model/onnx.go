@@ -3,6 +3,8 @@ package model
 import (
 	"cmp"
 	"fmt"
+
+	"choir.example/model/internal/data"
 )
 
 // ONNX returns the model as an ONNX file that needs no other file. Its inputs are the schema's
@@ -29,7 +31,12 @@ type ONNXOptions struct {
 }
 
 // ONNXWith is ONNX with options.
-func (m *Model) ONNXWith(o ONNXOptions) ([]byte, error) { return m.format().onnx(o) }
+func (m *Model) ONNXWith(o ONNXOptions) ([]byte, error) {
+	if err := data.WithoutEncoder(m.Schema, "an ONNX file"); err != nil {
+		return nil, err
+	}
+	return m.format().onnx(o)
+}
 
 // ONNX returns the network with these parameters as an ONNX file.
 func (n *Network) ONNX(params []float32) ([]byte, error) { return n.onnx(params, nil) }

@@ -79,6 +79,7 @@ func TestScripts(t *testing.T) {
 			"ports": ports(t), "fill": fill, "until": until, "capture": capture,
 			"photos": photos, "orders": orders,
 			"foreign": foreign, "post": post, "near": near,
+			"questions": questions,
 		},
 	})
 }

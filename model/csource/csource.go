@@ -43,6 +43,9 @@ func Generate(m *model.Model, prefix string) (Files, error) {
 }
 
 func generate(m *model.Model, prefix string) (Files, error) {
+	if err := data.WithoutEncoder(m.Schema, "a C file"); err != nil {
+		return Files{}, fmt.Errorf("%w; ONNX and web pages take such a student, but C takes no texts", err)
+	}
 	m, err := m.Native()
 	if err != nil {
 		return Files{}, unsupported("%w", err)

@@ -16,6 +16,7 @@ import (
 	"slices"
 
 	"choir.example/internal/predictor"
+	"choir.example/internal/safetensors"
 	"choir.example/model"
 	"choir.example/model/internal/data"
 	"choir.example/model/task"
@@ -33,13 +34,21 @@ type Release struct {
 	model   *model.Model
 	answers *predictor.Release
 	nobody  *data.Holdings // empty; nil unless the model reads the histories of owners
+	texts   []encodedColumn
 }
 
 // Load reads a file of choir model pull or choir train. The caller must not change the bytes
 // afterwards. The error wraps model.ErrFormat for a file that is no model with a schema, and
 // model.ErrExternal for a model that only its trainer can run.
+//
+// If a text column names an encoder, the file must carry it, as those of these commands do. In
+// WebAssembly such a model is refused.
 func Load(file []byte) (*Release, error) {
-	m, err := model.Decode(file)
+	head, encoders, err := safetensors.Detach(file)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", model.ErrFormat, err)
+	}
+	m, err := model.Decode(head)
 	if err != nil {
 		return nil, err
 	}
@@ -49,6 +58,9 @@ func Load(file []byte) (*Release, error) {
 	r := &Release{Name: m.Name, Variant: m.Variant, model: m, nobody: data.NewHoldings(m.Schema, nil),
 		Labels: slices.Clone(m.Schema.LabelColumn().Categories), Image: m.Schema.ImageInput()}
 	if r.answers, err = predictor.New(m); err != nil {
+		return nil, err
+	}
+	if r.texts, err = encodedColumns(m.Schema, encoders); err != nil {
 		return nil, err
 	}
 	for _, c := range m.Schema.Columns {
@@ -93,12 +105,16 @@ type Answer struct {
 // string with its base64.
 //
 // An unknown category or id counts as missing, and a number out of range as the nearest bound. Both
-// give a warning, or an error if the release's job said "unseen: refuse".
+// give a warning, or an error if the release's job said "unseen: refuse". A text that is
+// longer than its encoder reads loses its end, and gives a warning.
 func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 	var warnings predictor.Warnings
 	rows, err := r.read(values, &warnings)
 	if err != nil {
 		return Answer{}, err
+	}
+	for i := range r.texts {
+		r.texts[i].encode(rows[0], &warnings)
 	}
 	q := predictor.Question{Features: make([]float32, r.model.Network.Inputs()), Reasons: o.Reasons}
 	r.model.Statistics.RowFeatures(rows, q.Features)

@@ -13,7 +13,7 @@ import (
 // After an epoch, but at most every two seconds, the figures of the validation part are printed.
 func TestTrainingTellsOfEpochs(t *testing.T) {
 	source := Source{Data: "shoppers", Model: "logistic"}
-	set, err := source.Load(&cli.Terminal{Out: io.Discard, Err: io.Discard})
+	set, err := source.Load(t.Context(), &cli.Terminal{Out: io.Discard, Err: io.Discard})
 	if err != nil {
 		t.Fatal(err)
 	}

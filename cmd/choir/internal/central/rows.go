@@ -3,6 +3,7 @@ package central
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
@@ -20,7 +21,7 @@ func (l *loader) shoppers() (*Set, error) {
 
 // rows reads the file of rows and the file to test with.
 func (l *loader) rows() (*Set, error) {
-	schema, err := rowsfile.ReadSchema(l.Schema)
+	schema, err := l.resolve(l.Schema)
 	if err != nil {
 		return nil, err
 	}
@@ -37,6 +38,9 @@ func (l *loader) rows() (*Set, error) {
 		return nil, cli.WithHint(err, cure)
 	}
 	if err != nil {
+		return nil, err
+	}
+	if err := l.put(schema, slices.Concat(rows, test)); err != nil {
 		return nil, err
 	}
 	return l.divideRows(schema.WithZone(cmp.Or(l.skipped[0].Zone, schema.Zone())), rows, test)

@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/internal/encoder/vectors"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/recommend"
@@ -19,6 +21,7 @@ type Set struct {
 	Validation, Test recommend.Queries // Test may be empty
 	Schema           *data.Schema      // of rows; nil for all else
 	Statistics       *data.Statistics  // of rows: they standardise features
+	Encoders         encoders.Files    // that the schema names
 
 	ids     bool     // inputs are ids, which need an embedding
 	names   []string // architectures that fit these ids
@@ -69,6 +72,9 @@ func (s Source) spec(set *Set) (model.Spec, error) {
 	switch {
 	case s.Model == model.WideDeepName && set.Schema != nil:
 		return model.Architecture{Name: s.Model}.For(set.Schema).Spec(set.Train.Input, set.Train.Classes)
+	case s.Model == "text" && vectors.Needed(set.Schema): // a linear layer on the vectors
+		linear := model.Architecture{Name: model.WideDeepName, Hidden: []int{}}
+		return linear.For(set.Schema).Spec(set.Train.Input, set.Train.Classes)
 	case set.ids && !readsIDs(s.Model):
 		return model.Spec{},
 			cli.Usage(fmt.Sprintf("--model %s cannot learn from ids, and %s has only ids", s.Model,

@@ -3,11 +3,14 @@
 package central
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/setting"
 	"choir.example/model/data"
@@ -33,8 +36,15 @@ type Source struct {
 // loader reads a source.
 type loader struct {
 	Source
+	encoding
 	skipped []data.Skipped    // bad rows of each file
 	bad     *rowsfile.BadRows // all of them; nil without --bad-rows
+}
+
+// encoding gets and runs the encoders of a schema, for the command that has called Load.
+type encoding struct {
+	resolve func(path string) (*data.Schema, error)
+	put     func(*data.Schema, []data.Row) error
 }
 
 // publicSets reads the public data sets by name.
@@ -48,9 +58,22 @@ var publicSets = map[string]func(l *loader) (*Set, error){
 }
 
 // Load reads the source, and prints which rows were left out.
-func (s Source) Load(t *cli.Terminal) (*Set, error) {
+func (s Source) Load(ctx context.Context, t *cli.Terminal) (*Set, error) {
 	l := &loader{Source: s}
+	var files encoders.Files
+	l.resolve = func(path string) (schema *data.Schema, err error) {
+		schema, files, err = modelfile.ResolveSchema(ctx, t, path)
+		return schema, err
+	}
+	l.put = func(schema *data.Schema, rows []data.Row) error {
+		cut, err := files.Put(ctx, t, schema, rows)
+		encoders.WarnOfCut(t, cut)
+		return explained(err)
+	}
 	set, err := l.load()
+	if err == nil {
+		set.Encoders = files
+	}
 	for _, skipped := range l.skipped { // also if loading failed because too few rows were left
 		rowsfile.PrintSkipped(t, skipped)
 	}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/model"
@@ -41,6 +42,9 @@ A student learns from --public rows, which need no labels, and for tables from s
 Without --public, a student of images or texts learns from half of the validation rows, and all
 variants are measured on the other half.
 
+If a text column names an encoder, the student reads hashed n-grams in its place. Such a student is
+small, and ONNX and web pages can run it.
+
 --teacher-outputs needs no model. It has a line of logits, probabilities or numbers for each row of
 --public; for a recommender, its best items and then their scores. A fifth of the rows, at most
 5000, is held out to compare student and teacher.
@@ -58,7 +62,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	stages := cli.NewStages(t.Err, "compress")
 	defer stages.End()
 	stages.Begin("reading")
-	w, err := c.plan(t)
+	w, err := c.plan(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -86,13 +90,13 @@ func (c *Command) check() error {
 	return c.StudentFlags.Check(c.File)
 }
 
-func (c *Command) plan(t *cli.Terminal) (*work, error) {
+func (c *Command) plan(ctx context.Context, t *cli.Terminal) (*work, error) {
 	source := modelfile.Source{Schema: c.Schema, Validation: c.Validation,
-		OriginalFlags: c.OriginalFlags, Flags: c.Flags}
+		OriginalFlags: c.OriginalFlags, Flags: c.Flags, Encoders: &encoders.Files{}}
 	if c.TeacherOutputs != "" {
-		return c.fromOutputs(t, source)
+		return c.fromOutputs(ctx, t, source)
 	}
-	return c.fromModel(t, source, c.File, c.Prune)
+	return c.fromModel(ctx, t, source, c.File, c.Prune)
 }
 
 // prepareOut makes the directory, and refuses existing files before any work is done.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/internal/imagefile"
+	"choir.example/internal/textvalue"
 	"choir.example/model/data"
 	"choir.example/model/predict"
 )
@@ -41,8 +42,8 @@ func latency(file []byte, s *data.Schema, rows []data.Row) (time.Duration, error
 	return times[len(times)/2], nil
 }
 
-// request returns the values that a caller sends for a row. A row keeps only hashes of texts and of
-// some ids, so these are replaced by others that take as long.
+// request returns the values that a caller sends for a row. A row keeps only hashes of some texts and
+// ids, so these are replaced by others that take as long.
 func request(s *data.Schema, row data.Row) map[string]any {
 	values := map[string]any{}
 	for i := range s.Columns {
@@ -69,6 +70,9 @@ func valueOf(s *data.Schema, c *data.Column, own []float64) any {
 	case data.Image:
 		return imagefile.PackedText(own, imagefile.SizeOf(s.Image))
 	case data.Text:
+		if text := textvalue.TextOf(own); text != "" {
+			return text
+		}
 		return textOf(c, len(usedIDs(own)))
 	case data.Sequence:
 		at := slices.IndexFunc(s.Columns, func(o data.Column) bool { return o.Name == c.Of })

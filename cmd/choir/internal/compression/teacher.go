@@ -11,7 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
-	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -34,7 +34,7 @@ func (f *StudentFlags) Distil(
 	stages := cli.NewStages(t.Err, "distil")
 	defer stages.End()
 	stages.Begin("reading")
-	w, err := f.fromOutputs(t, source)
+	w, err := f.fromOutputs(ctx, t, source)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,9 @@ func (f *StudentFlags) Distil(
 }
 
 // fromOutputs prepares the students of a teacher of which only outputs are known.
-func (f *StudentFlags) fromOutputs(t *cli.Terminal, source modelfile.Source) (*work, error) {
+func (f *StudentFlags) fromOutputs(
+	ctx context.Context, t *cli.Terminal, source modelfile.Source,
+) (*work, error) {
 	if source.Given() {
 		return nil, cli.Usage("--teacher-outputs replaces the model file",
 			"leave --answers and --codes out")
@@ -69,15 +71,20 @@ func (f *StudentFlags) fromOutputs(t *cli.Terminal, source modelfile.Source) (*w
 		return nil, cli.Usage("--teacher-outputs needs --schema and --public",
 			"name the rows that the teacher answered, and their schema")
 	}
-	schema, err := rowsfile.ReadSchema(source.Schema)
+	schema, files, err := modelfile.ResolveSchema(ctx, t, source.Schema)
 	if err != nil {
 		return nil, err
 	}
+	*source.Encoders = files
 	if _, err := task.Of(schema); err != nil {
 		return nil, err
 	}
 	rows, err := source.AnsweredRows(t, path, schema)
 	if err != nil {
+		return nil, err
+	}
+	texts := rows
+	if rows, err = encoded(ctx, t, files, schema, rows); err != nil {
 		return nil, err
 	}
 	var w *work
@@ -86,10 +93,22 @@ func (f *StudentFlags) fromOutputs(t *cli.Terminal, source modelfile.Source) (*w
 	} else {
 		w, err = f.teach(schema, rows)
 	}
-	if err == nil && source.Validation != "" && !jobfile.SameFile(path, source.Validation) {
-		w.bench.further, err = source.Rows(t, source.Validation, schema, false)
-		jobfile.WarnOfOverlap(t.Err, schema, rows, w.bench.further)
+	if err != nil {
+		return nil, err
 	}
+	w.encoders = files
+	if vectors.Needed(schema) {
+		w.texts = texts
+	}
+	if source.Validation == "" || jobfile.SameFile(path, source.Validation) {
+		return w, nil
+	}
+	further, err := source.Rows(t, source.Validation, schema, false)
+	if err != nil {
+		return nil, err
+	}
+	jobfile.WarnOfOverlap(t.Err, schema, texts, further)
+	w.bench.further, err = encoded(ctx, t, files, schema, further)
 	return w, err
 }
 

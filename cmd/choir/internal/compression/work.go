@@ -6,9 +6,11 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/coordinator/state"
+	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/job/gate"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/variants"
@@ -24,6 +26,11 @@ type work struct {
 	// outputs of a teacher without a model for the bench's rows; nil if the first variant is the
 	// teacher
 	recorded []float32
+
+	// for a model with encoders:
+	encoders encoders.Files
+	texts    []data.Row // rows that still hold texts, to time predictions with
+	hashed   *work      // makes and measures the students; nil if there are none
 }
 
 // newWork prepares the job that a push of the model would run. The student learns from public,
@@ -50,9 +57,9 @@ func newWork(p *jobfile.Pushed, public []data.Row) (*work, error) {
 
 // fromModel prepares the variants of a model file.
 func (f *StudentFlags) fromModel(
-	t *cli.Terminal, source modelfile.Source, path string, prune cli.Percent,
+	ctx context.Context, t *cli.Terminal, source modelfile.Source, path string, prune cli.Percent,
 ) (*work, error) {
-	m, rows, err := source.Load(t, path)
+	m, rows, err := source.Load(ctx, t, path)
 	if err != nil {
 		return nil, err
 	}
@@ -69,6 +76,9 @@ func (f *StudentFlags) fromModel(
 	public, rows, err := f.studentRows(t, source, m.Schema, rows)
 	if err != nil {
 		return nil, err
+	}
+	if vectors.Needed(m.Schema) {
+		return f.withEncoders(ctx, t, p, *source.Encoders, public, rows)
 	}
 	w, err := newWork(p, public)
 	if err != nil {
@@ -132,12 +142,13 @@ func (w *work) run(
 	}
 	for _, name := range w.names {
 		stages.Begin("making " + name)
-		m, err := w.maker.Make(ctx, name)
+		own := w.of(name)
+		m, err := own.maker.Make(ctx, name)
 		if err != nil {
 			return nil, err
 		}
 		stages.Begin("measuring " + name)
-		v, err := w.describe(m, keep)
+		v, err := own.describe(m, keep)
 		if err != nil {
 			return nil, err
 		}
@@ -156,6 +167,10 @@ func (w *work) run(
 func (w *work) cure(ctx context.Context, name string) (string, error) {
 	if full := w.bench.teacher; !full.judge.Within(&full.sums, &full.sums, 0) {
 		return "give validation rows of both classes", nil
+	}
+	if w.of(name) != w {
+		return "n-grams know only the words that they have seen; give more texts with --public, " +
+			"which need no labels", nil
 	}
 	if w.recorded != nil { // the student is the model, so it cannot be left out
 		return "let the teacher answer more rows, or try a larger --student or more " +
@@ -191,13 +206,20 @@ func (w *work) describe(
 		return v, err
 	}
 	file, err := m.Encode()
+	if err == nil {
+		file, err = w.encoders.Attach(file, m.Schema)
+	}
 	if err != nil {
 		return v, err
 	}
 	if v, err = w.bench.measure(m, ppm); err != nil {
 		return v, err
 	}
-	took, err := latency(file, m.Schema, w.bench.rows)
+	asked := w.bench.rows
+	if w.texts != nil {
+		asked = w.texts
+	}
+	took, err := latency(file, m.Schema, asked)
 	if err != nil {
 		return v, err
 	}

@@ -2,6 +2,7 @@ package encoders
 
 import (
 	"context"
+	"fmt"
 	"runtime"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/format"
 	"choir.example/model/data"
 )
 
@@ -47,4 +49,27 @@ func (f Files) Put(
 		return cut, err
 	}
 	return cut, ctx.Err()
+}
+
+// Encoded is Put on copies of the rows.
+func (f Files) Encoded(
+	ctx context.Context, t *cli.Terminal, s *data.Schema, rows []data.Row,
+) (_ []data.Row, cut int, err error) {
+	if !vectors.Needed(s) {
+		return rows, 0, nil
+	}
+	copies := make([]data.Row, len(rows))
+	for i, row := range rows {
+		copies[i] = slices.Clone(row)
+	}
+	cut, err = f.Put(ctx, t, s, copies)
+	return copies, cut, err
+}
+
+// WarnOfCut warns of so many texts that were cut, unless there are none.
+func WarnOfCut(t *cli.Terminal, cut int) {
+	if cut > 0 {
+		fmt.Fprintf(t.Err, "warning: the encoder reads only the beginning of %s\n",
+			format.Count(cut, "long text"))
+	}
 }

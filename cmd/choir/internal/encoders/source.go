@@ -91,3 +91,24 @@ func hinted(err error) error {
 	return cli.WithHint(err, "choir supports "+strings.Join(Supported, ", ")+
 		", and folders of sentence-transformers that are built like them")
 }
+
+// SeenFrom returns the key encoder for a schema in the directory to, given the key as seen from dir.
+// Only a folder's name changes.
+func SeenFrom(to, name, dir string) string {
+	folder := locate(name, dir).folder
+	if name == "" || folder == "" {
+		return name
+	}
+	if locate(name, to).folder == folder && !filepath.IsAbs(name) {
+		return name
+	}
+	whole, _ := filepath.Abs(to) // without it, Rel fails
+	way, err := filepath.Rel(whole, folder)
+	if err != nil {
+		return folder
+	}
+	if filepath.IsLocal(way) {
+		way = "./" + way // not the name of a hub's model
+	}
+	return filepath.ToSlash(way)
+}

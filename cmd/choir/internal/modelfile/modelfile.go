@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/model"
 	"choir.example/model/compress"
 )
@@ -20,13 +21,19 @@ func IsFile(name string) bool { return strings.HasSuffix(name, Suffix) || IsImpo
 
 // Read reads what choir train, choir model pull or choir model export wrote, or another program's
 // ONNX graph. A network without a schema has a variant, too.
-func Read(path string) (*model.Model, error) {
+func Read(path string) (*model.Model, error) { return ReadWith(path, &encoders.Files{}) }
+
+// ReadWith is Read, and adds the encoders that the file carries to files.
+func ReadWith(path string, files *encoders.Files) (*model.Model, error) {
 	if IsImported(path) {
 		return readONNX(path, model.ONNXSource{})
 	}
 	body, err := os.ReadFile(path)
 	if err != nil {
 		return nil, cli.FileError("model", err)
+	}
+	if body, err = files.Detach(body); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	m, err := model.DecodeAny(body)
 	if err != nil {

@@ -2,6 +2,7 @@ package modelfile
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,9 +12,11 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/original"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/boosterfile"
+	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/unmatched"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -43,12 +46,15 @@ type Source struct {
 	Validation string // file of public rows
 	OriginalFlags
 	rowsfile.Flags
+	Encoders *encoders.Files // gets those that the model needs; not nil
 }
 
 // Load reads a model that has a schema from an ONNX or a safetensors file, and the validation rows
 // if there are any. It refuses a model that answers them otherwise than the original did, and warns
-// of one that is no better than chance.
-func (s Source) Load(t *cli.Terminal, path string) (m *model.Model, _ []data.Row, err error) {
+// of one that is no better than chance. The rows hold texts, not their vectors.
+func (s Source) Load(
+	ctx context.Context, t *cli.Terminal, path string,
+) (m *model.Model, _ []data.Row, err error) {
 	if s.Answers != "" && s.Validation == "" {
 		return nil, nil, cli.Usage("--answers needs --validation", "name the rows that were answered")
 	}
@@ -61,13 +67,27 @@ func (s Source) Load(t *cli.Terminal, path string) (m *model.Model, _ []data.Row
 	} else {
 		m, rows, err = s.complete(t, path)
 	}
-	if err == nil {
-		err = s.compare(t, m, rows)
-	}
 	if err != nil {
 		return nil, nil, err
 	}
-	return m, rows.rows, warnOfChance(t.Err, m, rows.rows)
+	return m, rows.rows, s.check(ctx, t, m, rows)
+}
+
+// check compares a model with its original, and with chance.
+func (s Source) check(
+	ctx context.Context, t *cli.Terminal, m *model.Model, rows table,
+) (err error) {
+	const encodedForChance = 200 // rows; an encoder is slow
+	if vectors.Needed(m.Schema) && s.Answers == "" {
+		rows.rows = spread(rows.rows, min(len(rows.rows), encodedForChance))
+	}
+	if rows.rows, _, err = s.Encoders.Encoded(ctx, t, m.Schema, rows.rows); err != nil {
+		return err
+	}
+	if err := s.compare(t, m, rows); err != nil {
+		return err
+	}
+	return warnOfChance(t.Err, m, rows.rows)
 }
 
 // table has the rows of a file.
@@ -93,6 +113,11 @@ func (s Source) imported(t *cli.Terminal, path string) (*model.Model, table, err
 	schema, err := rowsfile.ReadSchema(s.Schema)
 	if err != nil {
 		return nil, table{}, err
+	}
+	for c := range vectors.Columns(schema) {
+		return nil, table{}, cli.WithHint(
+			fmt.Errorf("column %s names an encoder, whose vectors no imported model reads", c.Name),
+			"teach a model on that encoder the answers of yours, with --teacher-outputs")
 	}
 	rows, err := s.validation(t, schema)
 	if err != nil {
@@ -135,7 +160,10 @@ func (s Source) warnOfClasses(w io.Writer, label *data.Column) {
 
 // complete reads a file that holds its own schema.
 func (s Source) complete(t *cli.Terminal, path string) (*model.Model, table, error) {
-	m, err := Read(path)
+	m, err := ReadWith(path, s.Encoders)
+	if err == nil {
+		err = s.Encoders.Cover(m.Schema)
+	}
 	if err == nil && m.Schema == nil {
 		err = fmt.Errorf("%s does not say which columns the model reads", path)
 	}

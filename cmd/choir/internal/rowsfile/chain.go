@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/model/data"
 )
@@ -72,6 +73,9 @@ func DraftChain(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*Ch
 		fmt.Fprintf(t.Err, "the label is %s; name another with --label\n", d.Schema.Label)
 	}
 	d.Schema.Name = shopsfile.ModelName(d.Schema.Label)
+	if err := setEncoder(d.Schema, encoders.SeenFrom(from.Out, from.Encoder, ".")); err != nil {
+		return nil, err
+	}
 	explain(t, d)
 	printIgnored(t, d)
 	c.Text, err = draftText(d, all.names...)
@@ -114,6 +118,9 @@ func explain(t *cli.Terminal, d *data.Draft) {
 		fmt.Fprintf(t.Err, "note: the key is %s: %s\n", strings.Join(keys.Columns(), " and "), note)
 		first := keys.Columns()[0]
 		d.Notes[first] = strings.TrimSuffix(note+"; "+d.Notes[first], "; ")
+	}
+	if at := slices.IndexFunc(d.Schema.Columns, hashesText); at >= 0 {
+		fmt.Fprintf(t.Err, "note: column %s is read as %s\n", d.Schema.Columns[at].Name, encoderAdvice)
 	}
 	said := slices.ContainsFunc(d.Warnings,
 		func(w string) bool { return strings.Contains(w, "--zone") })

@@ -120,7 +120,12 @@ func draftText(d *data.Draft, files ...string) ([]byte, error) {
 	}
 	w.line("columns:", nil, "")
 	for i := range s.Columns {
-		w.line("  - ", withoutDerived(s.Columns[i]), d.Notes[s.Columns[i].Name])
+		c := s.Columns[i]
+		note := d.Notes[c.Name]
+		if hashesText(c) {
+			note = strings.TrimPrefix(note+"; "+encoderAdvice, "; ")
+		}
+		w.line("  - ", withoutDerived(c), note)
 	}
 	for i := range d.Parts {
 		w.line("", nil, "- "+w.flow(withoutDerived(d.Parts[i]))+" would be another column to learn from")

@@ -80,11 +80,14 @@ type SchemaSource struct {
 	Schema       string // path of the user's schema; empty for a draft
 	Draft        data.DraftOptions
 	Period       string // a column that a draft ignores unless it has times; may be empty
+	Encoder      string // for all text columns: a hub's model or a folder; may be empty
+	Out          string // directory in which the schema will lie
 	Dated        bool   // a column of dates stays one, even if a few of its values are bad
 }
 
 // WriteSchema writes a draft, or a copy of the user's schema. It returns how to read the file.
 func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (data.Options, error) {
+	from.Out = o.dir
 	if from.Schema != "" {
 		return o.copySchema(from)
 	}
@@ -130,7 +133,7 @@ func (o Output) copySchema(from SchemaSource) (read data.Options, err error) {
 	return read, o.Keep(SchemaFile, text)
 }
 
-// given reads the user's schema, and also returns the text of its file.
+// given reads the user's schema, and also returns the text for its copy.
 func (from SchemaSource) given() (*data.Schema, []byte, error) {
 	s, err := ReadTableSchema(from.Schema)
 	if err != nil {
@@ -141,5 +144,8 @@ func (from SchemaSource) given() (*data.Schema, []byte, error) {
 			s.Label), "leave out --label or --schema")
 	}
 	text, err := os.ReadFile(from.Schema)
+	if err == nil {
+		text, err = from.moveEncoders(s, text, from.Out)
+	}
 	return s, text, err
 }

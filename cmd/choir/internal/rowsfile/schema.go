@@ -75,6 +75,10 @@ func ColumnValues(c *data.Column) string {
 		return fmt.Sprintf("%v to %v", c.Min, c.Max)
 	case c.Kind == data.Image:
 		return fmt.Sprint(c.Shape)
+	case c.Kind == data.Text && c.Encoder != "":
+		return "texts, kept for the encoder " + c.Encoder
+	case c.Kind == data.Text && c.Keep:
+		return fmt.Sprintf("texts, kept; %d ids of 1 to %d", c.Length, c.Buckets)
 	case c.Kind == data.Text:
 		return fmt.Sprintf("%d ids of 1 to %d", c.Length, c.Buckets)
 	case c.Kind == data.Sequence:

@@ -89,6 +89,9 @@ func (r *Result) Print(w io.Writer) error {
 	for _, m := range r.Models {
 		table.Add(m.Name, m.Federated, m.Alone, m.Pooled, m.Gainers(), m.Rounds)
 	}
+	if m := r.Hashed; m != nil {
+		table.Add(m.Name, m.Federated, m.Alone, m.Pooled, "", m.Rounds)
+	}
 	if err := table.Print(w, ""); err != nil {
 		return err
 	}
@@ -101,6 +104,9 @@ func (r *Result) Print(w io.Writer) error {
 		fmt.Fprintln(w, note)
 	}
 	fmt.Fprintln(w)
+	if note := r.EncoderNote(); note != "" {
+		fmt.Fprintln(w, note)
+	}
 	for _, note := range r.Remarks() {
 		fmt.Fprintln(w, note)
 	}

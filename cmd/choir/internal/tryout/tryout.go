@@ -13,6 +13,7 @@ import (
 	"fmt"
 
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/encoder/vectors"
 	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/simulate"
@@ -25,7 +26,8 @@ type Config struct {
 	Schema  *data.Schema
 	NodesBy string // column that says which node holds a row of a single shop; may be empty
 	Seed    uint64
-	Skipped func(data.Skipped) // called if rows were left out or are doubtful; may be nil
+	Encode  func([]data.Row) error // puts vectors in place of texts; needed if Schema has encoders
+	Skipped func(data.Skipped)     // called if rows were left out or are doubtful; may be nil
 	// called when a training or a round of the federation ends, never concurrently; may be nil
 	Progress func(model string, done, runs, round int)
 }
@@ -57,6 +59,9 @@ type Result struct {
 	// of the best model, as nodes would serve it
 	Gain        *Gain `json:"gain,omitempty"` // over BestAlone
 	OverTrivial *Gain `json:"gain_over_trivial,omitempty"`
+	// if the schema has encoders: the default model without them, and what the best one gains over it
+	Hashed     *Model `json:"hashed,omitempty"`
+	OverHashed *Gain  `json:"gain_over_hashed,omitempty"`
 	// the columns that the best model relies on, the most important first
 	Importance []Importance `json:"importance,omitempty"`
 	Leak       *Leak        `json:"leak,omitempty"`
@@ -116,6 +121,12 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	var hashed *fleet
+	if vectors.Needed(c.Schema) {
+		if hashed, err = c.encode(f); err != nil {
+			return nil, err
+		}
+	}
 	r := &Result{Label: f.data.Schema.Label, Nodes: len(f.nodes), NodesBy: c.NodesBy, Seed: c.Seed}
 	r.files, r.Test, r.Series = len(c.Shops) > 1, f.test, f.series
 	r.Rows.Train, r.Rows.Test = len(f.data.TrainRows), len(f.data.TestRows)
@@ -140,6 +151,9 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 		return nil, errors.Join(failures...)
 	}
 	r.judge(f)
+	if hashed != nil {
+		return r, r.compareHashed(ctx, c, hashed)
+	}
 	return r, nil
 }
 

@@ -29,6 +29,7 @@ type schemaCommand struct {
 
 	Label   string `help:"For --draft: the column to predict. Default: guessed." placeholder:"COLUMN"`
 	NodesBy string `help:"For --draft: a column that only says which node holds the row. The schema ignores it." placeholder:"COLUMN"`
+	Encoder string `help:"For --draft: a pretrained encoder for the text columns, such as sentence-transformers/all-MiniLM-L6-v2, or its folder. Default: hashed n-grams." placeholder:"NAME"`
 	rowsfile.Flags
 }
 
@@ -53,6 +54,9 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	case c.Draft != "" && c.Table != "":
 		return cli.Usage("--draft needs no node, and cannot be used with --table",
 			"give --table to choir data import")
+	case c.Encoder != "" && (c.Draft == "" || rowsfile.IsImageFolder(c.Draft)):
+		return cli.Usage("--encoder needs --draft with a file of texts",
+			"in a schema's file, write encoder: NAME into the text column")
 	case rowsfile.IsImageFolder(c.Draft):
 		text, err := rowsfile.DraftFolder(c.Draft, cmp.Or(c.Label, "class"))
 		if err == nil {
@@ -62,6 +66,9 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	case c.Draft != "":
 		d, err := rowsfile.Draft(t, c.Draft, c.Format, &c.Flags,
 			data.DraftOptions{Label: c.Label, NodesBy: c.NodesBy})
+		if err == nil {
+			err = d.SetEncoder(c.Encoder, c.Draft)
+		}
 		if err == nil {
 			_, err = t.Out.Write(d.Text)
 		}

@@ -5,7 +5,9 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/internal/encoder/vectors"
 	"choir.example/model"
 )
 
@@ -47,11 +49,47 @@ type description struct {
 	FLOPs      int64             `json:"flops"`
 	Bytes      int               `json:"bytes"`
 	Int8Bytes  int               `json:"int8_bytes"`
+	Encoders   []encoderView     `json:"encoders,omitempty"`
+}
+
+// encoderView is the encoder of a column of a model file.
+type encoderView struct {
+	Column string `json:"column"`
+	Name   string `json:"name"`
+	Digest string `json:"digest"`
+	Dim    int    `json:"dim"`
+	Bytes  int    `json:"bytes"` // 0 if the file does not carry it
+}
+
+func (e encoderView) String() string {
+	where := fmt.Sprintf("%d bytes in the file", e.Bytes)
+	if e.Bytes == 0 {
+		where = "not in the file"
+	}
+	return fmt.Sprintf("before that, the encoder %s makes %d numbers of column %s: %s, digest %s",
+		e.Name, e.Dim, e.Column, where, e.Digest)
+}
+
+// encoders returns those of a model file.
+func (c *describeCommand) encoders() (all []encoderView, _ error) {
+	if !strings.HasSuffix(c.Spec, modelfile.Suffix) {
+		return nil, nil
+	}
+	var files encoders.Files
+	m, err := modelfile.ReadWith(c.Spec, &files)
+	if err != nil {
+		return nil, err
+	}
+	for c := range vectors.Columns(m.Schema) {
+		all = append(all, encoderView{c.Name, c.Encoder, c.Digest, c.Dim, len(files.Bytes[c.Digest])})
+	}
+	return all, nil
 }
 
 func describeNetwork(n *model.Network) description {
 	float, int8 := n.Bytes()
-	return description{n.Spec().Input, n.Spec().Loss, n.Layers(), n.Size(), n.FLOPs(), float, int8}
+	return description{n.Spec().Input, n.Spec().Loss, n.Layers(), n.Size(), n.FLOPs(), float, int8,
+		nil}
 }
 
 // Run describes an architecture.
@@ -65,6 +103,9 @@ func (c *describeCommand) Run(t *cli.Terminal) error {
 		return fmt.Errorf("%s: %w", c.Spec, err)
 	}
 	d := describeNetwork(network)
+	if d.Encoders, err = c.encoders(); err != nil {
+		return err
+	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, d)
 	}
@@ -78,6 +119,9 @@ func (c *describeCommand) Run(t *cli.Terminal) error {
 	_, err = fmt.Fprintf(t.Out,
 		"\ninput %s, loss %s: %d parameters, %d FLOPs an example, %d bytes, %d in int8\n",
 		shape(d.Input), d.Loss, d.Parameters, d.FLOPs, d.Bytes, d.Int8Bytes)
+	for _, e := range d.Encoders {
+		fmt.Fprintln(t.Out, e)
+	}
 	return err
 }
 

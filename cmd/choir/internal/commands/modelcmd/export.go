@@ -7,6 +7,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/model"
@@ -32,13 +33,17 @@ type exportCommand struct {
 	Validation string `help:"With --schema: public rows, which give the model's statistics." placeholder:"FILE" type:"path"`
 	modelfile.OriginalFlags
 	rowsfile.Flags
+
+	encoders encoders.Files // of the model, for safetensors
 }
 
 // Help is the text of --help.
 func (exportCommand) Help() string {
 	return `safetensors: tensors are named LAYER.weight (outputs × inputs) and LAYER.bias. int8 weights have a
 LAYER.scale with a number for each output. The metadata key "choir" holds the architecture; for a
-model of rows it also holds the schema and the statistics that standardise features.
+model of rows it also holds the schema and the statistics that standardise features. Only
+this format carries the encoder of a text column; for the others, choir model compress makes a
+student of hashed n-grams.
 
 onnx: a graph for onnxruntime and others, opset 13. The graph of a model of rows standardises its
 inputs. It has an input for each column of the schema, of shape [rows, 1]: numbers are float32
@@ -85,7 +90,7 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	out, err := c.encode(m)
+	out, err := c.encode(ctx, t, m)
 	if err != nil {
 		return err
 	}
@@ -114,10 +119,12 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 // encode returns the model in the chosen format.
-func (c *exportCommand) encode(m *model.Model) ([]byte, error) {
+func (c *exportCommand) encode(
+	ctx context.Context, t *cli.Terminal, m *model.Model,
+) ([]byte, error) {
 	switch c.Format {
 	case "safetensors":
-		return m.Export()
+		return c.safetensors(ctx, t, m)
 	case "onnx":
 		return m.ONNXWith(model.ONNXOptions{MissingBooleans: c.MissingBooleans})
 	}
@@ -126,6 +133,23 @@ func (c *exportCommand) encode(m *model.Model) ([]byte, error) {
 		return files.Header, err
 	}
 	return files.Source, err
+}
+
+// safetensors returns a file that carries the model's encoders. One that the model's own file
+// lacks is looked up by its name, and must have the model's digest.
+func (c *exportCommand) safetensors(
+	ctx context.Context, t *cli.Terminal, m *model.Model,
+) ([]byte, error) {
+	head, err := m.Export()
+	if err != nil {
+		return nil, err
+	}
+	if c.encoders.Cover(m.Schema) != nil {
+		if _, c.encoders, err = encoders.Resolve(ctx, t, m.Schema, "."); err != nil {
+			return nil, err
+		}
+	}
+	return c.encoders.Attach(head, m.Schema)
 }
 
 // model reads the file or fetches the release. It returns the release's version.
@@ -141,19 +165,19 @@ func (c *exportCommand) model(ctx context.Context, t *cli.Terminal) (*model.Mode
 	if c.Version != 0 {
 		return nil, 0, cli.Usage("--version is for a release, not for a file", "")
 	}
-	m, err := c.file(t)
+	m, err := c.file(ctx, t)
 	if err == nil {
 		m, err = modelfile.As(m, c.Variant, c.Prune)
 	}
 	return m, 0, err
 }
 
-func (c *exportCommand) file(t *cli.Terminal) (*model.Model, error) {
+func (c *exportCommand) file(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
 	if c.Schema == "" && !c.Given() {
-		return modelfile.Read(c.Name)
+		return modelfile.ReadWith(c.Name, &c.encoders)
 	}
 	m, _, err := modelfile.Source{Schema: c.Schema, Validation: c.Validation,
-		OriginalFlags: c.OriginalFlags, Flags: c.Flags}.Load(t, c.Name)
+		OriginalFlags: c.OriginalFlags, Flags: c.Flags, Encoders: &c.encoders}.Load(ctx, t, c.Name)
 	return m, err
 }
 
@@ -172,5 +196,8 @@ func (c *exportCommand) release(
 	if err != nil {
 		return nil, 0, fmt.Errorf("release %d of %s: %w", r.Version, r.Model, err)
 	}
-	return m, r.Version, nil
+	if c.Format == "safetensors" {
+		err = fetchEncoders(ctx, t, f, m.Schema, &c.encoders)
+	}
+	return m, r.Version, err
 }

@@ -8,8 +8,11 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/model"
+	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -25,7 +28,8 @@ type pullCommand struct {
 // Help is the text of --help.
 func (pullCommand) Help() string {
 	return `Writes a safetensors file. Its metadata hold the schema and the statistics that a prediction
-needs. Its digest is the one in the audit log.
+needs. Its digest is the one in the audit log. If a text column names an encoder, the file carries
+that too, and the digest is that of the file without it.
 
 Example: choir model pull purchase`
 }
@@ -38,6 +42,9 @@ func (c *pullCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	body, v, err := fetchVariant(ctx, t, f, r, cmp.Or(c.Variant, defaultVariant(r)))
 	if err != nil {
+		return err
+	}
+	if body, err = withEncoders(ctx, t, f, body); err != nil {
 		return err
 	}
 	path := c.To
@@ -55,6 +62,34 @@ func (c *pullCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	_, err = fmt.Fprintf(t.Out, "%s: %s, release %d, %s, %d bytes, digest %x\n", path, r.Model,
 		r.Version, v.Name, len(body), v.Blob)
 	return err
+}
+
+// withEncoders returns a release's file that carries the encoders of its schema.
+func withEncoders(
+	ctx context.Context, t *cli.Terminal, f *client.Federation, head []byte,
+) ([]byte, error) {
+	m, unknown := model.DecodeAny(head)
+	if unknown != nil { // a newer program may read it
+		return head, nil
+	}
+	var files encoders.Files
+	if err := fetchEncoders(ctx, t, f, m.Schema, &files); err != nil {
+		return nil, err
+	}
+	return files.Attach(head, m.Schema)
+}
+
+// fetchEncoders adds the encoders of a release's schema to files. They come from the coordinators.
+func fetchEncoders(
+	ctx context.Context, t *cli.Terminal, f *client.Federation, s *data.Schema, files *encoders.Files,
+) error {
+	return files.Complete(s, func(c *data.Column) ([]byte, error) {
+		id, err := hex.DecodeString(c.Digest)
+		if err != nil {
+			return nil, err
+		}
+		return f.Blob(ctx, t, id, "fetching "+c.Encoder)
+	})
 }
 
 // defaultVariant returns int8 or else float32, as nodes choose, or any other that was published.

@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/commands/jobcmd"
 	"choir.example/cmd/choir/internal/compression"
+	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
@@ -38,6 +39,8 @@ type pushCommand struct {
 	modelfile.OriginalFlags
 	compression.StudentFlags
 	rowsfile.Flags
+
+	encoders encoders.Files // that the model's file carries
 }
 
 // Help is the text of --help.

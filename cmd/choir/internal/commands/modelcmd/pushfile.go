@@ -13,16 +13,16 @@ import (
 
 func (c *pushCommand) source() modelfile.Source {
 	return modelfile.Source{Schema: c.Schema, Validation: c.Validation,
-		OriginalFlags: c.OriginalFlags, Flags: c.Flags}
+		OriginalFlags: c.OriginalFlags, Flags: c.Flags, Encoders: &c.encoders}
 }
 
 // imported reads an ONNX file, or any file that is to be compared with its original.
-func (c *pushCommand) imported(t *cli.Terminal) (*model.Model, error) {
+func (c *pushCommand) imported(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
 	if c.Like != "" {
 		return nil, cli.Usage("--like is for a .safetensors file, and --schema for an .onnx file",
 			"--answers and --codes cannot be used with --like, either")
 	}
-	m, _, err := c.source().Load(t, c.File)
+	m, _, err := c.source().Load(ctx, t, c.File)
 	if err == nil && m.Quantised != nil {
 		return nil, c.errInt8()
 	}
@@ -42,11 +42,14 @@ func (c *pushCommand) model(ctx context.Context, t *cli.Terminal) (*model.Model,
 		return c.Distil(ctx, t, c.source())
 	}
 	if modelfile.IsImported(c.File) || c.Schema != "" || c.Given() {
-		return c.imported(t)
+		return c.imported(ctx, t)
 	}
 	body, err := os.ReadFile(c.File)
 	if err != nil {
 		return nil, cli.FileError("model", err)
+	}
+	if body, err = c.encoders.Detach(body); err != nil {
+		return nil, fmt.Errorf("%s: %w", c.File, err)
 	}
 	m, err := model.DecodeAny(body)
 	switch {

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/safetensors"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/predict"
@@ -18,7 +19,8 @@ import (
 func (c *Command) fromFile(t *cli.Terminal) error {
 	var schema *data.Schema
 	release, err := loadRelease(c, func(file []byte) (*predict.Release, error) {
-		if m, err := model.Decode(file); err == nil {
+		head, _, _ := safetensors.Detach(file) // an error recurs in Load
+		if m, err := model.Decode(head); err == nil {
 			schema = m.Schema
 		}
 		return predict.Load(file)

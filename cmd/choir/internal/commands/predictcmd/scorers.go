@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/pause"
 	"choir.example/internal/predictor"
@@ -22,6 +24,7 @@ type scorer struct {
 	scoring.Model
 	source  string // says which model that is
 	strange string // says why an owner has no history
+	cut     int    // texts so far that a model file's encoder has cut
 	score   func(ctx context.Context, rows []data.Row) (scoring.Answers, error)
 }
 
@@ -32,14 +35,22 @@ func (c *Command) question() scoring.Question {
 
 // fileScorer answers with a model file.
 func (c *Command) fileScorer() (*scorer, error) {
+	var files encoders.Files
 	m, err := loadRelease(c, func(file []byte) (*model.Model, error) {
-		m, err := model.Decode(file)
+		head, err := files.Detach(file)
+		if err != nil {
+			return nil, err
+		}
+		m, err := model.Decode(head)
 		if err != nil {
 			return nil, err
 		}
 		return m.Native()
 	})
 	if err != nil {
+		return nil, err
+	}
+	if err := files.Cover(m.Schema); err != nil {
 		return nil, err
 	}
 	release, err := predictor.New(m)
@@ -50,7 +61,13 @@ func (c *Command) fileScorer() (*scorer, error) {
 		source:  fmt.Sprintf("model %s, %s, from %s", m.Name, m.Variant, c.Name),
 		strange: "a model file has no histories; give them in a column, or ask a node"}
 	nobody, q := data.NewHoldings(m.Schema, nil), c.question()
-	s.score = func(_ context.Context, rows []data.Row) (scoring.Answers, error) {
+	quiet := &cli.Terminal{Err: io.Discard} // the reader of the file shows the progress
+	s.score = func(ctx context.Context, rows []data.Row) (scoring.Answers, error) {
+		cut, err := files.Put(ctx, quiet, m.Schema, rows)
+		if err != nil {
+			return scoring.Answers{}, err
+		}
+		s.cut += cut
 		strangers := 0
 		for i := 0; nobody != nil && i < len(rows); i++ {
 			if _, stranger := nobody.Complete(rows[i], 0); stranger {

@@ -72,9 +72,11 @@ not have. For online-retail a file of layers works, too: input [2] with loss log
 with softmax, [1 + products] with bpr or sampled-softmax, or [steps] for products without
 customers.
 
-The file of a model of rows includes the schema and the statistics. Any other file has the
-architecture and the parameters alone. choir model export turns both into ONNX, or rounds
-the weights to int8. If the numbers stop being finite, the training fails and writes nothing.
+For a file of rows whose text column names an encoder, text is a linear layer on its vectors.
+
+The file of a model of rows includes the schema, the statistics and the encoders of its texts. Any
+other file has the architecture and the parameters alone. choir model export turns both into ONNX,
+or rounds the weights to int8. If the numbers stop being finite, the training fails and writes nothing.
 
 Schedules: step multiplies the rate by --step-factor after every --step-epochs epochs. cosine
 lowers it along half a wave to nearly 0. With any schedule, --warmup first raises the rate evenly
@@ -118,7 +120,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Model == model.TreesName {
 		source.Inputs, learn = data.InputsBins, c.boost
 	}
-	set, err := source.Load(t)
+	set, err := source.Load(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -134,6 +136,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	r.Validation, r.Test, r.File = done.Validation, done.Test, c.Out
 	if c.Out != "" {
 		body, err := model.EncodeTrained(m.Network, m.Params, set.Schema, set.Statistics)
+		if err == nil {
+			body, err = set.Encoders.Attach(body, set.Schema)
+		}
 		if err == nil {
 			modelfile.WarnNotONNX(t, c.Out)
 			err = cli.WriteNew(c.Out, body, c.Force)

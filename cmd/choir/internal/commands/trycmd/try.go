@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/tryout"
@@ -28,6 +29,7 @@ type Command struct {
 	Out     string   `help:"Write the files into DIR. Default: the name of the file or folder with -try, or shops-try." placeholder:"DIR"`
 	Force   bool     `help:"Write over the files of an earlier try."`
 	Schema  string   `help:"Use this schema instead of drafting one, such as a corrected draft." placeholder:"FILE" type:"path"`
+	Encoder string   `help:"A pretrained encoder for the text columns, such as sentence-transformers/all-MiniLM-L6-v2, or its folder. Default: hashed n-grams." placeholder:"NAME"`
 	Seed    uint64   `help:"Random seed, which also divides the rows." placeholder:"N"`
 	Format  string   `help:"Format of the files: csv, jsonl or text. Default: detected, as Parquet and .xlsx always are." enum:"csv,jsonl,text," default:""`
 	rowsfile.Flags
@@ -43,6 +45,9 @@ for all files; what they leave open is found for each file.
 It writes a folder that choir up runs: schema.yaml, whose comments you should read; job.yaml, which
 trains the best model every day; shops.yaml, with each shop's file and spelling; and report.html,
 a page with curves. docs/tutorials/try.md explains the figures and the keys of -o json.
+
+With --encoder, a pretrained model reads the texts. It is fetched once, and the result also shows
+what it gains over hashed n-grams; see docs/how-to/encoder.md.
 
 For one file of all shops: choir try orders.csv --label returned --nodes-by shop
 
@@ -63,7 +68,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	chain, err := rowsfile.DraftChain(t, shops, rowsfile.SchemaSource{Format: c.Format,
-		Flags: &c.Flags, Schema: c.Schema,
+		Flags: &c.Flags, Schema: c.Schema, Encoder: c.Encoder, Out: out.Path(""),
 		Draft: data.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}})
 	if err != nil {
 		return err
@@ -71,7 +76,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := out.CanKeep(shopsfile.Schema, chain.Text); err != nil {
 		return err
 	}
-	r, err := c.compare(ctx, t, chain)
+	r, err := c.compare(ctx, t, chain, out)
 	if err != nil {
 		return err
 	}
@@ -162,10 +167,18 @@ func write(out rowsfile.Output, chain *rowsfile.Chain, r *tryout.Result) error {
 
 // compare trains the models, and shows the progress.
 func (c *Command) compare(
-	ctx context.Context, t *cli.Terminal, chain *rowsfile.Chain,
+	ctx context.Context, t *cli.Terminal, chain *rowsfile.Chain, out rowsfile.Output,
 ) (*tryout.Result, error) {
-	cfg := tryout.Config{Shops: chain.Shops, Schema: chain.Schema.WithoutKeys(), NodesBy: c.NodesBy,
-		Seed: c.Seed}
+	schema, files, err := encoders.Resolve(ctx, t, chain.Schema.WithoutKeys(), out.Path(""))
+	if err != nil {
+		return nil, err
+	}
+	cfg := tryout.Config{Shops: chain.Shops, Schema: schema, NodesBy: c.NodesBy, Seed: c.Seed}
+	cfg.Encode = func(rows []data.Row) error {
+		cut, err := files.Put(ctx, t, schema, rows)
+		encoders.WarnOfCut(t, cut)
+		return err
+	}
 	if c.Schema != "" { // otherwise the draft has said the same
 		cfg.Skipped = func(s data.Skipped) { rowsfile.PrintSkipped(t, s) }
 	}

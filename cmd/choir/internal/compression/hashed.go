@@ -1,0 +1,129 @@
+package compression
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/model/task"
+)
+
+// The encoder is nearly all of a model's size and time, and no export can carry it. So the student
+// of such a model reads hashed n-grams in its place.
+
+// withEncoders prepares the variants of a model with encoders. The rows hold texts.
+func (f *StudentFlags) withEncoders(
+	ctx context.Context, t *cli.Terminal, p *jobfile.Pushed, files encoders.Files,
+	public, validation []data.Row,
+) (*work, error) {
+	p.Student, p.StudentEpochs = model.Architecture{}, 0 // they are for the n-grams
+	s := p.Model.Schema
+	all, err := encoded(ctx, t, files, s, slices.Concat(public, validation))
+	if err != nil {
+		return nil, err
+	}
+	w, err := newWork(p, all[:len(public)])
+	if err != nil {
+		return nil, err
+	}
+	w.names = slices.DeleteFunc(w.names, isStudent)
+	w.encoders, w.texts = files, validation
+	w.bench = bench{rows: all[len(public):], labelled: true}
+	if len(public) == 0 {
+		return w, nil
+	}
+	if w.hashed, err = f.hashedStudent(p.Model, public, all[:len(public)], validation); err != nil {
+		return nil, err
+	}
+	w.names = append(w.names, w.hashed.names...)
+	return w, nil
+}
+
+func isStudent(variant string) bool { return strings.HasPrefix(variant, model.VariantStudent) }
+
+// of returns the work that makes and measures a variant.
+func (w *work) of(variant string) *work {
+	if w.hashed == nil || !isStudent(variant) {
+		return w
+	}
+	w.hashed.maker.Progress, w.hashed.bench.teacher = w.maker.Progress, w.bench.teacher
+	return w.hashed
+}
+
+// encoded returns rows with vectors in place of their texts.
+func encoded(
+	ctx context.Context, t *cli.Terminal, files encoders.Files, s *data.Schema, rows []data.Row,
+) ([]data.Row, error) {
+	rows, cut, err := files.Encoded(ctx, t, s, rows)
+	encoders.WarnOfCut(t, cut)
+	return rows, err
+}
+
+// answersOf returns a model's outputs for each row: logits, or the label's number.
+func answersOf(m *model.Model, rows []data.Row) ([][]float32, error) {
+	width := m.Network.Outputs()
+	outputs := make([]float32, len(rows)*width)
+	m.Predictor().Predict(features(m, rows), outputs)
+	if !numeric(m.Schema) {
+		return slices.Collect(slices.Chunk(outputs, width)), nil
+	}
+	asked, err := task.OfModel(m)
+	if err != nil {
+		return nil, err
+	}
+	var all [][]float32
+	for _, value := range asked.Answer(m.Thresholds, outputs)[0].Numbers {
+		all = append(all, []float32{float32(value)})
+	}
+	return all, nil
+}
+
+// hashedStudent prepares the student. It learns the teacher's answers to the public rows, and is
+// measured on the validation rows. Both hold texts; encoded are the public rows with vectors.
+func (f *StudentFlags) hashedStudent(
+	teacher *model.Model, public, encoded, validation []data.Row,
+) (*work, error) {
+	outputs, err := answersOf(teacher, encoded)
+	if err != nil {
+		return nil, err
+	}
+	s, err := encoders.Hashed(teacher.Schema, public, false).WithInputs(data.InputsStandard)
+	if err != nil {
+		return nil, err
+	}
+	rows := hashedRows(teacher.Schema, s, public)
+	for i, row := range rows {
+		if label := &row[s.LabelPlace()]; math.IsNaN(*label) {
+			*label = clamped(s, answerOf(s, outputs[i]))
+		}
+	}
+	w, err := f.studentWork(s, rows, min(max(minExamplesSeen/len(rows), 15), mostUsualEpochs), false)
+	if err != nil {
+		return nil, err
+	}
+	student := w.maker.Float
+	if numeric(s) {
+		standardise(student.Statistics, rows, outputs)
+	}
+	student.Name = cmp.Or(teacher.Name, student.Name)
+	student.Unseen, student.Thresholds = teacher.Unseen, teacher.Thresholds
+	w.maker.Answers = slices.Concat(outputs...)
+	w.bench = bench{rows: hashedRows(teacher.Schema, s, validation), labelled: true}
+	return w, nil
+}
+
+// hashedRows converts rows with texts to a schema that differs only in hashing them.
+func hashedRows(from, to *data.Schema, rows []data.Row) []data.Row {
+	terms, all := data.NewTerms(from, to), make([]data.Row, len(rows))
+	for i, row := range rows {
+		all[i] = terms.Convert(row)
+	}
+	return all
+}

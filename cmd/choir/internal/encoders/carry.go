@@ -1,0 +1,72 @@
+package encoders
+
+import (
+	"fmt"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/safetensors"
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+// Attach returns a model's file that carries the encoders of its schema, which may be nil.
+func (f Files) Attach(head []byte, s *data.Schema) ([]byte, error) {
+	if err := f.Cover(s); err != nil {
+		return nil, err
+	}
+	carried := map[string][]byte{}
+	for c := range vectors.Columns(s) {
+		carried[c.Digest] = f.Bytes[c.Digest]
+	}
+	return safetensors.Attach(head, carried)
+}
+
+// Detach adds the encoders that a model's file carries, and returns the file without them.
+func (f *Files) Detach(file []byte) (head []byte, _ error) {
+	head, carried, err := safetensors.Detach(file)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", model.ErrFormat, err)
+	}
+	for name, body := range carried {
+		if digest, _, err := f.Add(body); err != nil {
+			return nil, fmt.Errorf("%w: %w", model.ErrFormat, err)
+		} else if digest != name {
+			return nil, fmt.Errorf("%w: its encoder is damaged", model.ErrFormat)
+		}
+	}
+	return head, nil
+}
+
+// Cover returns an error unless there is the encoder of each column of a model file's schema.
+func (f Files) Cover(s *data.Schema) error {
+	for c := range vectors.Columns(s) {
+		if f.Bytes[c.Digest] == nil {
+			return cli.WithHint(fmt.Errorf("column %s needs the encoder %s, which the file does not carry",
+				c.Name, c.Encoder), "take the file of choir model pull, or add the encoder with "+
+				"choir model export FILE --to NEW.safetensors")
+		}
+	}
+	return nil
+}
+
+// Complete adds those encoders of a schema that are missing. fetch gets one that is not in the
+// user's cache.
+func (f *Files) Complete(s *data.Schema, fetch func(*data.Column) ([]byte, error)) error {
+	for c := range vectors.Columns(s) {
+		if f.Bytes[c.Digest] != nil {
+			continue
+		}
+		file, err := userCache().byDigest(c.Digest), error(nil)
+		if file == nil {
+			file, err = fetch(c)
+		}
+		if err == nil {
+			_, _, err = f.Add(file)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return f.Cover(s)
+}

@@ -1,0 +1,92 @@
+package encoders
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/encoder/encodertest"
+	"choir.example/internal/encoder/vectors"
+	"choir.example/model/data"
+)
+
+var quiet = &cli.Terminal{Out: io.Discard, Err: io.Discard}
+
+func ownCaches(t *testing.T) {
+	for _, key := range []string{"HOME", "XDG_CACHE_HOME", "LocalAppData", "HF_HUB_CACHE"} {
+		t.Setenv(key, t.TempDir())
+	}
+	t.Setenv("HF_HUB_OFFLINE", "1")
+}
+
+func schemaWith(encoder string) *data.Schema {
+	return &data.Schema{Name: "q", Unit: "question", Label: "urgent", Columns: []data.Column{
+		{Name: "text", Kind: data.Text, Encoder: encoder}, {Name: "urgent", Kind: data.Boolean}}}
+}
+
+func resolved(t *testing.T, s *data.Schema, dir string) *data.Schema {
+	t.Helper()
+	got, files, err := Resolve(t.Context(), quiet, s, dir)
+	if err != nil || files.Cover(got) != nil {
+		t.Fatal(err, files.Cover(got))
+	}
+	return got
+}
+
+func TestResolvedSchemaHasNoPath(t *testing.T) {
+	ownCaches(t)
+	folder := encodertest.Dir(t, 1)
+	given := schemaWith(folder)
+	_, file := encodertest.New(t, 1)
+	c := resolved(t, given, "elsewhere").Columns[0]
+	if c.Encoder != filepath.Base(folder) || c.Digest != vectors.Digest(file) || c.Dim != 32 {
+		t.Errorf("got %+v", c)
+	}
+	if given.Columns[0].Digest != "" {
+		t.Error("the given schema has changed")
+	}
+}
+
+func TestCacheFollowsTheFolder(t *testing.T) {
+	ownCaches(t)
+	folder := encodertest.Dir(t, 1)
+	first := resolved(t, schemaWith(folder), "")
+	cached := userCache().byFolder(folder)
+	if vectors.Digest(cached) != first.Columns[0].Digest {
+		t.Fatal("the converted file is not cached")
+	}
+	resolved(t, first, "nowhere") // by its digest alone
+
+	path := filepath.Join(string(userCache()), first.Columns[0].Digest)
+	if err := os.WriteFile(path, bytes.ToUpper(cached), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if resolved(t, schemaWith(folder), "").Digest() != first.Digest() {
+		t.Error("a damaged cache has changed the encoder")
+	}
+
+	pooling := filepath.Join(folder, "1_Pooling", "config.json")
+	if err := os.WriteFile(pooling, []byte(`{"pooling_mode":"cls"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if resolved(t, schemaWith(folder), "").Digest() == first.Digest() {
+		t.Error("the cache hides a change of the folder")
+	}
+	ownCaches(t)
+	_, _, err := Resolve(t.Context(), quiet, first, filepath.Dir(folder))
+	if err == nil || !strings.Contains(err.Error(), "has the digest") {
+		t.Errorf("another encoder of that name: %v", err)
+	}
+}
+
+func TestRefusalListsTheSupportedModels(t *testing.T) {
+	ownCaches(t)
+	_, _, err := Resolve(t.Context(), quiet, schemaWith(t.TempDir()), "")
+	if hinted, is := err.(*cli.Hinted); !is || !strings.Contains(hinted.Hint, "e5-small-v2") {
+		t.Errorf("got %#v", err)
+	}
+}

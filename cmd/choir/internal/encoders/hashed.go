@@ -1,0 +1,31 @@
+package encoders
+
+import (
+	"slices"
+	"unicode/utf8"
+
+	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/textvalue"
+	"choir.example/model/data"
+)
+
+// Hashed returns a copy of the schema with hashed n-grams in place of its encoders. They are those
+// that a draft gives to the texts of the rows. With keep, rows have the same values in both schemas.
+func Hashed(s *data.Schema, rows []data.Row, keep bool) *data.Schema {
+	const perLetter, step = 3, 32
+	hashed := *s
+	hashed.Columns = slices.Clone(s.Columns)
+	for c := range vectors.Columns(&hashed) {
+		from, to := s.Place(c.Name)
+		letters, texts := 0, 0
+		for _, row := range rows {
+			if text := textvalue.TextOf(row[from:to]); text != "" {
+				letters, texts = letters+utf8.RuneCountInString(text), texts+1
+			}
+		}
+		length := (perLetter*letters/max(texts, 1) + step - 1) / step * step
+		c.Encoder, c.Digest, c.Dim, c.Keep = "", "", 0, keep
+		c.Length, c.Buckets, c.Words, c.Characters = min(max(length, 64), 512), 20_000, 2, 4
+	}
+	return &hashed
+}

@@ -1,0 +1,60 @@
+package tryout
+
+import (
+	"context"
+	"fmt"
+
+	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/internal/job"
+	"choir.example/model/data"
+)
+
+// hashedName is the name of the model that does without the schema's encoders.
+const hashedName = "hashed n-grams"
+
+// encode puts vectors in place of the fleet's texts. It returns the same fleet with hashed n-grams.
+func (c Config) encode(f *fleet) (hashed *fleet, err error) {
+	var rows []data.Row
+	for _, part := range [][]data.Row{f.data.TrainRows, f.data.ValidationRows, f.data.TestRows} {
+		rows = append(rows, part...)
+	}
+	// A column that keeps its texts takes the same rows, so the seed divides them alike.
+	c.Schema, c.Skipped = encoders.Hashed(c.Schema, rows, true), nil
+	if hashed, err = deal(c); err != nil {
+		return nil, err
+	}
+	return hashed, c.Encode(rows)
+}
+
+// compareHashed trains the default model on hashed n-grams, and measures what the best model gains
+// over it. It does not compete: the job has the schema that the user asked for.
+func (r *Result) compareHashed(ctx context.Context, c Config, f *fleet) error {
+	one := candidate{name: hashedName, job: job.Defaults()}
+	one.compress(f.data.Schema)
+	m, err := try(ctx, c, f, one)
+	if err != nil {
+		r.Failed = append(r.Failed, fmt.Sprintf("%s: %v", hashedName, err))
+		return ctx.Err()
+	}
+	r.Hashed, r.OverHashed = m, r.best.gain(f.judged, r.best.served, m.served)
+	return nil
+}
+
+// EncoderNote says what the encoder gains over hashed n-grams. It is empty without an encoder.
+func (r *Result) EncoderNote() string {
+	g := r.OverHashed
+	if g == nil {
+		return ""
+	}
+	text := fmt.Sprintf("The encoder gains %v in %s over hashed n-grams", g, r.metricTitle())
+	if g.Low != nil {
+		text += fmt.Sprintf(" (95 %% interval %s)", g.Interval())
+	}
+	switch {
+	case g.clearlyAbove():
+		return text + "."
+	case g.clearlyBelow():
+		return text + ", so it does harm here; try again without it."
+	}
+	return text + ", which may be chance; n-grams are smaller and faster."
+}

@@ -1,0 +1,49 @@
+package predict
+
+import (
+	"choir.example/internal/predictor"
+	"choir.example/internal/textvalue"
+	"choir.example/model/internal/data"
+)
+
+// textEncoder makes the vector of a text, and reports whether it has read only its beginning.
+type textEncoder interface {
+	Round(text string) (_ textvalue.Rounded, cut bool)
+}
+
+// encodedColumn is a column that names an encoder.
+type encodedColumn struct {
+	name     string
+	from, to int // its values in a row
+	encoder  textEncoder
+}
+
+// encodedColumns opens the encoders of a schema. files has them by their digests.
+func encodedColumns(s *data.Schema, files map[string][]byte) (all []encodedColumn, err error) {
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		if c.Encoder == "" {
+			continue
+		}
+		one := encodedColumn{name: c.Name}
+		one.from, one.to = s.Place(c.Name)
+		if one.encoder, err = openEncoder(c, files[c.Digest]); err != nil {
+			return nil, err
+		}
+		all = append(all, one)
+	}
+	return all, nil
+}
+
+// encode replaces the column's text in a row by its vector.
+func (c *encodedColumn) encode(row data.Row, w *predictor.Warnings) {
+	values := row[c.from:c.to]
+	if textvalue.FormOf(values) != textvalue.Text {
+		return
+	}
+	vector, cut := c.encoder.Round(textvalue.TextOf(values))
+	textvalue.PutVector(values, vector)
+	if cut {
+		w.Add(c.name, 0, "the text is longer than the encoder reads", "its end is left out")
+	}
+}
