@@ -92,7 +92,7 @@ func (d *Description) completeSettings(b Basis) length {
 		d.Settings = settingsFor(b.Schema, d.Settings)
 	case d.FamilyPart().Has(capability.Gradients | capability.Native):
 		s := settingsFor(b.Schema, d.Settings)
-		d.Local, d.Strategy, d.Compression = s.Local, s.Strategy, s.Compression
+		d.Local, d.Strategy, d.Compression, d.Privacy = s.Local, s.Strategy, s.Compression, s.Privacy
 	}
 	return l
 }

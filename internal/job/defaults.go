@@ -19,6 +19,10 @@ import (
 func settingsFor(schema *data.Schema, s fedavg.Settings) fedavg.Settings {
 	chosen, private := architectureFor(schema, s.Privacy), s.Privacy.Protects()
 	switch {
+	case readsVectors(schema) && private:
+		s = settingsForPrivateVectors(schema, s)
+	case readsVectors(schema):
+		s = settingsForVectors(schema, s)
 	case needsAdam(s.Architecture), schema.Image != nil || s.Recommend != "",
 		chosen.CheckColumns(schema) == nil && (private || schema.LabelColumn().Kind == data.ID):
 		s.Architecture = chosen

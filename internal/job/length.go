@@ -27,13 +27,19 @@ const runsOfJob = 10
 type length struct {
 	rounds   uint64 // the most training rounds
 	patience uint32 // rounds without a better model that end the training; 0: it trains them all
+	last     bool   // whether the last round's model is released, and not the best one's
 }
 
 // lengthFor returns the length of a job whose settings follow from its schema.
 func lengthFor(schema *data.Schema, p fedavg.Privacy) length {
 	switch {
+	case p.Protects() && readsVectors(schema):
+		return length{rounds: encodedRounds}
 	case p.Protects(): // its nodes measure nothing
 		return length{rounds: DefaultRounds(p)}
+	case readsVectors(schema) && readsOnlyVectors(schema) && schema.Classes() > manyClasses:
+		// Accuracy hardly falls again, and a few validation rows would pick an early round by chance.
+		return length{rounds: 200, patience: 10, last: true}
 	case schema.Image != nil || len(schema.Tables()) > 0: // large models, whose rounds cost more
 		return length{rounds: 100, patience: 5}
 	}
@@ -46,13 +52,13 @@ func (d *Description) completeLength(b Basis, l length) {
 	f, protection := d.FamilyPart(), mechanism.Of(d.Privacy).Part
 	// Stopping early needs evaluations. Without them a refusal would name a key that nobody set.
 	if f.UsualRounds > 0 && protection.Has(capability.Evaluations) {
-		l = length{f.UsualRounds, f.Patience}
+		l = length{rounds: f.UsualRounds, patience: f.Patience}
 	}
 	switch recurs := d.Every != 0; {
 	case f.Rounds > 0 && f.Rounds < l.rounds:
 		l = length{rounds: f.Rounds}
 	case recurs && !protection.Has(capability.Rereading):
-		l.rounds = DefaultRounds(d.Privacy) / runsOfJob
+		l.rounds /= runsOfJob
 	case recurs && f.Has(capability.Gradients) && !f.Has(capability.Deltas):
 		// it counts anew after a fixed number of rounds, so runs must be equally long
 		l = length{rounds: FixedRounds}
@@ -69,7 +75,7 @@ func (d *Description) completeLength(b Basis, l length) {
 		stop.MinGain = cmp.Or(stop.MinGain, defaultMinGain)
 	}
 	// No rule protects evaluations, so a Byzantine node could make the first round look best.
-	if cmp.Or(d.Robust.Rule, "mean") == "mean" && d.Publish != jobspec.PublishNone {
+	if cmp.Or(d.Robust.Rule, "mean") == "mean" && d.Publish != jobspec.PublishNone && !l.last {
 		d.Release = cmp.Or(d.Release, ReleaseBest)
 	}
 }

@@ -53,7 +53,7 @@ func (p *ParsedJob) checkSupported(cfg *Config) error {
 	case p.Trusts() && cfg.Trusted == nil && len(p.spec.Public) == 0:
 		return errors.New("robust: the rule needs public rows for its trusted update; " +
 			"name a file of rows as public")
-	case p.Declared.Synthetic && jobspec.Publishes(p.spec) && !jobspec.SynthesisesRows(p.spec):
+	case p.Declared.Synthetic && jobspec.Publishes(p.spec) && !jobspec.DrawsFeatures(p.spec):
 		return errors.New("validation: nodes of a private job evaluate nothing, and nobody can " +
 			"make up texts, histories or images; name a file of public rows as validation, " +
 			"or set publish: none")

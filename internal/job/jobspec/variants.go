@@ -66,6 +66,16 @@ func SynthesisesRows(spec *choirv1.JobSpec) bool {
 	return err != nil || schema == nil || compress.Synthesises(schema)
 }
 
+// DrawsFeatures reports whether coordinators can draw inputs on which gates compare a model with its
+// rounded variants. Random vectors do for that, though they teach no student.
+func DrawsFeatures(spec *choirv1.JobSpec) bool {
+	schema, err := Schema(spec)
+	return err != nil || schema == nil || schema.Image == nil &&
+		!slices.ContainsFunc(schema.Columns, func(c data.Column) bool {
+			return c.Kind == data.Text && c.Encoder == "" || c.Kind == data.Sequence
+		})
+}
+
 // Student returns the architecture of a job's student, or nil for the usual one, a perceptron with
 // one hidden layer. A model that reads ids, texts or images usually has a student like itself, half
 // as wide; for others see Imported. A student offers repeats if its model does, so that a gate

@@ -15,8 +15,9 @@ import (
 // With an Encoder its features are the text's vector. This package runs no encoder: whoever has one
 // puts vectors in place of the texts, before the rows become features.
 
-// vectorGain is the length of a vector among a row's features.
-const vectorGain = 1
+// vectorGain is the length of a vector among a row's features. It weighs as much as sixteen
+// standardised numbers, so that one learning rate suits both. Releases depend on it.
+const vectorGain = 4
 
 // KeepsText reports whether the column's rows hold texts, and not only their hashed n-grams.
 func (c *Column) KeepsText() bool { return c.Kind == Text && (c.Keep || c.Encoder != "") }
@@ -81,13 +82,14 @@ func (c *Column) checkText(values []float64) error {
 
 // keptFeatures is columnStats.features for a column that keeps its texts. A text that nobody has
 // encoded becomes NaN, which stops training and predictions.
-func (c *Column) keptFeatures(rows []Row, from int, x []float32, width int) {
+func (cs *columnStats) keptFeatures(c *Column, rows []Row, from int, x []float32, width int) {
 	for k, row := range rows {
 		values, into := row[from:from+c.values()], x[k*width:][:c.width()]
 		switch form := textvalue.FormOf(values); {
 		case form == textvalue.Missing:
 		case form == textvalue.Vector && c.Dim > 0:
 			textvalue.VectorOf(values, into, vectorGain)
+			cs.centreVector(into)
 		case c.Encoder != "":
 			for i := range into {
 				into[i] = float32(math.NaN())

@@ -18,7 +18,8 @@ const StatGrid = 1 << 22
 // StatLen is the number of integers in a node's statistics. For each column except the label, in
 // order, these are: four for a numeric column (count, count at the minimum, sum, sum of squares),
 // one for each category, two for a boolean (count, ones), and none for ids and times, which are not
-// standardised. Last come those of the label if it is numeric or boolean, or else its count.
+// standardised. A text with an encoder has a count and a vector, which Collect leaves 0.
+// Last come those of the label if it is numeric or boolean, or else its count.
 // Piecewise inputs and bins add the counts of a category label's classes, and a histogram
 // of each number.
 func (s *Schema) StatLen() int { return s.standardLen() + s.classLen() + s.histogramsLen() }
@@ -41,6 +42,8 @@ func (c *Column) statLen() int {
 		return len(c.Categories)
 	case Boolean:
 		return 2
+	case Text:
+		return min(c.Dim, 1) + c.Dim
 	}
 	return 0
 }
@@ -122,6 +125,7 @@ type columnStats struct {
 	pixel     bool      // numeric: not standardised, as a pixel of an image
 	values    int64     // number of rows in which the value is not missing
 	pieces    *Pieces   // numeric: nil for standard inputs
+	centre    []float32 // text with an encoder: the mean of its features; nil if they are not centred
 	gap       *float32  // raw inputs: what the model takes for a missing value; nil for the stand-in
 }
 
@@ -212,6 +216,9 @@ func (c *Column) standard(sums []int64, rows int64) (columnStats, error) {
 }
 
 func (c *Column) statistics(sums []int64, rows int64) (columnStats, error) {
+	if c.Dim > 0 {
+		return vectorStatistics(sums, rows)
+	}
 	for i, v := range sums {
 		if v < 0 || v > rows*StatGrid || (c.Kind != Numeric || i < 2) && v > rows {
 			return columnStats{}, fmt.Errorf("sum %d is %d over %d rows", i, v, rows)
@@ -381,7 +388,7 @@ func (t *Statistics) chunkFeatures(rows []Row, x []float32, width int) {
 			case t.schema.passesText(c):
 				textFeatures(rows, from, x[at:], width)
 			case c.KeepsText():
-				c.keptFeatures(rows, from, x[at:], width)
+				t.columns[i].keptFeatures(c, rows, from, x[at:], width)
 			case t.schema.isRaw(c):
 				t.rawFeatures(i, rows, from, x[at:], width)
 			case t.schema.changes(c):

@@ -62,13 +62,19 @@ func (s *Schema) Users(rows []Row, column string) [][]int32 {
 
 func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
 	b, counts, columns := &Bounded{Sums: make([]int64, s.StatLen())}, []int(nil), 0.
+	moments, vectors := 0., 0.
 	s.eachStat(func(c *Column, at int) {
 		columns++
 		if c.Kind != Category {
 			counts = append(counts, at)
 		}
+		if c.Kind == Numeric {
+			moments += 2
+		} else if c.Dim > 0 {
+			vectors++
+		}
 		for k := range c.statLen() {
-			if c.Kind == Numeric && k >= 2 {
+			if c.Kind == Numeric && k >= 2 || c.Dim > 0 && k >= 1 {
 				b.Moments.Places = append(b.Moments.Places, at+k)
 			} else {
 				b.Shares.Places = append(b.Shares.Places, at+k)
@@ -77,10 +83,17 @@ func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
 	})
 	// Few numbers lie near the top of their range, so clipping them costs less than more noise would.
 	// Of a column's shares a row has at most one.
-	b.Moments.Norm = boundedGrid * max(1.5, math.Sqrt(float64(len(b.Moments.Places)))/3)
+	norm := max(1.5, math.Sqrt(moments)/3)
+	if vectors > 0 { // each has the length 1
+		norm = math.Sqrt(vectors + min(moments, 1)*norm*norm)
+	}
+	b.Moments.Norm = boundedGrid * norm
 	b.Shares.Norm = boundedGrid * math.Sqrt(columns)
 	add := func(unit []Row) {
 		sums, n := Collect(s, unit), int64(len(unit))
+		if vectors > 0 {
+			s.collectVectors(sums, unit)
+		}
 		for _, at := range counts {
 			sums[at] = n - sums[at]
 		}
@@ -136,6 +149,9 @@ func NoisedStatistics(s *Schema, noised []int64, units int64) (*Statistics, erro
 			n -= count(at, units-1)
 		}
 		sums[at], sums[at+1] = n, count(at+1, n)
+		if c.Dim > 0 {
+			nearestCentre(sums[at:][:c.statLen()], noised[at+1:][:c.Dim])
+		}
 		if c.Kind == Numeric {
 			nearestMoments(sums[at:], float64(noised[at+2])/boundedGrid, float64(noised[at+3])/boundedGrid)
 		}
