@@ -65,6 +65,7 @@ func (t *private) spent() (s *PrivacySpent, err error) {
 	p := t.x.Privacy
 	s, events := &PrivacySpent{Delta: p.Delta, NoiseMultiplier: p.NoiseMultiplier},
 		protect.Events(p, t.result.Rounds)
+	t.noteNoise()
 	if s.Epsilon, err = dp.RDP(p.Delta, events...); err == nil {
 		s.EpsilonPLD, err = dp.PLD(p.Delta, events...)
 	}
@@ -72,6 +73,19 @@ func (t *private) spent() (s *PrivacySpent, err error) {
 		s.Alone, err = dp.RDP(p.Delta, protect.Events(alone, t.result.Rounds)...)
 	}
 	return s, err
+}
+
+// noteNoise notes if the rows are too few for the noise.
+func (t *private) noteNoise() {
+	var units int64
+	for _, e := range t.entries {
+		units += e.Units
+	}
+	note := protect.Training{Privacy: t.x.Privacy, Schema: t.data.Schema, Rounds: t.rounds,
+		Network: t.algorithm.Network, Nodes: t.cohortSize}.Drowned(int(units))
+	if note != "" {
+		t.result.Notes = append(t.result.Notes, note)
+	}
 }
 
 func (t *trial) chance(node int) protect.RandSource {

@@ -16,6 +16,10 @@ type Loader struct {
 	// Schema reads the schema file of a data set of rows. If it is nil, the file is JSON.
 	Schema func(path string) (*data.Schema, error)
 
+	// Encode puts vectors in place of the rows' texts. Only a schema with an encoder needs it, and
+	// Schema must then fill in the encoder's digest and dim. It must be safe for concurrent use.
+	Encode func(s *data.Schema, rows []data.Row) error
+
 	// Doubtful is called for each file of which rows were skipped or whose numbers may be misread. It
 	// must be safe for concurrent use. It may be nil.
 	Doubtful func(path string, skipped data.Skipped)

@@ -43,7 +43,23 @@ func rows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 			found.owners, found.names = append(found.owners, more...), names
 		}
 	}
+	if err := l.encode(schema, slices.Concat(found.all, found.test)); err != nil {
+		return nil, err
+	}
 	return found.divide(seed)
+}
+
+// encode puts vectors in place of the texts of columns with an encoder.
+func (l *Loader) encode(s *data.Schema, rows []data.Row) error {
+	i := slices.IndexFunc(s.Columns, func(c data.Column) bool { return c.Encoder != "" })
+	switch {
+	case i < 0:
+		return nil
+	case l.Encode == nil:
+		return setting.Errorf("schema", ": column %s names an encoder, and this program runs none; "+
+			"use choir simulate", s.Columns[i].Name)
+	}
+	return l.Encode(s, rows)
 }
 
 // rowReader reads files in the format that the settings describe.

@@ -9,16 +9,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/setting"
 	"choir.example/internal/setting/nearest"
-	"choir.example/model/data"
 	"choir.example/simulate"
-	"choir.example/simulate/dataset"
 )
 
 // Flags name an experiment and the values to change in it.
@@ -170,17 +167,6 @@ func MakeAbsolute(x *simulate.Experiment) (err error) {
 
 // Rounds is the largest number of rounds that an experiment has.
 func Rounds(x *simulate.Experiment) int { return cmp.Or(x.Rounds, simulate.DefaultRounds) }
-
-// NewLoader reads data sets, and prints warnings about each file once.
-func NewLoader(t *cli.Terminal) *dataset.Loader {
-	var told sync.Map // by path, because each seed reads the file again
-	return &dataset.Loader{Schema: rowsfile.ReadSchema,
-		Doubtful: func(path string, skipped data.Skipped) {
-			if _, again := told.LoadOrStore(path, true); !again {
-				rowsfile.PrintDoubtful(t, skipped, inExperimentKeys("--numbers 1.249,5 or 1,249.5"))
-			}
-		}}
-}
 
 // BuiltinNames lists the built-in experiments.
 func BuiltinNames() (names []string) {

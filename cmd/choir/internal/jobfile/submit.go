@@ -32,6 +32,12 @@ func (s *Submission) Submit(ctx context.Context, f *client.Federation, talk io.W
 			fmt.Fprintln(talk, "choir:", caveat)
 		}
 	}
+	if note := s.VectorsNote(); note != "" {
+		fmt.Fprintln(talk, "choir: note:", note)
+	}
+	if note := s.NoiseWarning(ctx, f); note != "" {
+		fmt.Fprintln(talk, "choir: warning:", note)
+	}
 	if note := s.WindowNote(); note != "" {
 		fmt.Fprintln(talk, "choir: note:", note)
 	}

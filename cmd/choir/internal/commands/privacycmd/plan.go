@@ -56,7 +56,7 @@ func (c *planCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if slices.ContainsFunc(c.Epsilon, func(e float64) bool { return !(e > 0) }) {
 		return cli.Usage(fmt.Sprintf("--epsilon is %v, want numbers above 0", c.Epsilon), "")
 	}
-	cfg := simulate.RunConfig{Seed: c.Seed, Loader: experimentfile.NewLoader(t)}
+	cfg := simulate.RunConfig{Seed: c.Seed, Loader: &experimentfile.NewLoader(ctx, t).Loader}
 	x, err := experimentfile.Flags{Experiment: c.Job}.Read()
 	if err != nil && cli.Exists(c.Job) {
 		x, err = c.experimentOfJob(cfg, t.Err)

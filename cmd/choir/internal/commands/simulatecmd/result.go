@@ -131,6 +131,9 @@ func printNotes(w io.Writer, r *simulate.Result) {
 	if _, recommends := r.Figures["hr@10"]; r.Chance && recommends {
 		fmt.Fprintln(w, "\nthe model is no better than offering the most popular items: "+
 			"try more rows or rounds, or another kind of recommender")
+	} else if r.Chance && r.Privacy != nil {
+		fmt.Fprintln(w, "\nthe model is no better than guessing: if it learns without privacy, the "+
+			"noise is too much for its rows")
 	} else if r.Chance {
 		fmt.Fprintln(w, "\nthe model is no better than guessing: try another local.learning_rate, an "+
 			"optimiser such as adam, or more rounds")

@@ -72,8 +72,9 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	x.Seeds = []uint64{c.seed(t.Err, &x)}
+	loader := experimentfile.NewLoader(ctx, t)
 	one := sweep.Run{Experiment: x, Fidelity: simulate.Fidelity(c.Fidelity), Dir: c.Out,
-		Resume: c.Resume, Model: c.Out != "", Loader: experimentfile.NewLoader(t)}
+		Resume: c.Resume, Model: c.Out != "", Loader: &loader.Loader}
 	early, m := cli.NewStages(t.Err, x.Name), cli.NewMeter(t.Err, x.Name)
 	x, err = simulate.Resolve(x,
 		simulate.RunConfig{Seed: x.Seeds[0], Loader: one.Loader, Stage: early.Begin})

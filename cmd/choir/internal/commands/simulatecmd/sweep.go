@@ -63,7 +63,8 @@ func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		fmt.Fprintf(t.Err, "%s: %d of %d cells (%s)\n", share, len(mine), len(all), share.From)
 	}
 	s := &sweep.Sweep{Dir: c.Out, Fidelity: simulate.Fidelity(c.Fidelity),
-		Meter: cli.NewMeter(t.Err, "sweep"), Total: len(mine), Loader: experimentfile.NewLoader(t)}
+		Meter: cli.NewMeter(t.Err, "sweep"), Total: len(mine),
+		Loader: &experimentfile.NewLoader(ctx, t).Loader}
 	left := s.Check(ctx, mine, cli.NewStages(t.Err, "sweep"))
 	refused := len(s.Failed)
 	printFailed(t.Err, s.Failed)

@@ -1,0 +1,79 @@
+package experimentfile
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"sync"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/textvalue"
+	"choir.example/model/data"
+	"choir.example/simulate/dataset"
+)
+
+// Loader reads data sets. Each seed reads a file again, but a loader warns of it once, and encodes
+// each text once.
+type Loader struct {
+	dataset.Loader
+
+	mu    sync.Mutex     // guards the fields below, and lets one file at a time show its progress
+	files encoders.Files // of all schemas so far; their encoders remember
+}
+
+// NewLoader returns a loader that stops fetching and encoding when ctx ends.
+func NewLoader(ctx context.Context, t *cli.Terminal) *Loader {
+	var told sync.Map // by path
+	l := &Loader{files: encoders.Files{Bytes: map[string][]byte{}, Set: vectors.Set{}}}
+	l.Schema = func(path string) (*data.Schema, error) { return l.resolve(ctx, t, path) }
+	l.Encode = func(s *data.Schema, rows []data.Row) error {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		cut, err := l.files.Put(ctx, t, s, rows)
+		if cut > 0 {
+			fmt.Fprintf(t.Err, "warning: the encoder reads only the beginning of %d long texts\n", cut)
+		}
+		return err
+	}
+	l.Doubtful = func(path string, skipped data.Skipped) {
+		if _, again := told.LoadOrStore(path, true); !again {
+			rowsfile.PrintDoubtful(t, skipped, inExperimentKeys("--numbers 1.249,5 or 1,249.5"))
+		}
+	}
+	return l
+}
+
+// resolve reads a schema, and gets its encoders.
+func (l *Loader) resolve(ctx context.Context, t *cli.Terminal, path string) (*data.Schema, error) {
+	s, err := rowsfile.ReadSchema(path)
+	if err != nil {
+		return nil, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s, files, err := encoders.Resolve(ctx, t, s, filepath.Dir(path))
+	for digest, e := range files.Set {
+		if l.files.Set[digest] == nil {
+			l.files.Bytes[digest], l.files.Set[digest] = files.Bytes[digest], &remembering{encoder: e}
+		}
+	}
+	return s, err
+}
+
+// remembering encodes a text once, and reports that it is cut only then.
+type remembering struct {
+	encoder vectors.Encoder
+	known   sync.Map // vectors by text
+}
+
+func (r *remembering) Round(text string) (_ textvalue.Rounded, cut bool) {
+	if vector, ok := r.known.Load(text); ok {
+		return vector.(textvalue.Rounded), false
+	}
+	vector, cut := r.encoder.Round(text)
+	r.known.Store(text, vector)
+	return vector, cut
+}

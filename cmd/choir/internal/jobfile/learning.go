@@ -1,0 +1,41 @@
+package jobfile
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/protect"
+	"choir.example/internal/protocol"
+)
+
+// NoiseWarning warns of a private job that needs more rows than federations usually have. It is
+// empty for other jobs, and for one that starts from a release, which has learnt already.
+func (s *Submission) NoiseWarning(ctx context.Context, to Federation) string {
+	if !s.file.Privacy.Protects() || s.Spec.Start != nil || s.Model != nil {
+		return ""
+	}
+	j, err := jobspec.Parse(s.Spec, nil)
+	if err != nil {
+		return ""
+	}
+	fleet, _ := to.Older(ctx, protocol.V4) // without an answer, the smallest cohort stands in
+	nodes := cmp.Or(s.Spec.Goal, max(fleet.GetNodes(), s.Spec.MinimumCohort))
+	runs, rounds := j.Declared.Runs(s.Spec)
+	return protect.Training{Privacy: j.Privacy, Schema: j.Schema, Network: j.Network,
+		Rounds: runs * rounds, Nodes: int(nodes)}.Drowned(protect.UsualUnits)
+}
+
+// VectorsNote says what a job with an encoder and without privacy reveals; it is empty for others.
+func (s *Submission) VectorsNote() string {
+	if s.file.Privacy.Protects() || s.Spec.Rounds == 0 {
+		return ""
+	}
+	for c := range vectors.Columns(s.schema) {
+		return fmt.Sprintf("a vector of column %s reveals its text, so updates and the released model "+
+			"can reveal the texts of a rare class, also with masks", c.Name)
+	}
+	return ""
+}
