@@ -10,7 +10,7 @@ import (
 	"choir.example/model/data"
 )
 
-// An encoder's vector has hundreds of small numbers, and a linear layer reads it as well as a deeper
+// An encoder's vector has hundreds of small numbers, and one layer reads it as well as a deeper
 // network. docs/reference/defaults.md gives the reasons for the settings here.
 
 const (

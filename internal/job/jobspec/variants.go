@@ -66,8 +66,8 @@ func SynthesisesRows(spec *choirv1.JobSpec) bool {
 	return err != nil || schema == nil || compress.Synthesises(schema)
 }
 
-// DrawsFeatures reports whether coordinators can draw inputs on which gates compare a model with its
-// rounded variants. Random vectors do for that, though they teach no student.
+// DrawsFeatures reports whether coordinators can draw inputs on which gates compare a model with
+// its rounded variants. Random vectors do for that, though they teach no student.
 func DrawsFeatures(spec *choirv1.JobSpec) bool {
 	schema, err := Schema(spec)
 	return err != nil || schema == nil || schema.Image == nil &&

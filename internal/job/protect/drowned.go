@@ -96,6 +96,6 @@ func (t Training) cure() string {
 	case mechanism.SharesNoise(t.Privacy):
 		return "raise epsilon or hide_among, or use fewer classes or a smaller architecture"
 	}
-	return "raise epsilon, share the noise (privacy: {updates: masked, noise: shared}), or use fewer " +
-		"classes or a smaller architecture"
+	return "raise epsilon, share the noise (privacy: {updates: masked, noise: shared}), or use " +
+		"fewer classes or a smaller architecture"
 }

@@ -12,7 +12,7 @@ import (
 // length again. Only bounded statistics sum vectors, because with few rows an exact sum reveals
 // texts. Other jobs have zeros in their place, and read vectors as they are.
 
-// collectVectors adds the count and the sum of each encoded column's vectors to the sums of Collect.
+// collectVectors adds the count and the sum of each encoded column's vectors to Collect's sums.
 func (s *Schema) collectVectors(sums []int64, rows []Row) {
 	s.eachStat(func(c *Column, at int) {
 		if c.Dim == 0 {

@@ -23,7 +23,8 @@ func rowsWithVectors(s *Schema, vectors ...[]float32) (rows []Row) {
 func TestExactStatisticsSayNothingOfVectors(t *testing.T) {
 	s := questions(t, jobQuestion)
 	rows := rowsWithVectors(s, []float32{.6, .8}, []float32{1, 0})
-	if got, want := Collect(s, rows), Collect(s, rowsWithVectors(s, nil, nil)); !slices.Equal(got, want) {
+	got, want := Collect(s, rows), Collect(s, rowsWithVectors(s, nil, nil))
+	if !slices.Equal(got, want) {
 		t.Errorf("the sums are %v, and without texts %v", got, want)
 	}
 	if x := featuresOfRow(t, s, rows[1]); !near(x, vectorGain, 0) {
@@ -54,7 +55,8 @@ func TestAUnitMovesTheSumOfVectorsWithinItsBound(t *testing.T) {
 	for _, at := range b.Moments.Places {
 		squares += float64(b.Sums[at] * b.Sums[at])
 	}
-	if share := math.Sqrt(squares) / b.Moments.Norm; share > 1 || share < .99 {
+	share := math.Sqrt(squares) / b.Moments.Norm
+	if share > 1 || share < .99 {
 		t.Errorf("a user moves the noised sums by %v of their bound", share)
 	}
 }
