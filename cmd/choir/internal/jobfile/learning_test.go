@@ -35,7 +35,7 @@ func TestWarningOfTooMuchNoise(t *testing.T) {
 		nodes   uint32
 		want    string
 	}{
-		{hashed, 77, "3", 10, "about 40,000 rows or more together; give column q a pretrained encoder"},
+		{hashed, 77, "3", 10, "about 50,000 rows or more together; give column q a pretrained encoder"},
 		{hashed, 77, "3", 2, "on 2 nodes"},
 		{hashed, 77, shared, 10, "about 20,000 rows"},
 		{number, 2, "1", 1000, ""},
