@@ -39,7 +39,7 @@ func lengthFor(schema *data.Schema, p fedavg.Privacy) length {
 		return length{rounds: DefaultRounds(p)}
 	case readsVectors(schema) && readsOnlyVectors(schema) && schema.Classes() > manyClasses:
 		// Accuracy hardly falls again, and a few validation rows would pick an early round by chance.
-		return length{rounds: 200, patience: 10, last: true}
+		return length{rounds: 200, patience: 30, last: true}
 	case schema.Image != nil || len(schema.Tables()) > 0: // large models, whose rounds cost more
 		return length{rounds: 100, patience: 5}
 	}
