@@ -2,7 +2,6 @@ package experimentfile
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 	"sync"
 
@@ -22,6 +21,7 @@ type Loader struct {
 
 	mu    sync.Mutex     // guards the fields below, and lets one file at a time show its progress
 	files encoders.Files // of all schemas so far; their encoders remember
+	last  *data.Schema
 }
 
 // NewLoader returns a loader that stops fetching and encoding when ctx ends.
@@ -33,9 +33,7 @@ func NewLoader(ctx context.Context, t *cli.Terminal) *Loader {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		cut, err := l.files.Put(ctx, t, s, rows)
-		if cut > 0 {
-			fmt.Fprintf(t.Err, "warning: the encoder reads only the beginning of %d long texts\n", cut)
-		}
+		encoders.WarnOfCut(t, cut)
 		return err
 	}
 	l.Doubtful = func(path string, skipped data.Skipped) {
@@ -60,7 +58,18 @@ func (l *Loader) resolve(ctx context.Context, t *cli.Terminal, path string) (*da
 			l.files.Bytes[digest], l.files.Set[digest] = files.Bytes[digest], &remembering{encoder: e}
 		}
 	}
+	l.last = s
 	return s, err
+}
+
+// Attach returns a model's file with the encoders of the schema that the loader read last.
+func (l *Loader) Attach(file []byte) ([]byte, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !vectors.Needed(l.last) {
+		return file, nil
+	}
+	return l.files.Attach(file, l.last)
 }
 
 // remembering encodes a text once, and reports that it is cut only then.

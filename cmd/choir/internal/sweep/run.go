@@ -30,6 +30,8 @@ type Run struct {
 	Dir        string // empty if no files are kept
 	Resume     bool
 	Model      bool // whether to keep the model in Dir
+	// adds what the model needs to answer to its file; may be nil
+	Attach func(file []byte) ([]byte, error)
 	// called with the name of each stage before the first round; may be nil
 	Stage    func(what string)
 	Progress func(first int, p simulate.Point) // first is the first round of this process
@@ -79,7 +81,15 @@ func (o *Run) Do(ctx context.Context, talk io.Writer) (*simulate.Result, error) 
 		}
 		cfg.Keep, cfg.Dir = d.keep, d.file(FederationName)
 		if o.Model {
-			cfg.Model = func(file []byte) error { return d.write(ModelName, file) }
+			cfg.Model = func(file []byte) (err error) {
+				if o.Attach != nil {
+					file, err = o.Attach(file)
+				}
+				if err != nil {
+					return err
+				}
+				return d.write(ModelName, file)
+			}
 		}
 	}
 	cfg.Progress = func(p simulate.Point) {

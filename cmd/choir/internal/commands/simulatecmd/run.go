@@ -74,7 +74,7 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	x.Seeds = []uint64{c.seed(t.Err, &x)}
 	loader := experimentfile.NewLoader(ctx, t)
 	one := sweep.Run{Experiment: x, Fidelity: simulate.Fidelity(c.Fidelity), Dir: c.Out,
-		Resume: c.Resume, Model: c.Out != "", Loader: &loader.Loader}
+		Resume: c.Resume, Model: c.Out != "", Attach: loader.Attach, Loader: &loader.Loader}
 	early, m := cli.NewStages(t.Err, x.Name), cli.NewMeter(t.Err, x.Name)
 	x, err = simulate.Resolve(x,
 		simulate.RunConfig{Seed: x.Seeds[0], Loader: one.Loader, Stage: early.Begin})
