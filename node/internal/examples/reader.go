@@ -119,7 +119,8 @@ func (r *Reader) Err() error { return r.snapshot.Err() }
 // Snapshot returns the reader's snapshot, to learn of erasures without keeping its examples.
 func (r *Reader) Snapshot() *store.Snapshot { return r.snapshot }
 
-// Watch returns a context that also ends as soon as Err is not nil.
+// Watch returns a context that also ends as soon as Err is not nil. The reader stops encoding texts
+// when it ends.
 func (r *Reader) Watch(ctx context.Context) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	r.watched = func() context.Context { return ctx }

@@ -243,6 +243,8 @@ func (w *Watch) measureNew(ctx context.Context, name string) error {
 		return err
 	}
 	defer rows.Close()
+	_, stop := rows.Watch(ctx) // so that a rollback waits for no encoder
+	defer stop()
 	last, err := rows.LastArrival()
 	if err != nil {
 		return err
