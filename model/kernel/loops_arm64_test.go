@@ -6,14 +6,14 @@ import (
 	"testing"
 )
 
-// Two products of -128 and -128 overflow the 16 bits in which NEON multiplies bytes.
+// Two products of -128 and -127 just fit the 16 bits in which NEON adds them.
 func TestProductInt8OfSmallestBytes(t *testing.T) {
 	const n, k = 16 + 4 + 1, 24
 	packed, dst := make([]int32, PackedInt8(n, k)), make([]int32, n)
-	PackInt8(packed, slices.Repeat([]int8{-128}, n*k), n, k)
+	PackInt8(packed, slices.Repeat([]int8{-127}, n*k), n, k)
 	neon.productInt8(int8Product{dst: dst, dstStride: n, a: slices.Repeat([]int8{-128}, k),
 		packed: packed, m: 1, n: n, k: k})
-	if want := slices.Repeat([]int32{128 * 128 * k}, n); !slices.Equal(dst, want) {
+	if want := slices.Repeat([]int32{128 * 127 * k}, n); !slices.Equal(dst, want) {
 		t.Errorf("%v, want %v", dst, want)
 	}
 }

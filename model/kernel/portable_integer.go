@@ -1,6 +1,10 @@
 package kernel
 
-import "math"
+import (
+	"math"
+	"math/bits"
+	"unsafe"
+)
 
 // clamped returns s within ±limit, and 0 for NaN, and whether it was outside.
 func clamped(s, limit float64) (clamped float64, outside bool) {
@@ -77,22 +81,49 @@ func axpyInt8Go(dst []float32, q []int8, a float32) {
 func productInt8Go(p int8Product) {
 	stride := Int8Stride(p.k)
 	for j := 0; j < p.n; j += panelOutputs {
-		for i := range p.m {
-			rowInt8Go(p.dst[i*p.dstStride+j:][:min(panelOutputs, p.n-j)], p.a[i*stride:][:stride],
-				p.panel(j)[panelOutputs:])
+		words, n := p.panel(j)[panelOutputs:], min(panelOutputs, p.n-j)
+		weights := unsafe.Slice((*int8)(unsafe.Pointer(unsafe.SliceData(words))), 4*len(words))
+		for i := 0; i < p.m; i++ {
+			dst, x := p.dst[i*p.dstStride+j:], p.a[i*stride:]
+			if i+1 == p.m || bits.UintSize < 64 {
+				rowInt8Go(dst[:n], x[:stride], weights)
+				continue
+			}
+			twoRowsInt8Go(dst[:n], dst[p.dstStride:][:n], x[:stride], x[stride:], weights)
+			i++
 		}
 	}
 }
 
 // rowInt8Go multiplies one row by the weights of a panel.
-func rowInt8Go(dst []int32, x []int8, words []int32) {
-	clear(dst)
-	for len(x) >= 4 && len(words) >= panelOutputs && len(dst) <= panelOutputs {
+func rowInt8Go(dst []int32, x, weights []int8) {
+	var sums [panelOutputs]int32
+	for len(x) >= 4 && len(weights) >= 4*panelOutputs {
 		x0, x1, x2, x3 := int32(x[0]), int32(x[1]), int32(x[2]), int32(x[3])
-		for j, w := range words[:len(dst)] {
-			dst[j] += x0*int32(int8(w)) + x1*int32(int8(w>>8)) + x2*int32(int8(w>>16)) + x3*(w>>24)
+		w := (*[panelOutputs][4]int8)(unsafe.Pointer(&weights[0]))
+		for j := 0; j < panelOutputs && j < len(dst); j++ {
+			sums[j] += x0*int32(w[j][0]) + x1*int32(w[j][1]) + x2*int32(w[j][2]) + x3*int32(w[j][3])
 		}
-		x, words = x[4:], words[panelOutputs:]
+		x, weights = x[4:], weights[4*panelOutputs:]
+	}
+	copy(dst, sums[:])
+}
+
+// twoRowsInt8Go does the same for x and y. They share the halves of an int64, and so each
+// multiplication.
+func twoRowsInt8Go(ofX, ofY []int32, x, y, weights []int8) {
+	var sums [panelOutputs]int64
+	for len(x) >= 4 && len(y) >= 4 && len(weights) >= 4*panelOutputs {
+		x0, x1 := int64(x[0])+int64(y[0])<<32, int64(x[1])+int64(y[1])<<32
+		x2, x3 := int64(x[2])+int64(y[2])<<32, int64(x[3])+int64(y[3])<<32
+		w := (*[panelOutputs][4]int8)(unsafe.Pointer(&weights[0]))
+		for j := range sums {
+			sums[j] += x0*int64(w[j][0]) + x1*int64(w[j][1]) + x2*int64(w[j][2]) + x3*int64(w[j][3])
+		}
+		x, y, weights = x[4:], y[4:], weights[4*panelOutputs:]
+	}
+	for j := 0; j < panelOutputs && j < len(ofX) && j < len(ofY); j++ {
+		ofX[j], ofY[j] = int32(sums[j]), int32((sums[j]+1<<31)>>32)
 	}
 }
 

@@ -2544,18 +2544,29 @@ again1:
 	MOVD R2, R6
 	MOVD R3, R7
 	MOVD R5, R8
-depth3:
+	SUBS $2, R8
+	BLT done4
+again3:
 	VLD1.P (R7)(R4), [V0.S4, V1.S4, V2.S4, V3.S4]
-	VLD1R.P 4(R6), [V4.S4]
-	SUBS $1, R8
-	WORD $0x0e24c008 // smull v8.8h, v0.8b, v4.8b
-	WORD $0x4e24c009 // smull2 v9.8h, v0.16b, v4.16b
-	WORD $0x0e24c02a // smull v10.8h, v1.8b, v4.8b
-	WORD $0x4e24c02b // smull2 v11.8h, v1.16b, v4.16b
-	WORD $0x0e24c04c // smull v12.8h, v2.8b, v4.8b
-	WORD $0x4e24c04d // smull2 v13.8h, v2.16b, v4.16b
-	WORD $0x0e24c06e // smull v14.8h, v3.8b, v4.8b
-	WORD $0x4e24c06f // smull2 v15.8h, v3.16b, v4.16b
+	VLD1R.P 4(R6), [V24.S4]
+	VLD1.P (R7)(R4), [V4.S4, V5.S4, V6.S4, V7.S4]
+	VLD1R.P 4(R6), [V25.S4]
+	WORD $0x0e38c008 // smull v8.8h, v0.8b, v24.8b
+	WORD $0x4e38c009 // smull2 v9.8h, v0.16b, v24.16b
+	WORD $0x0e38c02a // smull v10.8h, v1.8b, v24.8b
+	WORD $0x4e38c02b // smull2 v11.8h, v1.16b, v24.16b
+	WORD $0x0e38c04c // smull v12.8h, v2.8b, v24.8b
+	WORD $0x4e38c04d // smull2 v13.8h, v2.16b, v24.16b
+	WORD $0x0e38c06e // smull v14.8h, v3.8b, v24.8b
+	WORD $0x4e38c06f // smull2 v15.8h, v3.16b, v24.16b
+	WORD $0x0e398088 // smlal v8.8h, v4.8b, v25.8b
+	WORD $0x4e398089 // smlal2 v9.8h, v4.16b, v25.16b
+	WORD $0x0e3980aa // smlal v10.8h, v5.8b, v25.8b
+	WORD $0x4e3980ab // smlal2 v11.8h, v5.16b, v25.16b
+	WORD $0x0e3980cc // smlal v12.8h, v6.8b, v25.8b
+	WORD $0x4e3980cd // smlal2 v13.8h, v6.16b, v25.16b
+	WORD $0x0e3980ee // smlal v14.8h, v7.8b, v25.8b
+	WORD $0x4e3980ef // smlal2 v15.8h, v7.16b, v25.16b
 	WORD $0x4e606910 // sadalp v16.4s, v8.8h
 	WORD $0x4e606931 // sadalp v17.4s, v9.8h
 	WORD $0x4e606952 // sadalp v18.4s, v10.8h
@@ -2564,7 +2575,35 @@ depth3:
 	WORD $0x4e6069b5 // sadalp v21.4s, v13.8h
 	WORD $0x4e6069d6 // sadalp v22.4s, v14.8h
 	WORD $0x4e6069f7 // sadalp v23.4s, v15.8h
-	BGT depth3
+	SUBS $2, R8
+	BGE again3
+done4:
+	ADD $2, R8
+	SUBS $1, R8
+	BLT done6
+again5:
+	VLD1.P (R7)(R4), [V0.S4, V1.S4, V2.S4, V3.S4]
+	VLD1R.P 4(R6), [V24.S4]
+	WORD $0x0e38c008 // smull v8.8h, v0.8b, v24.8b
+	WORD $0x4e38c009 // smull2 v9.8h, v0.16b, v24.16b
+	WORD $0x0e38c02a // smull v10.8h, v1.8b, v24.8b
+	WORD $0x4e38c02b // smull2 v11.8h, v1.16b, v24.16b
+	WORD $0x0e38c04c // smull v12.8h, v2.8b, v24.8b
+	WORD $0x4e38c04d // smull2 v13.8h, v2.16b, v24.16b
+	WORD $0x0e38c06e // smull v14.8h, v3.8b, v24.8b
+	WORD $0x4e38c06f // smull2 v15.8h, v3.16b, v24.16b
+	WORD $0x4e606910 // sadalp v16.4s, v8.8h
+	WORD $0x4e606931 // sadalp v17.4s, v9.8h
+	WORD $0x4e606952 // sadalp v18.4s, v10.8h
+	WORD $0x4e606973 // sadalp v19.4s, v11.8h
+	WORD $0x4e606994 // sadalp v20.4s, v12.8h
+	WORD $0x4e6069b5 // sadalp v21.4s, v13.8h
+	WORD $0x4e6069d6 // sadalp v22.4s, v14.8h
+	WORD $0x4e6069f7 // sadalp v23.4s, v15.8h
+	SUBS $1, R8
+	BGE again5
+done6:
+	ADD $1, R8
 	WORD $0x4eb1be00 // addp v0.4s, v16.4s, v17.4s
 	WORD $0x4eb3be41 // addp v1.4s, v18.4s, v19.4s
 	WORD $0x4eb5be82 // addp v2.4s, v20.4s, v21.4s
@@ -2576,30 +2615,6 @@ depth3:
 done2:
 	ADD $16, R1
 	SUBS $4, R1
-	BLT done5
-again4:
-	WORD $0x6e301e10 // eor v16.16b, v16.16b, v16.16b
-	WORD $0x6e311e31 // eor v17.16b, v17.16b, v17.16b
-	MOVD R2, R6
-	MOVD R3, R7
-	MOVD R5, R8
-depth6:
-	VLD1.P (R7)(R4), [V0.S4]
-	VLD1R.P 4(R6), [V4.S4]
-	SUBS $1, R8
-	WORD $0x0e24c008 // smull v8.8h, v0.8b, v4.8b
-	WORD $0x4e24c009 // smull2 v9.8h, v0.16b, v4.16b
-	WORD $0x4e606910 // sadalp v16.4s, v8.8h
-	WORD $0x4e606931 // sadalp v17.4s, v9.8h
-	BGT depth6
-	WORD $0x4eb1be00 // addp v0.4s, v16.4s, v17.4s
-	VST1.P [V0.S4], 16(R0)
-	ADD $16, R3
-	SUBS $4, R1
-	BGE again4
-done5:
-	ADD $4, R1
-	SUBS $1, R1
 	BLT done8
 again7:
 	WORD $0x6e301e10 // eor v16.16b, v16.16b, v16.16b
@@ -2607,20 +2622,86 @@ again7:
 	MOVD R2, R6
 	MOVD R3, R7
 	MOVD R5, R8
-depth9:
-	VLD1R.P (R7)(R4), [V0.S4]
-	VLD1R.P 4(R6), [V4.S4]
-	SUBS $1, R8
-	WORD $0x0e24c008 // smull v8.8h, v0.8b, v4.8b
-	WORD $0x4e24c009 // smull2 v9.8h, v0.16b, v4.16b
+	SUBS $2, R8
+	BLT done10
+again9:
+	VLD1.P (R7)(R4), [V0.S4]
+	VLD1R.P 4(R6), [V24.S4]
+	VLD1.P (R7)(R4), [V4.S4]
+	VLD1R.P 4(R6), [V25.S4]
+	WORD $0x0e38c008 // smull v8.8h, v0.8b, v24.8b
+	WORD $0x4e38c009 // smull2 v9.8h, v0.16b, v24.16b
+	WORD $0x0e398088 // smlal v8.8h, v4.8b, v25.8b
+	WORD $0x4e398089 // smlal2 v9.8h, v4.16b, v25.16b
 	WORD $0x4e606910 // sadalp v16.4s, v8.8h
 	WORD $0x4e606931 // sadalp v17.4s, v9.8h
-	BGT depth9
+	SUBS $2, R8
+	BGE again9
+done10:
+	ADD $2, R8
+	SUBS $1, R8
+	BLT done12
+again11:
+	VLD1.P (R7)(R4), [V0.S4]
+	VLD1R.P 4(R6), [V24.S4]
+	WORD $0x0e38c008 // smull v8.8h, v0.8b, v24.8b
+	WORD $0x4e38c009 // smull2 v9.8h, v0.16b, v24.16b
+	WORD $0x4e606910 // sadalp v16.4s, v8.8h
+	WORD $0x4e606931 // sadalp v17.4s, v9.8h
+	SUBS $1, R8
+	BGE again11
+done12:
+	ADD $1, R8
+	WORD $0x4eb1be00 // addp v0.4s, v16.4s, v17.4s
+	VST1.P [V0.S4], 16(R0)
+	ADD $16, R3
+	SUBS $4, R1
+	BGE again7
+done8:
+	ADD $4, R1
+	SUBS $1, R1
+	BLT done14
+again13:
+	WORD $0x6e301e10 // eor v16.16b, v16.16b, v16.16b
+	WORD $0x6e311e31 // eor v17.16b, v17.16b, v17.16b
+	MOVD R2, R6
+	MOVD R3, R7
+	MOVD R5, R8
+	SUBS $2, R8
+	BLT done16
+again15:
+	VLD1R.P (R7)(R4), [V0.S4]
+	VLD1R.P 4(R6), [V24.S4]
+	VLD1R.P (R7)(R4), [V4.S4]
+	VLD1R.P 4(R6), [V25.S4]
+	WORD $0x0e38c008 // smull v8.8h, v0.8b, v24.8b
+	WORD $0x4e38c009 // smull2 v9.8h, v0.16b, v24.16b
+	WORD $0x0e398088 // smlal v8.8h, v4.8b, v25.8b
+	WORD $0x4e398089 // smlal2 v9.8h, v4.16b, v25.16b
+	WORD $0x4e606910 // sadalp v16.4s, v8.8h
+	WORD $0x4e606931 // sadalp v17.4s, v9.8h
+	SUBS $2, R8
+	BGE again15
+done16:
+	ADD $2, R8
+	SUBS $1, R8
+	BLT done18
+again17:
+	VLD1R.P (R7)(R4), [V0.S4]
+	VLD1R.P 4(R6), [V24.S4]
+	WORD $0x0e38c008 // smull v8.8h, v0.8b, v24.8b
+	WORD $0x4e38c009 // smull2 v9.8h, v0.16b, v24.16b
+	WORD $0x4e606910 // sadalp v16.4s, v8.8h
+	WORD $0x4e606931 // sadalp v17.4s, v9.8h
+	SUBS $1, R8
+	BGE again17
+done18:
+	ADD $1, R8
 	WORD $0x4eb1be00 // addp v0.4s, v16.4s, v17.4s
 	FMOVS.P F0, 4(R0)
 	ADD $4, R3
 	SUBS $1, R1
-	BGE again7
-done8:
+	BGE again13
+done14:
 	ADD $1, R1
 	RET

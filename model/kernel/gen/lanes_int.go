@@ -52,10 +52,10 @@ func (a *neon) rowInt8() {
 }
 
 // columnsInt8 computes the next columns of a row. ARMv8.0 has no dot product of bytes. So products
-// are widened to 16 bits and added in pairs to two sums a column, which meet at the end. Adding two
-// products in 16 bits would be faster, but overflows for -128.
+// are widened to 16 bits, where two of them fit, as no weight is -128. They are then added in pairs
+// to two sums a column, which meet at the end.
 func (a *neon) columnsInt8(columns int) {
-	const weights, inputs, products, sums = 0, 4, 8, 16 // first registers
+	const weights, inputs, products, sums = 0, 24, 8, 16 // first registers
 	vectors := (columns + 3) / 4
 	for i := range 2 * vectors {
 		a.lanewise("eor.16b", sums+i, sums+i, sums+i)
@@ -63,23 +63,27 @@ func (a *neon) columnsInt8(columns int) {
 	a.op("MOVD R2, R6")
 	a.op("MOVD R3, R7")
 	a.op("MOVD R5, R8")
-	depth := a.newLabel("depth")
-	a.label(depth)
-	if columns == 1 {
-		a.op("VLD1R.P (R7)(R4), [V%d.S4]", weights)
-	} else {
-		a.op("VLD1.P (R7)(R4), %s", laneList(weights, vectors))
+	for _, steps := range []int{2, 1} {
+		a.whileLeft("R8", steps, func() {
+			for s := range steps {
+				if columns == 1 {
+					a.op("VLD1R.P (R7)(R4), [V%d.S4]", weights+4*s)
+				} else {
+					a.op("VLD1.P (R7)(R4), %s", laneList(weights+4*s, vectors))
+				}
+				a.op("VLD1R.P 4(R6), [V%d.S4]", inputs+s)
+			}
+			for s, op := range []string{"smull", "smlal"}[:steps] {
+				for i := range vectors {
+					a.lanewise(op+".8h", products+2*i, weights+4*s+i, inputs+s)
+					a.lanewise(op+"2.8h", products+2*i+1, weights+4*s+i, inputs+s)
+				}
+			}
+			for i := range 2 * vectors {
+				a.lanewise("sadalp.4s", sums+i, products+i)
+			}
+		})
 	}
-	a.op("VLD1R.P 4(R6), [V%d.S4]", inputs)
-	a.op("SUBS $1, R8")
-	for i := range vectors {
-		a.lanewise("smull.8h", products+2*i, weights+i, inputs)
-		a.lanewise("smull2.8h", products+2*i+1, weights+i, inputs)
-	}
-	for i := range 2 * vectors {
-		a.lanewise("sadalp.4s", sums+i, products+i)
-	}
-	a.op("BGT %s", depth)
 	for i := range vectors {
 		a.lanewise("addp.4s", i, sums+2*i, sums+2*i+1)
 	}

@@ -47,6 +47,8 @@ var laneOpcodes = map[string]encoding{
 	"scvtf.4s":    {0x4e21d800, "scvtf v%d.4s, v%d.4s"},
 	"shl.4s#23":   {0x4f375400, "shl v%d.4s, v%d.4s, #23"},
 	"smlal.2d":    {0x0ea08000, "smlal v%d.2d, v%d.2s, v%d.2s"},
+	"smlal.8h":    {0x0e208000, "smlal v%d.8h, v%d.8b, v%d.8b"},
+	"smlal2.8h":   {0x4e208000, "smlal2 v%d.8h, v%d.16b, v%d.16b"},
 	"smull.8h":    {0x0e20c000, "smull v%d.8h, v%d.8b, v%d.8b"},
 	"smull2.8h":   {0x4e20c000, "smull2 v%d.8h, v%d.16b, v%d.16b"},
 	"sqxtn.4h":    {0x0e614800, "sqxtn v%d.4h, v%d.4s"},
