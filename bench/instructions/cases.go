@@ -22,11 +22,7 @@ func allCases() []workCase {
 		product("TN", 784, 200, 32), product("TN", 784, 200, 10),
 		product("NT", 32, 200, 200), product("NT", 10, 200, 200),
 		training(32), training(10),
-		prediction("predict/2nn", twoNN, false), prediction("predict/2nn/int8", twoNN, true),
-		prediction("predict/conv", convolution(24), false),
-		prediction("predict/conv/int8", convolution(24), true),
-		prediction("predict/smallconv", convolution(7), false),
-		prediction("predict/smallconv/int8", convolution(7), true),
+		prediction("predict/2nn", false), prediction("predict/2nn/int8", true),
 	}
 }
 
@@ -102,14 +98,6 @@ func twoNN() (*model.Network, error) {
 	}}.Compile()
 }
 
-// convolution returns a layer of a ResNet. On large images, float32 uses Winograd's method.
-func convolution(side int) func() (*model.Network, error) {
-	return model.Spec{Input: []int{side, side, 64}, Loss: "squared", Layers: []model.LayerSpec{
-		{Kind: "conv", Filters: 64, Kernel: 3, Padding: 1, Activation: "relu"},
-		{Kind: "flatten"},
-	}}.Compile
-}
-
 // training is a call of Train for one step of SGD, with its checks of the data and the result.
 func training(batch int) workCase {
 	return workCase{fmt.Sprint("train/2nn/", batch), 0, func() (func() error, error) {
@@ -129,14 +117,14 @@ func training(batch int) workCase {
 }
 
 // prediction is that of one row.
-func prediction(name string, build func() (*model.Network, error), quantised bool) workCase {
+func prediction(name string, quantised bool) workCase {
 	return workCase{name, 0, func() (func() error, error) {
-		network, err := build()
+		network, err := twoNN()
 		if err != nil {
 			return nil, err
 		}
 		params := values(network.Size())
-		predictor := (&model.Model{Network: network, Params: params}).Predictor()
+		predictor := model.NewPredictor(network, params)
 		if quantised {
 			tensors, err := model.Quantise(network, params)
 			if err != nil {

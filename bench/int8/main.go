@@ -7,8 +7,9 @@
 //	go run ./bench/int8 -python python3 -questions banking77/test.csv
 //
 // The two sides of a row take turns, and the median of the turns' ratios counts. Times are CPU
-// times, and those of a question include its tokenising. Python needs the packages of
-// .ci/requirements.txt. It downloads the encoders, and exports the networks with random weights.
+// times, and those of a question include its tokenising. Run it in the repository's root. Python
+// needs onnxruntime, tokenizers and huggingface_hub, which downloads the encoders. To export the
+// networks once, with random weights, it also needs torchvision and onnxscript.
 package main
 
 import (
@@ -87,7 +88,8 @@ func run() error {
 		rows = append(rows, r)
 	}
 	fmt.Printf("kernel %s, onnxruntime %s, %d turns\n", kernel.Path(), rival.Version, *turns)
-	fmt.Printf("%-17s %-17s %8s %9s %6s %5s\n", "int8", "against", "ours, ms", "theirs", "ratio", "goal")
+	fmt.Printf("%-17s %-17s %8s %9s %6s %5s\n", "int8", "against", "ours, ms",
+		"theirs", "ratio", "goal")
 	for _, r := range rows {
 		err = errors.Join(err, r.compare())
 	}

@@ -17,7 +17,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 
 	"choir.example/internal/encoder/tokens"
 	"choir.example/internal/safetensors"
@@ -95,7 +94,7 @@ type Encoder struct {
 	tokeniser *tokens.Tokeniser
 	network   network
 	skipped   int // tokens that pooling leaves out
-	scratch   sync.Pool
+	scratch   scratches
 }
 
 // Open reads a file of Convert. It keeps the bytes, and only reads them. It copies no weights if
@@ -140,13 +139,14 @@ func (e *Encoder) Width() int { return e.Dim }
 // Length is the largest number of tokens that the encoder reads of a text.
 func (e *Encoder) Length() int { return e.Tokens }
 
-// Memory is the most that one call of Encode takes, in bytes, beside the file.
+// Memory is the most that one call of Encode takes, in bytes, beside the file. The encoder keeps
+// that memory for as many calls as have run at once.
 func (e *Encoder) Memory() int64 {
 	return scratchBytes(&e.description, max(e.Tokens, chunk)) + tokeniserBytes
 }
 
 // tokeniserBytes bounds what a text that a row can hold takes on its way to tokens.
-const tokeniserBytes = 512 << 10
+const tokeniserBytes = 768 << 10
 
 // Tokenise returns the tokens that Encode reads, and whether the text has lost its end.
 func (e *Encoder) Tokenise(text string) (ids []int32, cut bool) {
@@ -157,12 +157,9 @@ func (e *Encoder) Tokenise(text string) (ids []int32, cut bool) {
 // text was cut.
 func (e *Encoder) Encode(text string, vector []float32) (cut bool) {
 	ids, cut := e.Tokenise(text)
-	s, _ := e.scratch.Get().(*scratch)
-	if s == nil {
-		s = &scratch{}
-	}
+	s := e.scratch.take()
 	e.pool(e.network.run(&e.description, ids, s), vector[:e.Dim])
-	e.scratch.Put(s)
+	e.scratch.giveBack(s)
 	return cut
 }
 

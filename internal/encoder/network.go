@@ -34,56 +34,6 @@ type dense struct {
 	floats []float32
 }
 
-// chunk is the number of tokens that are computed together, once all have their keys and values.
-const chunk = 64
-
-// scratch is the memory for one text of up to so many tokens.
-type scratch struct {
-	tokens int
-	x      []float32 // a vector for each token
-	qkv    []float32 // a query, a key and a value for each token; attention replaces the query
-	keys   []float32 // of one head, transposed
-
-	y, wide, scales []float32 // for a chunk
-	rounded         []int8
-}
-
-// floatBuffers returns the lengths of a scratch's x, qkv, keys, y, wide and scales.
-func floatBuffers(d *description, tokens int) [6]int {
-	return [...]int{tokens * d.Dim, 3 * tokens * d.Dim, paddedTokens(tokens) * d.Dim / d.Heads,
-		chunk * d.Dim, chunk * max(d.Inner, paddedTokens(tokens)), chunk}
-}
-
-func roundedBuffer(d *description) int { return chunk * kernel.Int8Stride(max(d.Dim, d.Inner)) }
-
-func scratchBytes(d *description, tokens int) int64 {
-	bytes := roundedBuffer(d)
-	for _, n := range floatBuffers(d, tokens) {
-		bytes += 4 * n
-	}
-	return int64(bytes)
-}
-
-// fit makes room for n tokens. There are only two sizes, so that growing leaves little garbage.
-func (s *scratch) fit(d *description, n int) {
-	if n <= s.tokens {
-		return
-	}
-	s.tokens = chunk
-	if n > chunk {
-		s.tokens = d.Tokens
-	}
-	lengths := floatBuffers(d, s.tokens)
-	for i, b := range []*[]float32{&s.x, &s.qkv, &s.keys, &s.y, &s.wide, &s.scales} {
-		if len(*b) < lengths[i] {
-			*b = make([]float32, lengths[i])
-		}
-	}
-	if s.rounded == nil {
-		s.rounded = make([]int8, roundedBuffer(d))
-	}
-}
-
 // run returns the last layer's vector for each token. They lie in s.
 func (n *network) run(d *description, ids []int32, s *scratch) []float32 {
 	s.fit(d, len(ids))

@@ -100,10 +100,8 @@ type tileInt8 func(dst *int32, dstStride int, a *int8, aRow int, packed *int32, 
 	count int)
 
 // productInt8VNNI passes all rows over four panels at a time, and then over single ones.
-func productInt8VNNI(p int8Product) { p.tiled(tilesInt8AVX512) }
-
-func (p *int8Product) tiled(tiles [][]tileInt8) {
-	stride := Int8Stride(p.k)
+func productInt8VNNI(p int8Product) {
+	tiles, stride := tilesInt8AVX512, Int8Stride(p.k)
 	for j, w := 0, len(tiles[0])-1; j < p.n; {
 		columns := [...]int{p.n - j, panelOutputs, 4 * panelOutputs}[w]
 		if columns > p.n-j {

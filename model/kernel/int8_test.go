@@ -53,7 +53,9 @@ func TestInt8LayerIsExact(t *testing.T) {
 }
 
 // appliesExactly compares Apply with DotInt8 and Rescale. The rows of dst have gaps.
-func appliesExactly(t *testing.T, l *Int8Layer, weights, a []int8, scales []float32, act Activation) bool {
+func appliesExactly(
+	t *testing.T, l *Int8Layer, weights, a []int8, scales []float32, act Activation,
+) bool {
 	n, k, stride := l.Outputs, l.Inputs, l.Outputs+3
 	got := newGuarded(len(scales)*stride-3, 1, float32(77))
 	want, sums := slices.Clone(got.x), make([]int32, n)
@@ -66,6 +68,20 @@ func appliesExactly(t *testing.T, l *Int8Layer, weights, a []int8, scales []floa
 	l.Apply(Matrix{got.x, stride}, a, scales, act)
 	got.check(t, "Apply")
 	return slices.Equal(got.x, want)
+}
+
+// The largest sums come closest to overflowing the parts of plain Go's shared integers.
+func TestLargestInt8Products(t *testing.T) {
+	onPaths(t, func(t *testing.T) {
+		const m, k = 7, 200
+		weights := slices.Concat(slices.Repeat([]int8{127}, k), slices.Repeat([]int8{-127}, k))
+		packed, dst := make([]int32, PackedInt8(2, k)), make([]int32, 2*m)
+		PackInt8(packed, weights, 2, k)
+		ProductInt8(dst, slices.Repeat([]int8{-128}, m*k), packed, m, 2, k)
+		if want := slices.Repeat([]int32{-128 * 127 * k, 128 * 127 * k}, m); !slices.Equal(dst, want) {
+			t.Errorf("%v, want %v", dst, want)
+		}
+	})
 }
 
 func TestOneNegativeInputIsNoticed(t *testing.T) {

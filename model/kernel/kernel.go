@@ -6,7 +6,7 @@
 //	kernel.TN(w, x, dout, inputs, outputs, batch, -rate, 1)                                            // w -= rate·xᵀ·dout
 //
 // Products is their general form, also for windows of images; MaxPool, Depthwise, Winograd and
-// Move work on images.
+// Move work on images. Int8Layer, GELU, Normalise and SoftmaxRows make a transformer.
 //
 // Most kernels exist four times: in AVX-512, AVX2 and NEON assembly, which gen generates, and in
 // plain Go, which runs on other processors and is the reference for tests. NEON needs only ARMv8.0,

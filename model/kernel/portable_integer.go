@@ -83,14 +83,20 @@ func productInt8Go(p int8Product) {
 	for j := 0; j < p.n; j += panelOutputs {
 		words, n := p.panel(j)[panelOutputs:], min(panelOutputs, p.n-j)
 		weights := unsafe.Slice((*int8)(unsafe.Pointer(unsafe.SliceData(words))), 4*len(words))
-		for i := 0; i < p.m; i++ {
-			dst, x := p.dst[i*p.dstStride+j:], p.a[i*stride:]
-			if i+1 == p.m || bits.UintSize < 64 {
-				rowInt8Go(dst[:n], x[:stride], weights)
-				continue
+		i := 0
+		for ; i+3 <= p.m && bits.UintSize == 64; i += 3 {
+			var sums [3][panelOutputs]int32
+			for l := 0; l < stride; l += sharedDepth {
+				x := p.a[i*stride+l:]
+				addThreeRows(&sums, x[:min(sharedDepth, stride-l)], x[stride:], x[2*stride:],
+					weights[l*panelOutputs:])
 			}
-			twoRowsInt8Go(dst[:n], dst[p.dstStride:][:n], x[:stride], x[stride:], weights)
-			i++
+			for r := range sums {
+				copy(p.dst[(i+r)*p.dstStride+j:][:n], sums[r][:])
+			}
+		}
+		for ; i < p.m; i++ {
+			rowInt8Go(p.dst[i*p.dstStride+j:][:n], p.a[i*stride:][:stride], weights)
 		}
 	}
 }
@@ -109,21 +115,36 @@ func rowInt8Go(dst []int32, x, weights []int8) {
 	copy(dst, sums[:])
 }
 
-// twoRowsInt8Go does the same for x and y. They share the halves of an int64, and so each
-// multiplication.
-func twoRowsInt8Go(ofX, ofY []int32, x, y, weights []int8) {
-	var sums [panelOutputs]int64
-	for len(x) >= 4 && len(y) >= 4 && len(weights) >= 4*panelOutputs {
-		x0, x1 := int64(x[0])+int64(y[0])<<32, int64(x[1])+int64(y[1])<<32
-		x2, x3 := int64(x[2])+int64(y[2])<<32, int64(x[3])+int64(y[3])<<32
-		w := (*[panelOutputs][4]int8)(unsafe.Pointer(&weights[0]))
-		for j := range sums {
-			sums[j] += x0*int64(w[j][0]) + x1*int64(w[j][1]) + x2*int64(w[j][2]) + x3*int64(w[j][3])
-		}
-		x, y, weights = x[4:], y[4:], weights[4*panelOutputs:]
+// sharedDepth is the number of products whose sum fits 21 bits: 64·128·127 is below 2^20.
+const sharedDepth = 64
+
+// addThreeRows adds the products of x, y and z with the weights of a panel. The rows have 21 bits
+// each of an int64, and so share each multiplication.
+func addThreeRows(sums *[3][panelOutputs]int32, x, y, z, weights []int8) {
+	var shared [panelOutputs]int64
+	join := func(x, y, z int8) int64 { return int64(x) + int64(y)<<21 + int64(z)<<42 }
+	for len(x) >= 4 && len(y) >= 4 && len(z) >= 4 && len(weights) >= 4*panelOutputs {
+		addToPanel(&shared, (*[panelOutputs][4]int8)(unsafe.Pointer(&weights[0])),
+			join(x[0], y[0], z[0]), join(x[1], y[1], z[1]), join(x[2], y[2], z[2]), join(x[3], y[3], z[3]))
+		x, y, z, weights = x[4:], y[4:], z[4:], weights[4*panelOutputs:]
 	}
-	for j := 0; j < panelOutputs && j < len(ofX) && j < len(ofY); j++ {
-		ofX[j], ofY[j] = int32(sums[j]), int32((sums[j]+1<<31)>>32)
+	const half, mask = 1 << 20, 1<<21 - 1
+	for j := range shared {
+		v := shared[j] + half + half<<21 // so that no part borrows from the next
+		sums[0][j] += int32(v&mask) - half
+		sums[1][j] += int32(v>>21&mask) - half
+		sums[2][j] += int32(v >> 42)
+	}
+}
+
+// addToPanel is not inlined, so that its values stay in registers.
+//
+//go:noinline
+func addToPanel(sums *[panelOutputs]int64, w *[panelOutputs][4]int8, x0, x1, x2, x3 int64) {
+	for j := 0; j < panelOutputs-1; j += 2 {
+		a, b := &w[j], &w[j+1]
+		sums[j] += x0*int64(a[0]) + x1*int64(a[1]) + x2*int64(a[2]) + x3*int64(a[3])
+		sums[j+1] += x0*int64(b[0]) + x1*int64(b[1]) + x2*int64(b[2]) + x3*int64(b[3])
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 // then copied to the rows of a matrix, a band at a time; bytes make that cheap.
 type convInt8 struct {
 	*conv
-	groupWeights []int8Matrix // of kernel rows × kernel columns × channels, as windows lie in images
+	groupWeights []int8Matrix // of kernel rows × columns × channels, as windows lie in images
 	bias         []float32
 }
 

@@ -18,8 +18,9 @@ func (g *generator) productsInt8() {
 		return
 	}
 	g.signsOfBytes()
-	fmt.Fprint(&g.tables, "\n// stripesInt8AVX2 are by form, by rows, from 1, and by vectors: masked, 1, 2.\n"+
-		"var stripesInt8AVX2 = [3][4][3]func(stripesCall){\n")
+	fmt.Fprint(&g.tables,
+		"\n// stripesInt8AVX2 are by form, by rows, from 1, and by vectors: masked, 1, 2.\n"+
+			"var stripesInt8AVX2 = [3][4][3]func(stripesCall){\n")
 	for _, form := range []string{"Signed", "Unsigned", "Narrow"} {
 		fmt.Fprintf(&g.tables, "\tform%s: {\n", form)
 		for rows := 1; rows <= 4; rows++ {

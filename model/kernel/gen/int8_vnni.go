@@ -10,8 +10,8 @@ import (
 // tilesVNNI emits the tiles of ProductInt8 for AVX-512: rows of a times panels, each of which is
 // one vector wide. Each step handles four inputs.
 func (g *generator) tilesVNNI() {
-	fmt.Fprintf(&g.tables,
-		"\n// tilesInt8%s are by rows, from 1, and vectors: masked, 1, 4.\nvar tilesInt8%s = [][]tileInt8{\n", g.name, g.name)
+	fmt.Fprint(&g.tables, "\n// tilesInt8AVX512 are by rows, from 1, and vectors: masked, 1, 4.\n"+
+		"var tilesInt8AVX512 = [][]tileInt8{\n")
 	for rows := 1; rows <= 4; rows++ {
 		for i, t := range []tile{{vectors: 1, masked: true}, {vectors: 1}, {vectors: 4}} {
 			t.rows = rows

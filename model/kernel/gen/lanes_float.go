@@ -24,7 +24,8 @@ var floatLoops = []laneLoop{
 	{name: "multiply", params: threeFloats, body: `load x; load y; fmul.4s dst x y; store dst`},
 	{name: "multiplyTo", params: threeFloats,
 		body: `load dst; load x; load y; fmla.4s dst x y; store dst`},
-	{name: "shift", params: "dst []float32, a float32", body: `load dst; fadd.4s dst dst a; store dst`},
+	{name: "shift", params: "dst []float32, a float32",
+		body: `load dst; fadd.4s dst dst a; store dst`},
 	{name: "affine", params: "dst []float32, weight []float32, bias []float32, a float32", body: `
 		load dst; load weight; load bias; fmul.4s dst dst a; fmul.4s dst dst weight
 		fadd.4s dst dst bias; store dst`},
