@@ -117,6 +117,8 @@ var calls = map[string]callRule{
 	choirv1.Rollouts_Promote_FullMethodName:  {byOperators, command},
 	choirv1.Rollouts_Push_FullMethodName:     {byOperators, command},
 
+	choirv1.Encoders_Put_FullMethodName: {byOperators, command},
+
 	choirv1.Officers_GetPolicy_FullMethodName: {readers, confirmed},
 	choirv1.Officers_Decide_FullMethodName:    {byOfficers, command},
 

@@ -94,7 +94,7 @@ func (c operatorsService) evacuate(ctx context.Context, s *state.State, leaving 
 }
 
 // liveBlobs are the blobs that something may still need: the current and best models of jobs, their
-// schemas, statistics and public sets, all that open rounds name, and published variants.
+// schemas, statistics and public sets, all that open rounds name, published variants, and encoders.
 func liveBlobs(s *state.State) (out []state.Digest) {
 	seen, recalled := map[state.Digest]bool{{}: true}, s.Orders.RecalledBlobs()
 	add := func(ids ...state.Digest) {
@@ -119,6 +119,7 @@ func liveBlobs(s *state.State) (out []state.Digest) {
 		}
 	}
 	add(s.OrderSecrets()...)
+	add(liveEncoders(s)...)
 	for _, rs := range s.Releases {
 		for _, rel := range rs {
 			for _, v := range rel.Variants {

@@ -14,7 +14,7 @@ import (
 
 // public reports whether nodes and operators may read a blob: models, statistics, shared strategy
 // state, candidates under evaluation, published variants, and schemas. Batches and partial sums are
-// never public, nor are recalled models.
+// never public, nor are recalled models. For encoders see streamPublic.
 func public(s *state.State, id state.Digest) bool {
 	if s.RecallOf(id) != nil {
 		return false
@@ -50,7 +50,7 @@ func public(s *state.State, id state.Digest) bool {
 	return false
 }
 
-// streamPublic sends a public blob in chunks.
+// streamPublic sends a public blob or a live encoder in chunks.
 func (c *Coordinator) streamPublic(
 	ctx context.Context, req *choirv1.BlobRequest, send func(*choirv1.BlobChunk) error,
 ) error {
@@ -60,15 +60,19 @@ func (c *Coordinator) streamPublic(
 	if o := c.replica.State().RecallOf([32]byte(req.Id)); o != nil {
 		return status.Errorf(codes.NotFound, "%s, which has this model", state.WhyRecalled(o))
 	}
-	if !public(c.replica.State(), state.Digest(req.Id)) {
-		return status.Errorf(codes.NotFound, "blob %x is not public", req.Id)
+	serve := c.blobs.Serve
+	if s, id := c.replica.State(), state.Digest(req.Id); !public(s, id) {
+		if !slices.Contains(liveEncoders(s), id) {
+			return status.Errorf(codes.NotFound, "blob %x is not public", req.Id)
+		}
+		serve = c.blobs.ServeFromDisk // it would push the models of rounds out of memory
 	}
 	if len(req.Base) > 0 {
 		return c.streamChain(ctx, req, send)
 	}
 	var sending error
 	var total, sent uint64
-	err := c.blobs.Serve(ctx, [32]byte(req.Id), req.Offset, publicChunk,
+	err := serve(ctx, [32]byte(req.Id), req.Offset, publicChunk,
 		func(m *choirv1.BlobChunk) error {
 			total = max(total, m.Total)
 			if left := total - req.Offset - sent; left > req.Omit { // so the chunk is not left empty

@@ -47,6 +47,7 @@ func (c *Coordinator) server() *grpc.Server {
 	choirv1.RegisterMonitoringServer(s, monitoringService{Coordinator: c})
 	choirv1.RegisterOrdersServer(s, ordersService{Coordinator: c})
 	choirv1.RegisterRolloutsServer(s, rolloutsService{Coordinator: c})
+	choirv1.RegisterEncodersServer(s, encodersService{Coordinator: c})
 	choirv1.RegisterRestorationsServer(s, restorationsService{Coordinator: c})
 	choirv1.RegisterWithdrawalsServer(s, withdrawalsService{Coordinator: c})
 	choirv1.RegisterRostersServer(s, rostersService{Coordinator: c})

@@ -86,6 +86,9 @@ func (c *Coordinator) checkJob(
 	if needs, err = c.checkMemory(req.Spec, 0); err != nil {
 		return 0, err
 	}
+	if err := c.rounds.CheckEncoders(ctx, req.Spec); err != nil {
+		return 0, encoderError(doing, err)
+	}
 	sets, err := rounds.TakePublicSets(req)
 	if err == nil {
 		err = start()

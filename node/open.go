@@ -116,6 +116,7 @@ func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error
 	}
 	n.trainer = w
 	n.openEncoders(w.Examples)
+	w.Encoders = n.encoders
 	w.Columns = columns.Open(n.cfg.Dir, n.box, n.tables, n.withholds, n.deps.Log)
 	if w.Ledger, err = budget.OpenLedger(n.cfg.Dir, n.box); err != nil {
 		return err
@@ -167,7 +168,7 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 		Rand: n.deps.Rand, Tables: n.tables, Metrics: n.metrics.predictions,
 		Replies: n.deps.Replies, Listener: n.deps.Listener, NeedKeys: n.cfg.rules().NeedsKeys(),
 		HistoryRows: limits.HistoryRows(), RememberedBytes: limits.RememberedBytes(),
-		RequestBytes: limits.RequestBytes(), Personal: n.adjustment})
+		RequestBytes: limits.RequestBytes(), Personal: n.adjustment, Encode: n.encoders.Put})
 	if err != nil {
 		return err
 	}

@@ -30,12 +30,12 @@ func (n *Node) Run(ctx context.Context) error {
 	defer n.quit.Store(nil)
 	defer context.AfterFunc(ctx, n.trainer.Programs.StopStarting)()
 	defer n.env.keepRows(n, ctx)()
-	defer n.keepEncoders(ctx)()
 	n.releases.MendVersions()
 	n.releases.FinishRecalls()
 	if !n.orders.LacksRecalls() { // otherwise it takes the releases anew once it has them
 		n.releases.LoadSaved()
 	}
+	defer n.keepEncoders(ctx)()
 	n.adapter.Load()
 	n.logDamage()
 	stop, err := n.serveAll()

@@ -59,7 +59,8 @@ func scopeOf(c *choirv1.SubmitJob, d jobspec.Declared) audit.Scope {
 	}
 	s := audit.Scope{Model: spec.Model, Table: reads.Table, Columns: reads.Columns,
 		MoreColumns: reads.MoreColumns, Label: reads.Label, Goal: spec.Goal,
-		EveryMS: spec.EveryMs, EveryRounds: spec.EveryRounds, Renews: c.Renews}
+		EveryMS: spec.EveryMs, EveryRounds: spec.EveryRounds, Renews: c.Renews,
+		Encoders: encoderTerms(spec)}
 	if d.Query {
 		s.Model, s.Question = "", reads.Question
 	}

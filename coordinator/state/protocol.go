@@ -294,18 +294,19 @@ func algorithmNeeds(settings []byte) uint32 {
 
 // SchemaNeeds returns the oldest protocol version that supports a job's schema. V1 has no columns
 // of ids or texts in jobs, no parts of a time, and no images. V2 has no open categories, no
-// image columns, and no keys, which commands leave out. V3 has no zones, and no recommenders whose
-// rows hold their histories.
+// image columns, and no keys, which commands leave out. V3 has no zones, no kept texts or encoders,
+// and no recommenders whose rows hold their histories.
 func SchemaNeeds(schema []byte) uint32 {
 	var s struct {
 		Label   string
 		Image   json.RawMessage
 		Columns []struct {
-			Kind         data.Kind
-			Of           string
-			Hashed, Part json.RawMessage
-			Open, Key    json.RawMessage
-			Zone         json.RawMessage
+			Kind          data.Kind
+			Of            string
+			Hashed, Part  json.RawMessage
+			Open, Key     json.RawMessage
+			Zone          json.RawMessage
+			Keep, Encoder json.RawMessage
 		}
 	}
 	if len(schema) == 0 || json.Unmarshal(schema, &s) != nil {
@@ -314,7 +315,7 @@ func SchemaNeeds(schema []byte) uint32 {
 	}
 	var written, gathered bool
 	for _, c := range s.Columns {
-		if c.Zone != nil {
+		if c.Zone != nil || c.Keep != nil || c.Encoder != nil {
 			return protocol.V4
 		}
 		written = written || c.Kind == data.Sequence && c.Of == ""

@@ -166,6 +166,8 @@ type Release struct {
 	Personalise bool `json:",omitempty"` // nodes adapt it to their own rows
 	// its job is deleted, and was neither masked nor private; noted since protocol V4
 	WasPlain bool `json:",omitempty"`
+
+	Encoders []Digest `json:",omitempty"` // blobs that its models need
 }
 
 // Task returns what the release's models are asked.

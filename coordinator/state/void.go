@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/review"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -18,7 +19,8 @@ func (j *Job) Passed() uint64 { return max(j.Trained, j.Voided) }
 // checkAbandon refuses flags of an abandonment that the round does not allow.
 func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
 	switch charged := r.Phase == PhaseCharged; {
-	case c.Waits && (len(j.WholeIn(r.Kind, r.Number)) == 0 || charged || c.Skip):
+	case c.Waits && (charged || c.Skip ||
+		len(j.WholeIn(r.Kind, r.Number))+len(jobspec.Encoders(j.MustSpec())) == 0):
 		return fmt.Errorf("%w: only a job with fixed groups waits for them, before the charge",
 			ErrFormat)
 	case c.Skip && (r.Masks == nil || j.Past == 0 || charged):

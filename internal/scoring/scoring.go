@@ -95,6 +95,7 @@ type Question struct {
 type Answers struct {
 	Outputs   []task.Tensor
 	Strangers int      // rows whose owner has no history
+	Cut       int      `json:",omitempty"` // texts of which the encoder read only the beginning
 	Notes     []string // about the question
 }
 

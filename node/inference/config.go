@@ -49,6 +49,9 @@ type Deps struct {
 	// returns what turns the outputs of a release in use for some rows into those of its personal
 	// model, or nil if it has none; may be nil
 	Personal func(release *model.Model) func(rows []data.Row, outputs []float32)
+	// replaces the texts in rows by the vectors of their columns' encoders, and counts the texts that
+	// were cut; nil if no release has an encoder
+	Encode func(s *data.Schema, rows []data.Row) (cut int, err error)
 }
 
 // table returns the store for the rows of a schema. It is nil, without an error, if there is none.

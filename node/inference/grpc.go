@@ -96,6 +96,8 @@ func asStatus(err error) error {
 		code = codes.NotFound
 	case failedToken:
 		code = codes.Unauthenticated
+	case failedEncoder:
+		code = codes.Unavailable
 	case failedOther:
 		code = codes.Internal
 	}

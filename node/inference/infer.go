@@ -183,7 +183,7 @@ func (s *Server) answer(m *release, req *inferRequest) (_ *inferReply, err error
 	}()
 	x, rows, n, err := m.features(in, p.at, &odd, space)
 	if err != nil {
-		return nil, failed(failedInputs, err)
+		return nil, err
 	}
 	p.rows, p.count = rows, n
 	p.zoneless = rows != nil && zoneless(m.model.Schema, in, space)
@@ -196,7 +196,7 @@ func (s *Server) answer(m *release, req *inferRequest) (_ *inferReply, err error
 	answer.prediction, answer.rows = p.id, n
 	q := req.question()
 	q.Features, q.Owned = x, space.has
-	if q.Adjust, err = s.adjustment(answer, req, rows); err != nil {
+	if q.Adjust, err = s.adjustment(answer, req, space.read); err != nil {
 		return nil, failed(failedOutputs, err)
 	}
 	if answer.outputs, err = m.outputs(q, chosen, &odd, space); err != nil {
@@ -245,19 +245,26 @@ func (r *release) features(
 	in inputs, now time.Time, odd *predictor.Warnings, space *scratch,
 ) (x []float32, rows []data.Row, n int, err error) {
 	m := r.model
-	space.has = nil
+	space.has, space.read = nil, nil
 	if isMatrix(m, in.tensors) {
 		x, n, err = matrix(m, in, space)
-		return x, nil, n, err
+		return x, nil, n, failed(failedInputs, err)
 	}
 	if rows, err = r.rows(in, odd, space); err != nil {
-		return nil, nil, 0, err
+		return nil, nil, 0, failed(failedInputs, err)
 	}
 	if space.has, err = r.histories.complete(rows, now, odd); err != nil {
+		return nil, nil, 0, failed(failedInputs, err)
+	}
+	var cut int
+	if space.read, cut, err = r.encoded(rows); err != nil {
 		return nil, nil, 0, err
 	}
+	if cut > 0 {
+		odd.Note(cutWarning(cut))
+	}
 	space.x = sized(space.x, len(rows)*m.Network.Inputs())
-	m.Statistics.RowFeatures(rows, space.x)
+	m.Statistics.RowFeatures(space.read, space.x)
 	return space.x, rows, len(rows), nil
 }
 

@@ -15,14 +15,15 @@ const (
 	failedOutputs  = "outputs"  // the model has no such output
 	failedModel    = "model"    // no such model or version
 	failedToken    = "token"
-	failedOrigin   = "origin" // a web page without access
-	failedHost     = "host"   // the Host header does not name this machine
+	failedOrigin   = "origin"  // a web page without access
+	failedHost     = "host"    // the Host header does not name this machine
+	failedEncoder  = "encoder" // the model's encoder is on its way
 	failedOther    = "other"
 )
 
 // failures are all reasons.
 var failures = []string{failedBody, failedEncoding, failedSize, failedInputs, failedOutputs,
-	failedModel, failedToken, failedOrigin, failedHost, failedOther}
+	failedModel, failedToken, failedOrigin, failedHost, failedEncoder, failedOther}
 
 // refusal is an error with a reason.
 type refusal struct {
@@ -54,7 +55,7 @@ var failureCodes = map[string]int{
 	failedEncoding: http.StatusUnsupportedMediaType, failedSize: http.StatusRequestEntityTooLarge,
 	failedModel: http.StatusNotFound, failedToken: http.StatusUnauthorized,
 	failedOrigin: http.StatusForbidden, failedHost: http.StatusForbidden,
-	failedOther: http.StatusInternalServerError,
+	failedEncoder: http.StatusServiceUnavailable, failedOther: http.StatusInternalServerError,
 }
 
 // fail replies with an error, and counts it if the request was for a prediction.

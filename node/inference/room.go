@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/platform/memory"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -113,9 +114,13 @@ func costOf(m *model.Model) batchCost {
 	if m.Schema.LabelColumn().Kind == data.ID {
 		output = 4 // the reply has only the best items
 	}
+	copies := int64(2) // of a row: as it is read, and as it is remembered
+	if vectors.Needed(m.Schema) {
+		copies++
+	}
 	const reply = 512 // the other outputs of a row
 	return batchCost{workspace: 16 * int64(max(widest, min(64*widest, 1<<18))),
-		row: 4*int64(m.Network.Inputs()) + 16*int64(m.Schema.Values()) + reply +
+		row: 4*int64(m.Network.Inputs()) + 8*copies*int64(m.Schema.Values()) + reply +
 			output*int64(m.Network.Outputs())}
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 
+	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/predictor"
 	"choir.example/internal/scoring"
 	"choir.example/model/data"
@@ -106,7 +107,17 @@ func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Answers, err err
 	if err != nil {
 		return a, err
 	}
+	cut := 0
+	for i := 0; i < len(rows) && vectors.Needed(m.model.Schema); i++ {
+		scorer.Pause()
+		n, err := m.putVectors(rows[i : i+1])
+		if err != nil {
+			return a, err
+		}
+		cut += n
+	}
 	a, err = scorer.Score(q, rows, owned)
+	a.Cut = cut
 	if errors.Is(err, predictor.ErrQuestion) {
 		return a, failed(failedOutputs, err)
 	} else if err != nil {

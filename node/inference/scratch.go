@@ -14,7 +14,8 @@ type scratch struct {
 	numbers []float64 // from binary data
 	columns []data.Values
 	rows    data.RowBuffer
-	x       []float32 // features
+	read    []data.Row // the rows as the model reads them, with vectors for texts
+	x       []float32  // features
 	logits  []float32
 }
 
@@ -35,7 +36,7 @@ func sized[T any](s []T, n int) []T { return slices.Grow(s[:0], n)[:n] }
 
 // free returns the scratch memory to the pool.
 func (s *scratch) free() {
-	s.numbers = s.numbers[:0]
+	s.numbers, s.read = s.numbers[:0], nil
 	clear(s.columns) // they refer to the request
 	scratches.Put(s)
 }

@@ -70,6 +70,7 @@ type release struct {
 	answers   *predictor.Release
 	cost      batchCost
 	replies   Replies
+	encode    func(*data.Schema, []data.Row) (int, error) // Deps.Encode
 	histories *histories
 	known     []task.Tensor      // its outputs, without data
 	alerts    prometheus.Counter // rows whose answer was an alert
@@ -297,7 +298,7 @@ func (s *Server) SelfTest(m *model.Model) error {
 // Swap makes a release the one in use for its model. The release must have passed SelfTest.
 func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 	release := &release{model: m, version: version, digest: hex.EncodeToString(id[:]),
-		replies: s.deps.Replies, mark: audit.Mark(m.Name, version)}
+		replies: s.deps.Replies, encode: s.deps.Encode, mark: audit.Mark(m.Name, version)}
 	release.outline = &model.Model{Name: m.Name, Variant: m.Variant, Schema: m.Schema}
 	release.cost = costOf(m)
 	release.answers, _ = predictor.New(m) // SelfTest returns its error

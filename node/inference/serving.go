@@ -118,6 +118,10 @@ func (v *servings) judged(r *release, rows []data.Row) {
 	if !wanted {
 		return
 	}
+	rows, _, err := r.encoded(rows)
+	if err != nil { // the encoder is on its way, and these outcomes do not count
+		return
+	}
 	e := r.answers.Evaluate(r.model.Statistics.Matrix(rows))
 	v.count(r, func(c *counted) {
 		c.recent.Add(e)

@@ -25,6 +25,14 @@ type Scope struct {
 	Renews bool
 	// of a query, in words. A query has one statistics round, and neither model nor label.
 	Question string
+	Encoders []Encoder
+}
+
+// Encoder is the pretrained model that turns a column's texts into vectors.
+type Encoder struct {
+	Column string `json:"column"`
+	Name   string `json:"name"`
+	Digest string `json:"digest"` // blob id of its file, in hex
 }
 
 // Condition holds for nodes whose label has one of the values.
@@ -52,22 +60,38 @@ func (s *Scope) visit(v visitor) {
 	if s.IsZero() {
 		v.fail("an empty scope")
 	}
-	if !v.more(s.Trainer != "" || s.Renews || s.Question != "") {
+	encodes := len(s.Encoders) > 0
+	if !v.more(s.Trainer != "" || s.Renews || s.Question != "" || encodes) {
 		return
 	}
 	v.str(&s.Trainer)
-	if v.more(s.Renews || s.Question != "") {
-		v.bool(&s.Renews)
-		if v.more(s.Question != "") {
-			v.str(&s.Question)
-			if s.Question == "" {
-				v.fail("an empty question")
-			}
-		} else if !s.Renews {
+	if !v.more(s.Renews || s.Question != "" || encodes) {
+		if s.Trainer == "" {
+			v.fail("empty settings")
+		}
+		return
+	}
+	v.bool(&s.Renews)
+	if !v.more(s.Question != "" || encodes) {
+		if !s.Renews {
 			v.fail("no renewal at the end")
 		}
-	} else if s.Trainer == "" {
-		v.fail("empty settings")
+		return
+	}
+	v.str(&s.Question)
+	if !v.more(encodes) {
+		if s.Question == "" {
+			v.fail("an empty question")
+		}
+		return
+	}
+	list(v, &s.Encoders, func(e *Encoder) {
+		v.str(&e.Column)
+		v.str(&e.Name)
+		v.str(&e.Digest)
+	})
+	if len(s.Encoders) == 0 {
+		v.fail("no encoders at the end")
 	}
 }
 

@@ -98,7 +98,9 @@ func (r *JobTerms) Covers(next *JobTerms) bool {
 		known[name] = true
 	}
 	reads := now.MoreColumns == 0 &&
-		!slices.ContainsFunc(now.Columns, func(name string) bool { return !known[name] })
+		!slices.ContainsFunc(now.Columns, func(name string) bool { return !known[name] }) &&
+		!slices.ContainsFunc(now.Encoders,
+			func(e Encoder) bool { return !slices.Contains(was.Encoders, e) })
 	nodes := reflect.DeepEqual(asRecorded(was.Where), asRecorded(now.Where)) &&
 		(was.Goal == 0 || now.Goal > 0 && now.Goal <= was.Goal)
 	often := now.EveryMS >= was.EveryMS && now.EveryRounds <= was.EveryRounds

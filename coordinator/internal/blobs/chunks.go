@@ -28,15 +28,10 @@ func Send(id, body []byte, send func(*choirv1.BlobChunk) error) error {
 func (s *Store) Serve(
 	ctx context.Context, id [32]byte, offset uint64, size int, send func(*choirv1.BlobChunk) error,
 ) error {
-	c := chunks{&choirv1.BlobChunk{Id: id[:], Offset: offset}, size, send}
 	if file := s.Size(id); file == 0 || file > memoryBytes {
-		r, err := s.Open(ctx, id)
-		if err != nil {
-			return err
-		}
-		defer r.Close()
-		return c.copy(r)
+		return s.ServeFromDisk(ctx, id, offset, size, send)
 	}
+	c := chunks{&choirv1.BlobChunk{Id: id[:], Offset: offset}, size, send}
 	body, err := s.Get(ctx, id)
 	if err != nil {
 		return err

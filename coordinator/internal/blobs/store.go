@@ -103,12 +103,7 @@ func (s *Store) Keep(id [32]byte, body []byte) error {
 	if len(body) > MaxBytes {
 		return tooLarge(len(body))
 	}
-	s.mu.Lock()
-	if s.kept == nil {
-		s.kept = map[[32]byte]time.Time{}
-	}
-	s.kept[id] = time.Now()
-	s.mu.Unlock()
+	s.touch(id)
 	if s.verify(id) == nil {
 		return s.Check()
 	}

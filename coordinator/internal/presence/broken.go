@@ -13,7 +13,7 @@ func (all Statuses) markBroken(j *state.Job) {
 	}
 	for _, node := range j.Broken {
 		if one, ok := all[node]; ok {
-			one.Unfit = whyBroken(j, node)
+			one.Unfit, one.Preparing = whyBroken(j, node), false
 			all[node] = one
 		}
 	}

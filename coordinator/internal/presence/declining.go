@@ -19,7 +19,7 @@ func (p *Tracker) Declining(s *state.State) int {
 	p.mu.Lock()
 	for node, r := range p.nodes {
 		for job, why := range r.unfit {
-			if !why.Spent { // the owner has planned that
+			if !why.Spent && !why.Preparing { // the owner has planned the one, and the other ends
 				refused[node] = append(refused[node], job)
 			}
 		}

@@ -18,6 +18,8 @@ type Status struct {
 	Spent    bool          // the reason is that its own privacy budget ran out during the job
 	Recalled bool          // an earlier process heard it, this one did not
 
+	Preparing bool // Unfit ends by itself
+
 	unfitTerms string // digest of the job's terms that Unfit is about; empty if unknown
 
 	Report    *choirv1.NodeReport // its latest; nil before protocol 3

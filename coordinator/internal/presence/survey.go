@@ -38,7 +38,7 @@ func (p *Tracker) Survey(
 func (s Statuses) dropOutdated(j *state.Job) {
 	for node, one := range s {
 		if j != nil && one.unfitTerms != "" && one.unfitTerms != string(j.Terms[:]) {
-			one.Unfit, one.Spent = "", false
+			one.Unfit, one.Spent, one.Preparing = "", false, false
 			s[node] = one
 		}
 	}
@@ -110,6 +110,7 @@ func (p *Tracker) Answer(req *choirv1.PresenceRequest, reply *choirv1.PresenceRe
 			Node: name, AgoMs: uint64((one.Ago + time.Millisecond - 1) / time.Millisecond),
 			Protocol: one.Protocol, Working: one.Working, Left: one.Left, Unfit: one.Unfit,
 			Spent: one.Spent, Resting: one.Resting, UnfitTerms: []byte(one.unfitTerms),
+			Preparing: one.Preparing,
 		}
 		if req.Job != "" {
 			told.Progress, told.StalledMs = one.Progress, uint64(one.Stalled/time.Millisecond)
@@ -134,8 +135,8 @@ func (s Statuses) take(peer string, reply *choirv1.PresenceReply) {
 			Ago: time.Duration(x.AgoMs) * time.Millisecond, Protocol: protocol.Of(x.Protocol),
 			Working: x.Working, Left: x.Left, Unfit: printable(x.Unfit), Spent: x.Spent,
 			Report: x.Report, Expires: x.CertificateExpiresMs, Resting: x.Resting,
-			unfitTerms: string(x.UnfitTerms),
-			reportAgo:  time.Duration(x.ReportAgoMs) * time.Millisecond,
+			unfitTerms: string(x.UnfitTerms), Preparing: x.Preparing,
+			reportAgo: time.Duration(x.ReportAgoMs) * time.Millisecond,
 			condition: heardCondition{x.ConditionDigest,
 				time.Duration(x.ConditionAgoMs) * time.Millisecond, peer},
 			Progress: x.Progress, Stalled: time.Duration(x.StalledMs) * time.Millisecond,

@@ -160,7 +160,8 @@ func (p *Tracker) NotePoll(node string, req *choirv1.PollRequest) {
 			r.unfit = map[string]*choirv1.Unfit{}
 		}
 		r.unfit[u.Job] = &choirv1.Unfit{Reason: printable(u.Reason), Spent: u.Spent,
-			Terms: u.Terms[:min(len(u.Terms), len(state.Digest{}))]}
+			Preparing: u.Preparing,
+			Terms:     u.Terms[:min(len(u.Terms), len(state.Digest{}))]}
 	}
 }
 
@@ -207,8 +208,8 @@ func (p *Tracker) Recent(now time.Time, within time.Duration, job string) Status
 		s := Status{Protocol: protocol.Of(r.protocol), Working: r.working,
 			Left:  r.leaving && r.exchanges == 0,
 			Unfit: r.unfit[job].GetReason(), Spent: r.unfit[job].GetSpent(), Recalled: r.recalled,
-			unfitTerms: string(r.unfit[job].GetTerms()),
-			Report:     r.report, Expires: r.expires, reportAgo: max(now.Sub(r.polled), 0)}
+			unfitTerms: string(r.unfit[job].GetTerms()), Preparing: r.unfit[job].GetPreparing(),
+			Report: r.report, Expires: r.expires, reportAgo: max(now.Sub(r.polled), 0)}
 		s.Progress, s.Stalled = r.task.at(now)
 		if !r.confirmed.IsZero() {
 			s.condition = heardCondition{digest: r.condition.digest,

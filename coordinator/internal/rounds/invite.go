@@ -34,6 +34,8 @@ type selection struct {
 	coming  int
 	seen    int // heard recently and able to take part if present
 	leftOut []*choirv1.NodeDecline
+	// present nodes that still prepare for the job's encoder, and those that could be invited
+	preparing, ready int
 }
 
 // enough reports whether a round can open after waiting this long. It waits for nodes that are
@@ -61,6 +63,10 @@ func (rs *Rounds) selection(
 			if one.Present() {
 				out.leftOut = append(out.leftOut, &choirv1.NodeDecline{Node: name, Reason: reason})
 			}
+			if one.Present() && prepares(j, one) {
+				out.preparing++
+				out.seen++
+			}
 			continue
 		}
 		if known && one.Ago <= max(SeenWindow(job), presence.Window) {
@@ -81,6 +87,7 @@ func (rs *Rounds) selection(
 			out.free = append(out.free, name)
 		}
 	}
+	out.ready = len(out.free) + len(again)
 	switch {
 	case rs.Config.Available != nil: // an experiment selects the nodes and needs all of them
 		out.need = max(out.need, len(eligible))
@@ -88,7 +95,9 @@ func (rs *Rounds) selection(
 		out.need = max(out.need, share(job, out.seen))
 	}
 	whole := inWholeGroups(j, out.free, func(string) bool { return true })
-	if (len(out.free) < out.need || whole < int(job.MinimumCohort)) &&
+	// Nodes that had to prepare have not failed.
+	prepared := j.Forgiven+1 == key.Attempt && len(state.EncoderBlobs(job)) > 0
+	if (len(out.free) < out.need || whole < int(job.MinimumCohort) || prepared) &&
 		waited >= pauseBefore(j, key.Attempt-j.Past) {
 		out.free = append(out.free, again...)
 		slices.Sort(out.free)

@@ -20,6 +20,8 @@ func HasWork(j *state.Job) bool {
 // job ends, pauses or stops.
 func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 	log, said := rs.Config.Log.With("job", job), ""
+	defer func() { rs.vectors.prune(rs.Replica.State()) }()
+	defer rs.preparations.forget(job)
 	for ctx.Err() == nil {
 		j := rs.Replica.State().Jobs[job]
 		if !HasWork(j) {
@@ -32,6 +34,7 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 		case rs.updateIsDue(ctx, rs.Replica.State(), j):
 			err = rs.ProposeAsLeader(ctx, state.BeginUpdate(job, rs.Config.Now().UnixMilli(), term))
 		case j.Wakes > 0:
+			rs.vectors.prune(rs.Replica.State()) // an update may have replaced a set
 			err = rs.rest(ctx, term, j)
 		case tooLarge != nil && (more || j.Active() != nil || jobspec.Publishes(spec)):
 			err = &abandonError{tooLarge.Error()} // the job fails, and an operator can continue it
@@ -79,6 +82,8 @@ func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, ca
 			Spent: rs.invitedSpent(ctx, s, job, r), TimeMs: rs.failureTime(s, job)}
 		if excused := (*excusedError)(nil); errors.As(cause, &excused) {
 			c.Waits, c.Skip, c.Wrapped = excused.waits, excused.skip, excused.wrapped
+		} else {
+			c.Waits = rs.invitedPrepare(ctx, s, s.Jobs[job], r)
 		}
 		err = rs.ProposeAsLeader(ctx,
 			&choirv1.Command{Body: &choirv1.Command_AbandonRound{AbandonRound: c}})

@@ -51,7 +51,9 @@ func (rs *Rounds) plan(
 		}
 		nodes := rs.selection(s, j, job, key, all, waited)
 		rs.tellLeftOut(s, name, nodes.leftOut)
-		if nodes.enough(job, waited) && sealable(s) {
+		early := rs.preparations.awaited(name, nodes, rs.Config.Now()) &&
+			(job.Goal == 0 || len(nodes.free) < int(job.Goal))
+		if nodes.enough(job, waited) && sealable(s) && !early {
 			sets, free := planSets(s, j, all, nodes)
 			open := &choirv1.OpenRound{
 				Key: key, Kind: kind, Seed: seeds.Derive("choir/round/v1", job.Seed, key.Job, key.Round),

@@ -73,6 +73,9 @@ func (s PublicSet) rows(schema *data.Schema, spec *choirv1.JobSpec) (rows []data
 		Unlabelled: s.field == "public" && spec.GetRounds() == 0}
 	most := jobspec.MostPublicRows(schema)
 	_, err = how.Read(bytes.NewReader(s.CSV), s.field, schema, func(_ int, row data.Row) error {
+		if len(rows) == most && schema.ImageInput() == "" {
+			return fmt.Errorf("coordinators take at most %d rows with such texts; give fewer", most)
+		}
 		if len(rows) == most {
 			return fmt.Errorf("coordinators take at most %d images of this size; give fewer", most)
 		}
@@ -82,7 +85,7 @@ func (s PublicSet) rows(schema *data.Schema, spec *choirv1.JobSpec) (rows []data
 	return rows, err
 }
 
-// publicRows fetches a set and returns its rows.
+// publicRows fetches a set and returns its rows, with vectors where a column has an encoder.
 func (rs *Rounds) publicRows(
 	ctx context.Context, field string, schema *data.Schema, spec *choirv1.JobSpec, id []byte,
 ) ([]data.Row, error) {
@@ -94,7 +97,7 @@ func (rs *Rounds) publicRows(
 	if err != nil {
 		return nil, &abandonError{err.Error()}
 	}
-	return rows, nil
+	return rows, rs.putVectors(ctx, spec, state.Digest(id), schema, rows)
 }
 
 // publicExamples returns a job's public rows as the model sees them, or nothing if it has none.

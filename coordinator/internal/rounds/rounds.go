@@ -77,16 +77,18 @@ type Rounds struct {
 	presence *presence.Tracker
 	intake   *intake.Intake
 
-	News        News
-	Openings    Openings
-	PartialSums PartialSums
-	jobs        jobCache
-	Memory      *Memory
-	incidents   incidents
-	mail        mailbox
-	setups      setups
-	reports     maskingReports
-	diskFailed  func(error) // logs, at a limited rate, that the disk takes no blob
+	News         News
+	Openings     Openings
+	PartialSums  PartialSums
+	jobs         jobCache
+	Memory       *Memory
+	incidents    incidents
+	mail         mailbox
+	setups       setups
+	reports      maskingReports
+	vectors      publicVectors
+	preparations preparations
+	diskFailed   func(error) // logs, at a limited rate, that the disk takes no blob
 
 	mu         sync.Mutex // guards the fields below
 	collectors map[attempt.ID]*Collector

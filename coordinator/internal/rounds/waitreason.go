@@ -71,9 +71,10 @@ type attendance struct {
 	resting  int // nodes that take no tasks now, as outside their hours
 	atWork   int // absent nodes that owe an update to an open round of another job
 	// nodes that still work for an earlier round of this job; not counted as present
-	late    int
-	leftOut int // nodes that call but cannot take part
-	seen    int // eligible nodes that were heard recently
+	late      int
+	leftOut   int // nodes that call but cannot take part
+	seen      int // eligible nodes that were heard recently
+	preparing int // of those left out: nodes that will take part
 
 	reservers, employers map[string]bool // names of the other jobs
 }
@@ -89,6 +90,9 @@ func attend(
 		if exclusionReason(spec, one) != "" || overBudget(s, spec, name) != "" {
 			if one.Present() {
 				a.leftOut++
+			}
+			if one.Present() && prepares(s.Jobs[job], one) {
+				a.preparing++
 			}
 			continue
 		}
@@ -194,6 +198,9 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) string {
 			exclusionReason(spec, all[node])+overBudget(s, spec, node) == ""
 	}
 	switch {
+	case a.preparing > 0:
+		return fmt.Sprintf("waits for nodes to fetch the encoder and encode their texts: %d are ready, "+
+			"%d are at it", a.present, a.preparing)
 	case len(nextWhole(j)) > 0 && inWholeGroups(j, s.Eligible(spec), able) < least:
 		return fmt.Sprintf("waits for nodes: %s; the job's groups are fixed, and take part only whole; %s",
 			some(j.Missing(able)), regroupCure(j))

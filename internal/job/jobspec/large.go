@@ -12,7 +12,7 @@ import (
 const MaxSchema = 3 << 20
 
 // Outline changes a specification for the log and for tasks, to name its schema as a blob. It
-// keeps what the log's rules need: the kind of the label.
+// keeps what the log's rules need: the kind of the label, and the encoders.
 func Outline(spec *choirv1.JobSpec) error {
 	s, err := data.ParseSchema(spec.Schema)
 	if err != nil {
@@ -20,6 +20,12 @@ func Outline(spec *choirv1.JobSpec) error {
 	}
 	label := data.Schema{Name: s.Name, Unit: s.Unit, Label: s.Label,
 		Columns: []data.Column{{Name: s.Label, Kind: s.LabelColumn().Kind}}}
+	for _, c := range s.Columns {
+		if c.Digest != "" && !IsQuery(spec) {
+			label.Columns = append(label.Columns,
+				data.Column{Name: c.Name, Kind: c.Kind, Encoder: c.Encoder, Digest: c.Digest, Dim: c.Dim})
+		}
+	}
 	id := blob.ID(spec.Schema)
 	spec.Schema, spec.SchemaBlob = label.Encode(), id[:]
 	spec.Protocol = max(spec.Protocol, protocol.V3)

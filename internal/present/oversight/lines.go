@@ -53,6 +53,9 @@ func (t *Terms) own() []Line {
 		lines = []Line{{"Purpose", t.purpose()}, {"Question", t.Question}, {"Columns", t.columns()},
 			{"Nodes", t.nodes()}, {"Protection", exactAnswers}, {"End date", t.end()}}
 	}
+	if len(t.Encoders) > 0 {
+		lines = append(lines, Line{"Encoder", t.encoders()})
+	}
 	if t.Renews {
 		lines = append(lines, Line{"Statistics", t.renewal()})
 	}
@@ -90,6 +93,14 @@ func (t *Terms) scoped(text string) string {
 }
 
 func (t *Terms) purpose() string { return cmp.Or(t.Purpose, "none stated") }
+
+func (t *Terms) encoders() string {
+	var all []string
+	for _, e := range t.Encoders {
+		all = append(all, fmt.Sprintf("%s for column %s, digest %s", e.Name, e.Column, e.Digest))
+	}
+	return strings.Join(all, "; ")
+}
 
 func (t *Terms) columns() string {
 	if t.Table == "" {

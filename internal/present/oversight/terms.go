@@ -30,6 +30,8 @@ type Terms struct {
 	MoreColumns uint32   `json:"more_columns,omitempty"`
 	Label       string   `json:"label,omitempty"`
 
+	Encoders []audit.Encoder `json:"encoders,omitempty"`
+
 	Where         []audit.Condition `json:"where,omitempty"`
 	Goal          uint32            `json:"goal,omitempty"`
 	MinimumCohort uint32            `json:"minimum_cohort"`
@@ -130,7 +132,7 @@ func (t *Terms) state(r *audit.JobTerms) {
 	s := r.Scope
 	t.record, t.Purpose, t.Complete = r, r.Purpose, !s.IsZero()
 	t.Model, t.Table, t.Label, t.Question = s.Model, s.Table, s.Label, s.Question
-	t.Columns, t.MoreColumns, t.Trainer = s.Columns, s.MoreColumns, s.Trainer
+	t.Columns, t.MoreColumns, t.Trainer, t.Encoders = s.Columns, s.MoreColumns, s.Trainer, s.Encoders
 	t.Where, t.Goal, t.MinimumCohort = s.Where, s.Goal, r.MinimumCohort
 	t.Rounds, t.EverySeconds, t.EveryRounds = r.Rounds, s.EveryMS/1000, s.EveryRounds
 	t.HideAmong, t.Colluders, t.Renews = r.Masks.HideAmong, r.Masks.Colluders, s.Renews

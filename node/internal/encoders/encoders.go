@@ -76,16 +76,16 @@ type entry struct {
 // Owner names what needs an encoder.
 type Owner string
 
-const jobPrefix = "job "
+const jobPrefix, releasePrefix, offerPrefix = "job ", "model ", "next release of "
 
 // Job is a job that the node's tables suit, until it ends.
 func Job(name string) Owner { return Owner(jobPrefix + name) }
 
 // Release is the release of a model that is in use.
-func Release(model string) Owner { return Owner("model " + model) }
+func Release(model string) Owner { return Owner(releasePrefix + model) }
 
 // Offer is a release of a model that is not in use yet.
-func Offer(model string) Owner { return Owner("next release of " + model) }
+func Offer(model string) Owner { return Owner(offerPrefix + model) }
 
 // Digests returns the encoders that a job's or release's schema names. The schema may be nil.
 func Digests(s *data.Schema) (digests []string) {
@@ -100,7 +100,7 @@ func Digests(s *data.Schema) (digests []string) {
 // Names in the node's directory.
 const (
 	Dir        = "encoders"
-	wantedFile = "wanted" // the encoders of jobs; releases name theirs again at each start
+	wantedFile = "wanted" // the encoders of each owner, except for offers
 	partSuffix = ".part"
 )
 
@@ -115,7 +115,7 @@ func Open(dir string, box *seal.Box, deps Deps) *Keeper {
 			e.here = e.here || !part
 		}
 	}
-	_ = json.Unmarshal(k.notes.Read(wantedFile), &k.wanted) // the next task of each job tells again
+	_ = json.Unmarshal(k.notes.Read(wantedFile), &k.wanted) // tasks and saved releases tell again
 	for _, digests := range k.wanted {
 		for _, digest := range digests {
 			k.entry(digest)
@@ -153,23 +153,38 @@ func (k *Keeper) Want(by Owner, digests ...string) {
 	for _, digest := range digests {
 		k.entry(digest).unwanted = time.Time{}
 	}
-	if isJob(by) {
-		jobs := maps.Clone(k.wanted)
-		maps.DeleteFunc(jobs, func(o Owner, _ []string) bool { return !isJob(o) })
-		text, _ := json.Marshal(jobs) // strings always encode
+	if !isOffer(by) {
+		lasting := maps.Clone(k.wanted)
+		maps.DeleteFunc(lasting, func(o Owner, _ []string) bool { return isOffer(o) })
+		text, _ := json.Marshal(lasting) // strings always encode
 		k.notes.Write(wantedFile, 0, text)
 	}
 	k.announce()
 }
 
-func isJob(o Owner) bool { return strings.HasPrefix(string(o), jobPrefix) }
+func isOffer(o Owner) bool { return strings.HasPrefix(string(o), offerPrefix) }
+
+// WantedBy returns the encoders that an owner needs. The caller must not change them.
+func (k *Keeper) WantedBy(o Owner) []string {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.wanted[o]
+}
 
 // Jobs returns the jobs that want an encoder.
-func (k *Keeper) Jobs() (names []string) {
+func (k *Keeper) Jobs() []string { return k.named(jobPrefix) }
+
+// Models returns the models whose releases want an encoder.
+func (k *Keeper) Models() []string { return k.named(releasePrefix) }
+
+// Offers returns the models whose offers want an encoder.
+func (k *Keeper) Offers() []string { return k.named(offerPrefix) }
+
+func (k *Keeper) named(prefix string) (names []string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for owner := range k.wanted {
-		if name, ok := strings.CutPrefix(string(owner), jobPrefix); ok {
+		if name, ok := strings.CutPrefix(string(owner), prefix); ok {
 			names = append(names, name)
 		}
 	}
@@ -202,8 +217,11 @@ func (k *Keeper) Have(digest string) bool {
 }
 
 // Changed returns a channel that is closed when an encoder comes, goes or fails to come, or when
-// another is wanted.
+// another is wanted. A nil keeper never changes.
 func (k *Keeper) Changed() <-chan struct{} {
+	if k == nil {
+		return nil
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.changed

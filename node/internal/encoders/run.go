@@ -86,6 +86,7 @@ func (k *Keeper) tend(ctx context.Context, e *entry, downloads *sync.WaitGroup) 
 	}
 	if e.reserved && !inUse {
 		_, e.reserved = k.Reserve(e.digest, 0), false // to free memory never fails
+		k.announce()
 	}
 	switch {
 	case e.stop != nil:

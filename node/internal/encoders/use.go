@@ -47,8 +47,16 @@ func (k *Keeper) Acquire(
 	}
 }
 
-// Check returns nil if an encoder can be used now, and ErrMissing while it is on its way.
+// Check returns nil if an encoder can be used now, and ErrMissing while it is on its way. It does
+// not wake an idle one.
 func (k *Keeper) Check(digest string) error {
+	k.mu.Lock()
+	e := k.entries[digest]
+	known := e != nil && e.here && e.scratch > 0
+	k.mu.Unlock()
+	if known && k.isUntouched(e) {
+		return k.reserve(e)
+	}
 	_, release, err := k.use(digest, false)
 	if err == nil {
 		release()
@@ -105,7 +113,7 @@ func (k *Keeper) load(e *entry) (*mapping, error) {
 	e.loading.Lock()
 	defer e.loading.Unlock()
 	k.mu.Lock()
-	here, verified, failure := e.here, e.verified, e.failure
+	here, failure := e.here, e.failure
 	k.mu.Unlock()
 	if !here {
 		if _, refused := errors.AsType[*refusal.Error](failure); refused {
@@ -113,7 +121,7 @@ func (k *Keeper) load(e *entry) (*mapping, error) {
 		}
 		return nil, ErrMissing
 	}
-	if info, err := os.Stat(k.path(e)); err != nil || !isSame(info, verified) {
+	if !k.isUntouched(e) {
 		if err := k.verify(e); err != nil {
 			return nil, err
 		}
@@ -133,6 +141,14 @@ func (k *Keeper) load(e *entry) (*mapping, error) {
 	defer k.mu.Unlock()
 	e.mapped, e.scratch = m, m.encoder.Memory()
 	return m, nil
+}
+
+// isUntouched reports whether a file looks as it did when it was verified.
+func (k *Keeper) isUntouched(e *entry) bool {
+	info, err := os.Stat(k.path(e))
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return err == nil && isSame(info, e.verified)
 }
 
 func isSame(a, b fs.FileInfo) bool {

@@ -13,6 +13,8 @@ type Error struct {
 	// Public is for the coordinators. It reveals nothing about a protected row. About the number of
 	// rows it says only that it is below what the job needs.
 	Public string
+	// Preparing says that the reason ends by itself, so that rounds may wait for the node.
+	Preparing bool
 }
 
 // New returns a refusal with a text for the owner, and one for the coordinators.

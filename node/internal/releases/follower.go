@@ -16,6 +16,7 @@ import (
 	"choir.example/node/inference"
 	"choir.example/node/internal/blobs"
 	"choir.example/node/internal/compare"
+	"choir.example/node/internal/encoders"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/training"
 	"choir.example/node/internal/transport"
@@ -149,8 +150,11 @@ func (f *Follower) followNext(ctx context.Context) {
 		f.Take(ctx, ref)
 		return
 	}
-	wait = min(wait, f.retryRefused(ctx), f.learnBases(ctx))
+	f.tidyEncoders()
+	changed := f.Trainer.Encoders.Changed()
+	wait = min(wait, f.wakeAwaiting(), f.retryRefused(ctx), f.learnBases(ctx))
 	select {
+	case <-changed:
 	case <-ctx.Done():
 	case <-f.offers.added:
 	case <-time.After(wait):
@@ -193,12 +197,17 @@ func (f *Follower) Take(ctx context.Context, ref *choirv1.ReleaseRef) (settled b
 		return false // it stays queued
 	case errors.Is(err, errNoSchema):
 		f.Log.Info("release not served: "+errNoSchema.Text, "model", ref.Model)
+	case errors.Is(err, encoders.ErrMissing):
+		f.Log.Info("release waits for its encoder", "model", ref.Model, "version", ref.Version)
 	case err != nil:
 		f.Refusals.Inc()
 		f.complain(ref, "release refused; the old one stays in use", "error", err)
 	}
-	if transport.IsFinal(err) && !errors.Is(err, errTooLarge) { // that one may fit later
+	if transport.IsFinal(err) && !errors.Is(err, errTooLarge) && !isAwaiting(err) { // those may end
 		f.Server.Skip(ref.Model, ref.Version)
+	}
+	if isAwaiting(err) && !errors.Is(err, encoders.ErrMissing) {
+		f.noteShortage(&audit.Released{Model: ref.Model, Version: ref.Version}, "does not serve", err)
 	}
 	f.offers.settle(ref, err, f.Client.Jitter)
 	return settled

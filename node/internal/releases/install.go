@@ -82,7 +82,7 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 		}
 		c.body, c.variant = body, v.Name
 		err = f.install(ctx, c)
-		if err == nil || transport.IsFinal(err) {
+		if err == nil || transport.IsFinal(err) && !isAwaiting(err) {
 			delete(f.fetched, ref.Model)
 		}
 		return err
@@ -209,6 +209,12 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	if m.Name != ref.Model || m.Variant != c.variant && !c.kept {
 		return transport.Final(fmt.Errorf("the file holds variant %s of model %q", m.Variant, m.Name))
 	}
+	if err := f.awaitEncoders(m); err != nil {
+		return err
+	}
+	if err := f.testEncoders(m); err != nil {
+		return err
+	}
 	m, err = f.Trainer.Runnable(m, training.ProbeNew(ctx), f.Log)
 	if errors.Is(err, training.ErrNoTrainer) {
 		return transport.Final(err)
@@ -229,6 +235,7 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 		f.offers.verify(ref)
 	}
 	hidden := !c.rollback && f.countCandidate(m.Name, s)
+	f.keepEncoders(m, false)
 	rows := f.Evaluator.RowsOf(m.Name)
 	worse := f.verify(m, c, s)
 	if worse != nil && !errors.Is(worse, compare.ErrWorse) {
@@ -254,6 +261,7 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 		f.countServed(m.Name, s)
 	}
 	f.swap(m, ref, id)
+	f.keepEncoders(m, !hidden)
 	return nil
 }
 

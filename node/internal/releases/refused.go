@@ -66,7 +66,7 @@ func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 func (f *Follower) compareAgain(ctx context.Context, ref *choirv1.ReleaseRef, rows compare.Rows) {
 	start := time.Now()
 	err := f.retry(ctx, ref)
-	if err == nil || transport.IsFinal(err) {
+	if err == nil || transport.IsFinal(err) && !isAwaiting(err) {
 		f.compared[ref.Model] = comparison{rows, time.Now(), compare.RestFactor * time.Since(start)}
 	}
 	if err != nil && !errors.Is(err, compare.ErrWorse) && ctx.Err() == nil {

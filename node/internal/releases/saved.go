@@ -75,6 +75,7 @@ func (f *Follower) savedModel(model string, v *audit.Variant) (body []byte, ok b
 // LoadSaved uses the saved releases that are valid, have the configured variant and fit. Others are
 // fetched again.
 func (f *Follower) LoadSaved() {
+	f.tidyEncoders()
 	if f.Server == nil {
 		return
 	}
@@ -186,6 +187,9 @@ func (f *Follower) loadRelease(path string) error {
 	}
 	if path != f.savedPath(m.Name, m.Variant) {
 		return fmt.Errorf("it holds variant %s of model %q", m.Variant, m.Name)
+	}
+	if err := f.loadEncoders(m, version); err != nil {
+		return err
 	}
 	if m, err = f.Trainer.Runnable(m, training.ProbeSaved, f.Log); err != nil {
 		return err

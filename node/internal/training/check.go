@@ -1,6 +1,7 @@
 package training
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -52,8 +53,14 @@ func (w *Trainer) Check(t Task) (*ParsedJob, error) {
 	if s.Schema == nil && t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
 		return s, fmt.Errorf("job %s has no schema to gather statistics of", t.Job.Name)
 	}
-	return s, refusalOf(w.Examples.CheckModel(memoryFor(t.Task, s),
-		w.Sessions.Held(t.Job.Name)))
+	fits := func() error {
+		return refusalOf(w.Examples.CheckModel(memoryFor(t.Task, s), w.Sessions.Held(t.Job.Name)))
+	}
+	if err := fits(); err != nil {
+		return s, err
+	}
+	w.wantEncoders(s.spec, s.Schema)
+	return s, cmp.Or(w.checkEncoders(s.spec), fits()) // an encoder takes memory, too
 }
 
 // checkData explains why the node's data do not suit a job. schema is the job's, nil if it needs

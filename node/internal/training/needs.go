@@ -25,7 +25,8 @@ func (w *Trainer) checkExamples(of Needs) error {
 		refusalOf(w.Examples.CheckModel(of.memory, 0))); err != nil || of.schema == nil {
 		return err
 	}
-	return cmp.Or(of.job.guard.checkRows(w, of), w.checkBacklog(of.job, of.schema))
+	return cmp.Or(of.job.guard.checkRows(w, of), w.checkEncoders(of.job),
+		w.checkBacklog(of.job, of.schema))
 }
 
 // memoryFor estimates what the model of a task takes. A statistics round already asks for what
@@ -78,5 +79,6 @@ func (w *Trainer) WhyUnfit(of Needs) *choirv1.Unfit {
 	if !unfit {
 		return nil
 	}
-	return &choirv1.Unfit{Job: of.job.Name, Reason: why.Public, Spent: spent != nil, Terms: of.terms}
+	return &choirv1.Unfit{Job: of.job.Name, Reason: why.Public, Spent: spent != nil, Terms: of.terms,
+		Preparing: why.Preparing}
 }

@@ -28,6 +28,7 @@ import (
 	"choir.example/internal/platform/memory"
 	"choir.example/node/internal/budget"
 	"choir.example/node/internal/columns"
+	"choir.example/node/internal/encoders"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/policy"
@@ -52,6 +53,7 @@ type Trainer struct {
 	StrategyState *StrategyState
 	Programs      Programs
 	Columns       *columns.Watch    // may be nil
+	Encoders      *encoders.Keeper  // may be nil
 	Records       *masking.Records  // may be nil
 	Sessions      *masking.Sessions // their held updates take memory; may be nil
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
@@ -55,8 +56,12 @@ func (w *Worker) Do(ctx context.Context, arrived *choirv1.Task) bool {
 	}
 	if err != nil && (ctx.Err() == nil || over) {
 		w.Progress.decline(t.Key, w.Now(), err)
-		w.Log.Warn("task not done", "job", t.Key.GetJob(), "round", t.Key.GetRound(), "attempt",
-			t.Key.GetAttempt(), "error", err)
+		level := slog.LevelWarn
+		if why, ok := errors.AsType[*refusal.Error](err); ok && why.Preparing {
+			level = slog.LevelInfo
+		}
+		w.Log.Log(ctx, level, "task not done", "job", t.Key.GetJob(), "round", t.Key.GetRound(),
+			"attempt", t.Key.GetAttempt(), "error", err)
 	}
 	return err == nil
 }

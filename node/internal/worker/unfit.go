@@ -68,13 +68,19 @@ func (w *Worker) UntilDataChange(
 		return ctx, cancel
 	}
 	done := make(chan struct{})
+	var look <-chan time.Time
 	go func() {
 		defer close(done)
 		for same := true; same; {
+			if slices.ContainsFunc(told, (*choirv1.Unfit).GetPreparing) {
+				look = time.After(recheckPause)
+			}
 			select {
 			case <-ctx.Done():
 				return
 			case <-w.Trainer.Tables.Changes():
+			case <-w.Trainer.Encoders.Changed():
+			case <-look:
 			}
 			start := time.Now()
 			now := w.Unfit()

@@ -281,7 +281,7 @@ type NodesClient interface {
 	Upload(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[UploadRequest, UploadReply], error)
 	// GetOutcome returns the outcome of an update that the node sent earlier, to any coordinator.
 	GetOutcome(ctx context.Context, in *OutcomeRequest, opts ...grpc.CallOption) (*Outcome, error)
-	// GetBlob streams a model or a variant of a release, never a batch or a partial sum.
+	// GetBlob streams a model, an encoder or a variant of a release, never a batch or a partial sum.
 	GetBlob(ctx context.Context, in *BlobRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BlobChunk], error)
 	// GetRelease describes a published release.
 	GetRelease(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*Release, error)
@@ -369,7 +369,7 @@ type NodesServer interface {
 	Upload(grpc.BidiStreamingServer[UploadRequest, UploadReply]) error
 	// GetOutcome returns the outcome of an update that the node sent earlier, to any coordinator.
 	GetOutcome(context.Context, *OutcomeRequest) (*Outcome, error)
-	// GetBlob streams a model or a variant of a release, never a batch or a partial sum.
+	// GetBlob streams a model, an encoder or a variant of a release, never a batch or a partial sum.
 	GetBlob(*BlobRequest, grpc.ServerStreamingServer[BlobChunk]) error
 	// GetRelease describes a published release.
 	GetRelease(context.Context, *ReleaseRequest) (*Release, error)
@@ -1997,6 +1997,111 @@ var Rollouts_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "Push",
 			Handler:       _Rollouts_Push_Handler,
+			ClientStreams: true,
+		},
+	},
+	Metadata: "choir/v1/choir.proto",
+}
+
+const (
+	Encoders_Put_FullMethodName = "/choir.v1.Encoders/Put"
+)
+
+// EncodersClient is the client API for Encoders service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Encoders takes the pretrained text encoders that jobs name, from operators. Any coordinator
+// answers it, from protocol 4 on.
+type EncodersClient interface {
+	// Put stores an encoder's file on a majority. A stream of one chunk with only the id asks whether
+	// the coordinators have it already.
+	Put(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[BlobChunk, PutEncoderReply], error)
+}
+
+type encodersClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewEncodersClient(cc grpc.ClientConnInterface) EncodersClient {
+	return &encodersClient{cc}
+}
+
+func (c *encodersClient) Put(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[BlobChunk, PutEncoderReply], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Encoders_ServiceDesc.Streams[0], Encoders_Put_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[BlobChunk, PutEncoderReply]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Encoders_PutClient = grpc.ClientStreamingClient[BlobChunk, PutEncoderReply]
+
+// EncodersServer is the server API for Encoders service.
+// All implementations must embed UnimplementedEncodersServer
+// for forward compatibility.
+//
+// Encoders takes the pretrained text encoders that jobs name, from operators. Any coordinator
+// answers it, from protocol 4 on.
+type EncodersServer interface {
+	// Put stores an encoder's file on a majority. A stream of one chunk with only the id asks whether
+	// the coordinators have it already.
+	Put(grpc.ClientStreamingServer[BlobChunk, PutEncoderReply]) error
+	mustEmbedUnimplementedEncodersServer()
+}
+
+// UnimplementedEncodersServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedEncodersServer struct{}
+
+func (UnimplementedEncodersServer) Put(grpc.ClientStreamingServer[BlobChunk, PutEncoderReply]) error {
+	return status.Error(codes.Unimplemented, "method Put not implemented")
+}
+func (UnimplementedEncodersServer) mustEmbedUnimplementedEncodersServer() {}
+func (UnimplementedEncodersServer) testEmbeddedByValue()                  {}
+
+// UnsafeEncodersServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to EncodersServer will
+// result in compilation errors.
+type UnsafeEncodersServer interface {
+	mustEmbedUnimplementedEncodersServer()
+}
+
+func RegisterEncodersServer(s grpc.ServiceRegistrar, srv EncodersServer) {
+	// If the following call panics, it indicates UnimplementedEncodersServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Encoders_ServiceDesc, srv)
+}
+
+func _Encoders_Put_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(EncodersServer).Put(&grpc.GenericServerStream[BlobChunk, PutEncoderReply]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Encoders_PutServer = grpc.ClientStreamingServer[BlobChunk, PutEncoderReply]
+
+// Encoders_ServiceDesc is the grpc.ServiceDesc for Encoders service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Encoders_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "choir.v1.Encoders",
+	HandlerType: (*EncodersServer)(nil),
+	Methods:     []grpc.MethodDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "Put",
+			Handler:       _Encoders_Put_Handler,
 			ClientStreams: true,
 		},
 	},

@@ -5,11 +5,14 @@ package jobfile
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/fedavg"
@@ -56,7 +59,8 @@ func withSectionHint(err error) error {
 // Submission is a job with what coordinators need beside it.
 type Submission struct {
 	*choirv1.SubmitJobRequest
-	Model      []byte // file that an external model starts from; nil if there is none
+	Model      []byte         // file that an external model starts from; nil if there is none
+	Encoders   encoders.Files // those that its schema names
 	SchemaFile string
 	Resolved   bool // defaults filled in the architecture or the rounds
 
@@ -79,6 +83,13 @@ type source struct {
 // to it, except for given, which replaces them. It prints notes to talk. The job has the defaults
 // of an up-to-date federation, until Fit knows better.
 func Read(path string, given Overrides, talk io.Writer) (*Submission, error) {
+	return ReadContext(context.Background(), path, given, talk)
+}
+
+// ReadContext is Read, and ctx ends the download of an encoder.
+func ReadContext(
+	ctx context.Context, path string, given Overrides, talk io.Writer,
+) (*Submission, error) {
 	j := job.Defaults()
 	lines, err := yamlfile.ReadLines(path, &j)
 	key := experimentKey(err)
@@ -105,7 +116,7 @@ func Read(path string, given Overrides, talk io.Writer) (*Submission, error) {
 	if j.Model == "" {
 		j.Model = j.Name
 	}
-	s, err := newSubmission(&j, path, lines, talk)
+	s, err := newSubmission(ctx, &j, path, lines, talk)
 	if key != "" {
 		err = withExperimentKeys(err)
 	}
@@ -114,13 +125,18 @@ func Read(path string, given Overrides, talk io.Writer) (*Submission, error) {
 
 // newSubmission reads the files that a job names, and checks the whole.
 func newSubmission(
-	j *job.Description, path string, lines map[string]int, talk io.Writer,
+	ctx context.Context, j *job.Description, path string, lines map[string]int, talk io.Writer,
 ) (_ *Submission, err error) {
 	s := &Submission{SubmitJobRequest: &choirv1.SubmitJobRequest{FitDuration: j.Duration == nil},
 		SchemaFile: yamlfile.Beside(path, j.Schema), source: source{path: path, lines: lines}}
 	if j.Schema != "" {
 		if s.schema, err = rowsfile.ReadSchema(s.SchemaFile); err != nil {
 			return nil, fmt.Errorf("%s: schema: %w", yamlfile.Position(path, "schema"), err)
+		}
+		s.schema, s.Encoders, err = encoders.Resolve(ctx, &cli.Terminal{Err: talk}, s.schema,
+			filepath.Dir(s.SchemaFile))
+		if err != nil {
+			return nil, err
 		}
 	}
 	if s.Model, err = s.readExternal(j, talk); err != nil {

@@ -2,6 +2,7 @@ package jobfile
 
 import (
 	"context"
+	"encoding/hex"
 	"fmt"
 	"io"
 
@@ -17,6 +18,9 @@ import (
 func (s *Submission) Submit(ctx context.Context, f *client.Federation, talk io.Writer) (err error) {
 	if err := s.Fit(ctx, f, talk); err != nil {
 		return client.Explain(err)
+	}
+	if err := f.SendEncoders(ctx, s.Spec, s.encoderFile, talk); err != nil {
+		return err
 	}
 	var reply *choirv1.SubmitJobReply
 	if s.Model == nil {
@@ -66,6 +70,9 @@ func (s *Submission) Replace(
 	if err := s.FitUpdate(ctx, f, present.Spec, talk); err != nil {
 		return nil, client.Explain(err)
 	}
+	if err := f.SendEncoders(ctx, s.Spec, s.encoderFile, talk); err != nil {
+		return nil, err
+	}
 	req := s.SubmitJobRequest
 	req.Spec, req.Update, req.RenewStatistics, req.Narrow = nil, req.Spec, renew, narrow
 	defer func() { req.Spec, req.Update = req.Update, nil }()
@@ -74,4 +81,8 @@ func (s *Submission) Replace(
 		return nil, client.JobError(present.Name, err)
 	}
 	return reply, nil
+}
+
+func (s *Submission) encoderFile(e jobspec.Encoder) ([]byte, error) {
+	return s.Encoders.Bytes[hex.EncodeToString(e.Blob[:])], nil
 }

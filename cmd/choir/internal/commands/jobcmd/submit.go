@@ -39,7 +39,7 @@ Example: choir job submit job.yaml`
 
 // Run submits a job.
 func (c *submitCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	req, err := jobfile.Read(c.File, c.Overrides, t.Err)
+	req, err := jobfile.ReadContext(ctx, c.File, c.Overrides, t.Err)
 	if err != nil {
 		return err
 	}

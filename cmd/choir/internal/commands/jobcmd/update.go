@@ -43,7 +43,7 @@ Example: choir job update purchase job.yaml --schema grown.yaml`
 
 // Run updates a job.
 func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	file, err := jobfile.Read(c.File, c.Overrides, t.Err)
+	file, err := jobfile.ReadContext(ctx, c.File, c.Overrides, t.Err)
 	if err != nil {
 		return c.explain(err)
 	}

@@ -1,0 +1,59 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/rpc"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// SendEncoders uploads those of a job's encoders that the coordinators lack. Only then does it ask
+// for their files.
+func (f *Federation) SendEncoders(
+	ctx context.Context, spec *choirv1.JobSpec, file func(jobspec.Encoder) ([]byte, error),
+	talk io.Writer,
+) error {
+	for _, e := range jobspec.Encoders(spec) {
+		stored, err := f.putEncoder(ctx, e, nil, nil)
+		if err != nil {
+			return err
+		}
+		if stored {
+			continue
+		}
+		body, err := file(e)
+		if err != nil {
+			return err
+		}
+		meter := cli.NewMeter(talk, "upload "+e.Name)
+		_, err = f.putEncoder(ctx, e, body, meter.Bytes)
+		meter.Finish()
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *Federation) putEncoder(
+	ctx context.Context, e jobspec.Encoder, file []byte, progress func(done, total uint64),
+) (stored bool, err error) {
+	err = (&anyCoordinator{f}).tryAll(ctx, func(conn *grpc.ClientConn) error {
+		defer conn.Close()
+		stored, err = rpc.PutEncoder(ctx, choirv1.NewEncodersClient(conn), e.Blob, file, progress)
+		return err
+	})
+	if status.Code(err) == codes.Unimplemented {
+		return false, cli.WithHint(errors.New("the coordinators are too old for encoders"),
+			"upgrade all of them")
+	}
+	return stored, Explain(err)
+}

@@ -1,0 +1,215 @@
+package rounds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"runtime"
+	"slices"
+	"sync"
+
+	"choir.example/coordinator/internal/blobs"
+	"choir.example/coordinator/state"
+	"choir.example/internal/encoder"
+	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/errkind"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/platform/memory"
+	"choir.example/internal/textvalue"
+	"choir.example/model/data"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// ErrEncoder matches errors for which an encoder or the job that names it is at fault.
+var ErrEncoder = errors.New("bad encoder")
+
+func badEncoder(format string, args ...any) error {
+	return errkind.Of(fmt.Errorf(format, args...), ErrEncoder)
+}
+
+// CheckEncoders refuses a new job unless a majority has each of its encoders, as its schema
+// describes them. It passes a job that it cannot parse, which other checks refuse.
+func (rs *Rounds) CheckEncoders(ctx context.Context, spec *choirv1.JobSpec) error {
+	if spec == nil || jobspec.IsQuery(spec) {
+		return nil
+	}
+	schema, _ := jobspec.Schema(spec)
+	named := jobspec.Encoders(spec)
+	for c := range vectors.Columns(schema) {
+		i := slices.IndexFunc(named, func(e jobspec.Encoder) bool { return e.Column == c.Name })
+		if i < 0 {
+			return badEncoder("column %s names the encoder %s without its digest; "+
+				"choir job submit fetches the encoder, and fills that in", c.Name, c.Encoder)
+		}
+		switch dim, err := rs.HoldEncoder(ctx, named[i].Blob); {
+		case errors.Is(err, blobs.ErrMissing):
+			return badEncoder("column %s: the coordinators do not have the encoder %s with digest %s; "+
+				"choir job submit sends it", c.Name, c.Encoder, c.Digest)
+		case err != nil:
+			return fmt.Errorf("column %s: %w", c.Name, err)
+		case dim != c.Dim:
+			return badEncoder("column %s: dim is %d, and the vectors of %s have %d numbers", c.Name,
+				c.Dim, c.Encoder, dim)
+		}
+	}
+	return nil
+}
+
+// HoldEncoder verifies an encoder that some coordinator has, brings it to a majority, and returns
+// the length of its vectors.
+func (rs *Rounds) HoldEncoder(ctx context.Context, id state.Digest) (dim int, err error) {
+	err = rs.withEncoder(ctx, id, func(e *encoder.Encoder) error {
+		dim = e.Width()
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	return dim, rs.blobs.Spread(ctx, id)
+}
+
+// withEncoder reads an encoder into memory for one call of use.
+func (rs *Rounds) withEncoder(
+	ctx context.Context, id state.Digest, use func(*encoder.Encoder) error,
+) error {
+	size := 0
+	defer func() { memory.Release(size) }()
+	file, err := rs.blobs.ReadOnce(ctx, id)
+	if err != nil {
+		return err
+	}
+	size = len(file)
+	e, err := encoder.Open(file)
+	if err != nil {
+		return errkind.Of(err, ErrEncoder)
+	}
+	return use(e)
+}
+
+// CheckEncoder refuses an encoder's file that this coordinator cannot hold in memory.
+func (m *Memory) CheckEncoder(bytes int64) error {
+	if m.limit == 0 || program+bytes <= m.limit {
+		return nil
+	}
+	return fmt.Errorf("it needs about %s on a coordinator, and %s has %s; give it more (the key "+
+		"memory sets the figure), or use a smaller encoder", memory.Size(program+bytes),
+		m.jobs.blobs.Self, memory.Size(m.limit))
+}
+
+// publicVectors keeps the vectors of public sets while a job that has not ended names them, so that
+// a leader encodes each text once.
+type publicVectors struct {
+	mu    sync.Mutex // guards byKey
+	byKey map[vectorsKey]*setVectors
+}
+
+type vectorsKey struct {
+	set, encoder state.Digest
+	column       string
+}
+
+type setVectors struct {
+	mu    sync.Mutex          // held while byRow is made or read
+	byRow []textvalue.Rounded // nil for a text that is missing, or not encoded yet
+}
+
+func (p *publicVectors) of(key vectorsKey) *setVectors {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.byKey == nil {
+		p.byKey = map[vectorsKey]*setVectors{}
+	}
+	if p.byKey[key] == nil {
+		p.byKey[key] = &setVectors{}
+	}
+	return p.byKey[key]
+}
+
+// prune drops the vectors that no job will ask for.
+func (p *publicVectors) prune(s *state.State) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.byKey, func(key vectorsKey, _ *setVectors) bool {
+		for _, j := range s.Jobs {
+			if j.Ended() {
+				continue
+			}
+			spec, set := j.MustSpec(), string(key.set[:])
+			if (string(spec.Validation) == set || string(spec.Public) == set) &&
+				slices.Contains(state.EncoderBlobs(spec), key.encoder) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// putVectors replaces the texts in the rows of a public set by their vectors.
+func (rs *Rounds) putVectors(
+	ctx context.Context, spec *choirv1.JobSpec, set state.Digest, s *data.Schema, rows []data.Row,
+) error {
+	for _, e := range jobspec.Encoders(spec) {
+		from, to := s.Place(e.Column)
+		known := rs.vectors.of(vectorsKey{set, e.Blob, e.Column})
+		if err := rs.putColumn(ctx, known, e, rows, from, to); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (rs *Rounds) putColumn(
+	ctx context.Context, known *setVectors, e jobspec.Encoder, rows []data.Row, from, to int,
+) error {
+	known.mu.Lock()
+	defer known.mu.Unlock()
+	if len(known.byRow) != len(rows) {
+		known.byRow = make([]textvalue.Rounded, len(rows))
+	}
+	var lacking []int
+	for i, row := range rows {
+		if known.byRow[i] == nil && textvalue.FormOf(row[from:to]) == textvalue.Text {
+			lacking = append(lacking, i)
+		}
+	}
+	err := rs.encode(ctx, e, lacking, func(with *encoder.Encoder, i int) {
+		known.byRow[i], _ = with.Round(textvalue.TextOf(rows[i][from:to]))
+	})
+	for i, vector := range known.byRow {
+		if vector != nil {
+			textvalue.PutVector(rows[i][from:to], vector)
+		}
+	}
+	return err
+}
+
+// encode calls one for some rows, on half of the processors.
+func (rs *Rounds) encode(
+	ctx context.Context, e jobspec.Encoder, rows []int, one func(with *encoder.Encoder, row int),
+) error {
+	if len(rows) == 0 {
+		return nil
+	}
+	rs.Config.Log.Info("encoding public texts", "encoder", e.Name, "texts", len(rows))
+	err := rs.withEncoder(ctx, e.Blob, func(with *encoder.Encoder) error {
+		var group errgroup.Group
+		group.SetLimit(max(runtime.GOMAXPROCS(0)/2, 1))
+		for i := 0; i < len(rows) && ctx.Err() == nil; i++ {
+			group.Go(func() error {
+				one(with, rows[i])
+				return nil
+			})
+		}
+		return group.Wait()
+	})
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err != nil:
+		return &abandonError{fmt.Sprintf("the encoder %s is lost: %v", e.Name, err)}
+	}
+	return nil
+}

@@ -1,0 +1,90 @@
+package coordinator
+
+import (
+	"errors"
+
+	"choir.example/coordinator/internal/blobs"
+	"choir.example/coordinator/internal/rounds"
+	"choir.example/coordinator/state"
+	"choir.example/internal/encoder"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// encodersService takes the encoders that jobs are about to name. Coordinators get them in no other
+// way, and never contact a model hub.
+type encodersService struct {
+	choirv1.UnimplementedEncodersServer
+	*Coordinator
+}
+
+// Put stores an encoder on a majority. One that no job comes to name is deleted after strayAfter.
+func (c encodersService) Put(stream choirv1.Encoders_PutServer) error {
+	const doing = "store encoder"
+	first, err := stream.Recv()
+	switch speaks := c.replica.State().Speaks(); {
+	case err != nil:
+		return err
+	case speaks < protocol.V4:
+		return status.Errorf(codes.FailedPrecondition, "%s: encoders need protocol %d, and the "+
+			"coordinators have agreed on %d; upgrade all of them", doing, protocol.V4, speaks)
+	case len(first.Id) != len(state.Digest{}) || first.Total > encoder.MaxBytes:
+		return status.Errorf(codes.InvalidArgument, "%s: want its digest, and at most %d bytes", doing,
+			encoder.MaxBytes)
+	}
+	id, asks := state.Digest(first.Id), first.Total == 0
+	if !asks {
+		if err := c.take(id, first, stream.Recv); err != nil {
+			return err
+		}
+	}
+	_, err = c.rounds.HoldEncoder(stream.Context(), id)
+	if err != nil && !(asks && errors.Is(err, blobs.ErrMissing)) {
+		return encoderError(doing, err)
+	}
+	return stream.SendAndClose(&choirv1.PutEncoderReply{Stored: err == nil})
+}
+
+func (c encodersService) take(
+	id state.Digest, first *choirv1.BlobChunk, recv func() (*choirv1.BlobChunk, error),
+) error {
+	if err := c.rounds.Memory.CheckEncoder(int64(first.Total)); err != nil {
+		return status.Errorf(codes.FailedPrecondition, "store encoder: %v", err)
+	}
+	err := c.blobs.Take(id, first, recv)
+	if _, own := errors.AsType[*blobs.OwnDiskError](err); own {
+		return status.Errorf(codes.Unavailable, "store encoder: %v", err)
+	} else if err != nil {
+		return status.Errorf(codes.InvalidArgument, "store encoder: %v", err)
+	}
+	return nil
+}
+
+// encoderError lets the caller ask another coordinator, unless the encoder itself is at fault.
+func encoderError(doing string, err error) error {
+	if errors.Is(err, rounds.ErrEncoder) {
+		return status.Errorf(codes.InvalidArgument, "%s: %v", doing, err)
+	}
+	return status.Errorf(codes.Unavailable, "%s: %v", doing, err)
+}
+
+// liveEncoders returns the encoders of all jobs, since one that has ended may be continued, and of
+// the releases that nodes may take.
+func liveEncoders(s *state.State) (ids []state.Digest) {
+	for _, j := range s.Jobs {
+		for _, spec := range j.Specs() {
+			ids = append(ids, state.EncoderBlobs(spec)...)
+		}
+	}
+	for _, rs := range s.Releases {
+		for _, rel := range rs {
+			if len(rel.Encoders) > 0 && !rel.Deleted && rel.Withheld() == "" {
+				ids = append(ids, rel.Encoders...)
+			}
+		}
+	}
+	return ids
+}

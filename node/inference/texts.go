@@ -1,0 +1,45 @@
+package inference
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/format"
+	"choir.example/model/data"
+	"choir.example/node/internal/encoders"
+)
+
+// encoded returns rows as a release reads them: a copy with vectors in place of the texts, if its
+// schema has an encoder. The rows themselves keep their texts, for feedback. cut counts the texts of
+// which the encoder read only the beginning.
+func (r *release) encoded(rows []data.Row) (_ []data.Row, cut int, err error) {
+	if !vectors.Needed(r.model.Schema) {
+		return rows, 0, nil
+	}
+	rows = slices.Clone(rows)
+	for i := range rows {
+		rows[i] = slices.Clone(rows[i])
+	}
+	cut, err = r.putVectors(rows)
+	return rows, cut, err
+}
+
+// putVectors replaces the texts in rows by their vectors.
+func (r *release) putVectors(rows []data.Row) (cut int, err error) {
+	if r.encode == nil {
+		return vectors.Set{}.Put(r.model.Schema, rows)
+	}
+	cut, err = r.encode(r.model.Schema, rows)
+	if errors.Is(err, encoders.ErrMissing) {
+		return 0, failed(failedEncoder, fmt.Errorf("the encoder of model %s is damaged or missing, and "+
+			"the node fetches it again; ask again later", r.model.Name))
+	}
+	return cut, failed(failedOther, err)
+}
+
+// cutWarning says that texts were longer than the encoder's length.
+func cutWarning(texts int) string {
+	return fmt.Sprintf("the encoder read only the beginning of %s", format.Count(texts, "long text"))
+}

@@ -1,0 +1,39 @@
+package training
+
+import (
+	"errors"
+	"fmt"
+
+	"choir.example/internal/platform/memory"
+	"choir.example/model/data"
+	"choir.example/node/internal/encoders"
+	"choir.example/node/internal/refusal"
+)
+
+// wantEncoders has the node fetch the encoders of a job that its data suit.
+func (w *Trainer) wantEncoders(job *Spec, schema *data.Schema) {
+	if w.Encoders != nil {
+		w.Encoders.Want(encoders.Job(job.Name), encoders.Digests(schema)...)
+	}
+}
+
+// checkEncoders refuses a job while an encoder that the node wants for it is not usable. No task
+// waits for a download, because other jobs would wait for that task.
+func (w *Trainer) checkEncoders(job *Spec) error {
+	if w.Encoders == nil {
+		return nil
+	}
+	for _, digest := range w.Encoders.WantedBy(encoders.Job(job.Name)) {
+		if err := w.Encoders.Check(digest); errors.Is(err, encoders.ErrMissing) {
+			done, total := w.Encoders.Progress(digest)
+			text := "the node fetches the job's encoder, and takes part afterwards"
+			if total > 0 {
+				text += fmt.Sprintf("; it has %s of %s", memory.Size(done), memory.Size(total))
+			}
+			return &refusal.Error{Text: text, Public: "it fetches the encoder", Preparing: true}
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
