@@ -11,6 +11,7 @@ import (
 	"choir.example/node/internal/adapt"
 	"choir.example/node/internal/backlog"
 	"choir.example/node/internal/columns"
+	"choir.example/node/internal/encoders"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/witness"
 	"choir.example/node/store"
@@ -45,6 +46,8 @@ type Status struct {
 	Cuts []string `json:"cuts,omitempty"`
 	// how far kept texts are encoded, and rows that have only hashes; stays on this machine
 	Texts []backlog.Status `json:"texts,omitempty"`
+	// the pretrained text encoders that it has or fetches
+	Encoders []encoders.Status `json:"encoders,omitempty"`
 	// what jobs' schemas leave out of its rows, and columns that are far from the federation's
 	Fit []JobFit `json:"fit,omitempty"`
 	// records under the newest head of the audit log that the node has verified
@@ -131,6 +134,7 @@ func (n *Node) Status() (*Status, error) {
 	limits := n.trainer.Examples.Budget()
 	s.Memory, s.TooLarge = limits.Memory, n.releases.Shortages()
 	s.Unserved = n.releases.Unserved()
+	s.Encoders = n.encoders.Status()
 	historyRows := limits.HistoryRows()
 	if n.server != nil {
 		historyRows = n.server.HistoryRows()

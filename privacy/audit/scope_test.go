@@ -133,10 +133,13 @@ func TestActsNeedTheirPerson(t *testing.T) {
 // These additions may be absent, so their records can be cut, unlike the other examples.
 func TestScopeAndLimitsKeepTheirEncoding(t *testing.T) {
 	for _, e := range []example{
-		{&JobTerms{Job: "j", Scope: Scope{"m", "t", []string{"c"}, 1, "l", []Condition{{"r", []string{"e"}}}, 2, 3, 4, "", false, ""}},
+		{&JobTerms{Job: "j", Scope: Scope{"m", "t", []string{"c"}, 1, "l", []Condition{{"r", []string{"e"}}}, 2, 3, 4, "", false, "", nil}},
 			"01 1c 016a" + strings.Repeat("00", 32+8+4) + "016d 0174 010163 01 016c 01 0172 010165 02 03 04"},
 		{&JobTerms{Job: "j", Scope: Scope{Model: "m", Trainer: "{}"}},
 			"01 1c 016a" + strings.Repeat("00", 32+8+4) + "016d" + strings.Repeat("00", 8) + "027b7d"},
+		{&JobTerms{Job: "j", Scope: Scope{Model: "m", Encoders: []Encoder{{"c", "n", "d"}}}},
+			"01 1c 016a" + strings.Repeat("00", 32+8+4) + "016d" + strings.Repeat("00", 8+3) +
+				"01 0163 016e 0164"},
 		{&JobTerms{Job: "j", Scope: Scope{Model: "m", Renews: true}},
 			"01 1c 016a" + strings.Repeat("00", 32+8+4) + "016d" + strings.Repeat("00", 9) + "01"},
 		{&JobTerms{Job: "j", Scope: Scope{Model: "m", Question: "?"}},
@@ -153,5 +156,15 @@ func TestScopeAndLimitsKeepTheirEncoding(t *testing.T) {
 		if _, err := Decode(append(b[:len(b)-3], 0, 0, 0)); e.name() == "Decision" && err == nil {
 			t.Error("empty limits were read")
 		}
+	}
+}
+
+func TestAnotherEncoderNeedsAnApproval(t *testing.T) {
+	with := func(digest string) *JobTerms {
+		return &JobTerms{Scope: Scope{Model: "m", Encoders: []Encoder{{"text", "name", digest}}}}
+	}
+	none := &JobTerms{Scope: Scope{Model: "m"}}
+	if !with("a").Covers(with("a")) || with("a").Covers(with("b")) || none.Covers(with("a")) {
+		t.Error("an approval must hold for its own encoder, and for no other")
 	}
 }

@@ -12,6 +12,7 @@ package encoders
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"maps"
 	"os"
@@ -22,6 +23,7 @@ import (
 	"time"
 
 	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/platform/memory"
 	"choir.example/model/data"
 	"choir.example/node/internal/partial"
 	"choir.example/node/internal/transport"
@@ -246,6 +248,27 @@ type Status struct {
 	Mapped  bool    `json:"mapped"`            // its weights are in use
 	For     []Owner `json:"for,omitempty"`     // what needs it; without any it is removed soon
 	Trouble string  `json:"trouble,omitempty"` // why its last download failed
+}
+
+// String describes the encoder in one line.
+func (s Status) String() string {
+	has, use := memory.Size(s.Bytes), "; nothing needs it, so it is removed within an hour"
+	switch {
+	case s.Trouble != "":
+		has = "not fetched (" + s.Trouble + ")"
+	case !s.Ready:
+		has = fmt.Sprintf("%d of %d bytes fetched", s.Fetched, s.Bytes)
+	case !s.Mapped:
+		has += ", idle"
+	}
+	for i, owner := range s.For {
+		if i == 0 {
+			use = ", for " + string(owner)
+		} else {
+			use += ", " + string(owner)
+		}
+	}
+	return fmt.Sprintf("encoder %.12s: %s%s", s.Digest, has, use)
 }
 
 // Status describes all encoders, sorted by digest.

@@ -91,6 +91,9 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	for _, texts := range s.Texts {
 		fmt.Fprintln(t.Out, strings.Join(texts.Lines(), "\n"))
 	}
+	for _, e := range s.Encoders {
+		fmt.Fprintln(t.Out, plaintext.Line(e.String()))
+	}
 	for _, f := range s.Fit {
 		fmt.Fprintln(t.Out, strings.Join(f.Lines(), "\n"))
 	}
