@@ -1,19 +1,30 @@
 package training
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
 	"choir.example/internal/platform/memory"
 	"choir.example/model/data"
+	"choir.example/node/internal/backlog"
 	"choir.example/node/internal/encoders"
 	"choir.example/node/internal/refusal"
 )
 
-// wantEncoders has the node fetch the encoders of a job that its data suit.
+// wantEncoders has the node fetch the encoders of a job that its data suit, and then encode
+// its texts in the background.
 func (w *Trainer) wantEncoders(job *Spec, schema *data.Schema) {
-	if w.Encoders != nil {
-		w.Encoders.Want(encoders.Job(job.Name), encoders.Digests(schema)...)
+	if w.Encoders == nil {
+		return
+	}
+	digests := encoders.Digests(schema)
+	w.Encoders.Want(encoders.Job(job.Name), digests...)
+	if len(digests) == 0 {
+		return
+	}
+	if table, err := w.table(schema); err == nil && !backlog.IsWanted(table, schema) {
+		_, _ = backlog.Want(context.Background(), table, schema) // a later task tells what is wrong
 	}
 }
 

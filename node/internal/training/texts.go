@@ -55,8 +55,9 @@ func (w *Trainer) hidesBacklog(job *Spec) bool {
 }
 
 func stillEncoding(job *Spec, rows int) error {
-	return refusal.New(fmt.Sprintf("job %s needs the vectors of %d more texts; the node takes part "+
-		"when it has encoded them", job.Name, rows), "it is still encoding its texts")
+	return &refusal.Error{Public: "it is still encoding its texts", Preparing: true,
+		Text: fmt.Sprintf("job %s needs the vectors of %d more texts; the node takes part when it has "+
+			"encoded them", job.Name, rows)}
 }
 
 // checkBacklog says that a job must wait for the background.
