@@ -206,9 +206,6 @@ func (f *Follower) Take(ctx context.Context, ref *choirv1.ReleaseRef) (settled b
 	if transport.IsFinal(err) && !errors.Is(err, errTooLarge) && !isAwaiting(err) { // those may end
 		f.Server.Skip(ref.Model, ref.Version)
 	}
-	if isAwaiting(err) && !errors.Is(err, encoders.ErrMissing) {
-		f.noteShortage(&audit.Released{Model: ref.Model, Version: ref.Version}, "does not serve", err)
-	}
 	f.offers.settle(ref, err, f.Client.Jitter)
 	return settled
 }
