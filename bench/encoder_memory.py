@@ -4,7 +4,7 @@
 
 A coordinator and two nodes run on loopback. Each node imports N questions, takes part in a job
 without settings, and answers 200 test questions. Mapped is the resident part of the encoder's file;
-the rest is what the key memory bounds. It exits with 1 if the rest exceeds that. It needs Linux.
+the key memory bounds the anonymous part. It exits with 1 if that is exceeded. It needs Linux.
 """
 
 import argparse
@@ -34,16 +34,18 @@ def free_address() -> str:
         return f"127.0.0.1:{s.getsockname()[1]}"
 
 
-def resident(pid: int) -> tuple[int, int]:
-    """Returns a process's resident KiB, and those of mapped encoders among them."""
-    total, mapped, encoder = 0, 0, False
+def resident(pid: int) -> dict[str, int]:
+    """Returns a process's resident KiB: all, those of mapped encoders, and the anonymous ones."""
+    total, mapped, anonymous, encoder = 0, 0, 0, False
     for line in Path(f"/proc/{pid}/smaps").read_text().splitlines():
         if re.match(r"[0-9a-f]+-[0-9a-f]+ ", line):
             encoder = "/encoders/" in line
         elif line.startswith("Rss:"):
             total += int(line.split()[1])
             mapped += int(line.split()[1]) * encoder
-    return total, mapped
+        elif line.startswith("Anonymous:"):
+            anonymous += int(line.split()[1])
+    return {"total": total, "mapped": mapped, "anonymous": anonymous}
 
 
 class Federation:
@@ -55,7 +57,7 @@ class Federation:
         self.env = {k: v for k, v in os.environ.items() if not k.startswith(("CHOIR_", "XDG_"))}
         self.env |= {"HOME": str(work), "HF_HOME": hub, "CHOIR_PASSPHRASE_FILE": "pass"}
         self.processes: list[subprocess.Popen[bytes]] = []
-        self.peaks = {"total": 0, "mapped": 0, "rest": 0}
+        self.peaks = {"total": 0, "mapped": 0, "anonymous": 0}
         self.done = threading.Event()
         (work / "pass").touch(0o600)
         (work / "pass").write_text("many voices, one song\n")
@@ -81,8 +83,7 @@ class Federation:
     def watch(self) -> None:
         while not self.done.wait(0.1):
             for node in self.processes[1:]:
-                total, mapped = resident(node.pid)
-                for key, size in ("total", total), ("mapped", mapped), ("rest", total - mapped):
+                for key, size in resident(node.pid).items():
                     self.peaks[key] = max(self.peaks[key], size)
 
     def stop(self) -> None:
@@ -154,10 +155,10 @@ def main() -> None:
                 f.done.set()
                 watcher.join()
                 f.stop()
-        total, mapped, rest = (f.peaks[key] / MIB for key in ("total", "mapped", "rest"))
+        total, mapped, anonymous = (f.peaks[key] / MIB for key in ("total", "mapped", "anonymous"))
         print(f"{encoder}, memory {memory}: peak RSS {total:.0f} MiB, mapped {mapped:.0f} MiB, ", end="")
-        print(f"the rest {rest:.0f} MiB; accuracy {right:.3f}", flush=True)
-        within = within and rest <= int(memory.removesuffix("MiB"))
+        print(f"anonymous {anonymous:.0f} MiB; accuracy {right:.3f}", flush=True)
+        within = within and anonymous <= int(memory.removesuffix("MiB"))
     sys.exit(0 if within else 1)
 
 

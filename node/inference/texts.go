@@ -41,5 +41,6 @@ func (r *release) putVectors(rows []data.Row) (cut int, err error) {
 
 // cutWarning says that texts were longer than the encoder's length.
 func cutWarning(texts int) string {
-	return fmt.Sprintf("the encoder read only the beginning of %s", format.Count(texts, "long text"))
+	return fmt.Sprintf("the encoder reads only the beginning of %s",
+		format.Count(texts, "long text"))
 }

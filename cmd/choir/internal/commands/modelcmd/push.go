@@ -3,6 +3,7 @@ package modelcmd
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -16,8 +17,10 @@ import (
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/mechanism"
 	"choir.example/model"
+	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -109,6 +112,9 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	} else if err != nil {
 		return err
 	}
+	if err := c.sendEncoders(ctx, t, f, req.Spec, p.Model.Schema); err != nil {
+		return err
+	}
 	reply, err := pushJob(ctx, f, req, file)
 	switch {
 	case status.Code(err) == codes.AlreadyExists:
@@ -135,6 +141,20 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		warnOfLosses(t.Err, r, served)
 	}
 	return err
+}
+
+// sendEncoders uploads the model's encoders, unless the coordinators have them. One that the file
+// does not carry is looked up by its name, and must have the model's digest.
+func (c *pushCommand) sendEncoders(
+	ctx context.Context, t *cli.Terminal, f *client.Federation, spec *choirv1.JobSpec, s *data.Schema,
+) error {
+	return f.SendEncoders(ctx, spec, func(e jobspec.Encoder) (_ []byte, err error) {
+		digest := hex.EncodeToString(e.Blob[:])
+		if c.encoders.Bytes[digest] == nil {
+			_, c.encoders, err = encoders.Resolve(ctx, t, s, ".")
+		}
+		return c.encoders.Bytes[digest], err
+	}, t.Err)
 }
 
 // tellCompared says that nodes serve another variant than the one that --answers has checked.

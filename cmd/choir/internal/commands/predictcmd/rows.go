@@ -233,6 +233,7 @@ type output struct {
 	written   int             // rows
 	begun     bool            // whether any bytes were written
 	strangers int
+	cut       int // texts of which an encoder read only the beginning
 }
 
 // held is the size up to which the output for a file is written at once. Some faults show only at a
@@ -252,6 +253,7 @@ func (o *output) writeAll(ctx context.Context, batches <-chan batch) error {
 		o.text = o.format.Append(o.text, b.layout, b.rows, a.Outputs)
 		o.last, o.answers = batch{layout: b.layout}, a
 		o.rows, o.strangers = o.rows+len(b.rows), o.strangers+a.Strangers
+		o.cut += a.Cut
 		if o.holds && !o.begun && len(o.text) < held {
 			continue
 		}
@@ -299,7 +301,7 @@ func (o *output) warn(t *cli.Terminal) {
 	for _, note := range o.answers.Notes {
 		fmt.Fprintf(t.Err, "warning: %s\n", note)
 	}
-	encoders.WarnOfCut(t, o.scorer.cut)
+	encoders.WarnOfCut(t, o.cut)
 	if o.strangers > 0 {
 		fmt.Fprintf(t.Err, "warning: %s answered without a history: %s\n", rowCount(o.strangers),
 			o.scorer.strange)

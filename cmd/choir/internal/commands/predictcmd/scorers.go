@@ -24,7 +24,6 @@ type scorer struct {
 	scoring.Model
 	source  string // says which model that is
 	strange string // says why an owner has no history
-	cut     int    // texts so far that a model file's encoder has cut
 	score   func(ctx context.Context, rows []data.Row) (scoring.Answers, error)
 }
 
@@ -67,7 +66,6 @@ func (c *Command) fileScorer() (*scorer, error) {
 		if err != nil {
 			return scoring.Answers{}, err
 		}
-		s.cut += cut
 		strangers := 0
 		for i := 0; nobody != nil && i < len(rows); i++ {
 			if _, stranger := nobody.Complete(rows[i], 0); stranger {
@@ -75,7 +73,7 @@ func (c *Command) fileScorer() (*scorer, error) {
 			}
 		}
 		a, err := scoring.Scorer{Model: m, Release: release}.Score(q, rows, nil)
-		a.Strangers = strangers
+		a.Strangers, a.Cut = strangers, cut
 		return a, err
 	}
 	return s, nil
