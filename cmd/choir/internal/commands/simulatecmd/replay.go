@@ -187,6 +187,10 @@ func (c *replayCommand) job(
 		return nil, cli.WithHint(errors.New("a replay cannot start from a model's file"),
 			"use a job with one of choir's own architectures")
 	}
+	if len(s.Encoders.Bytes) > 0 {
+		return nil, cli.WithHint(errors.New("a replay cannot use an encoder"),
+			"take the key encoder out of the schema, or try the encoder with choir simulate run")
+	}
 	return s.SubmitJobRequest, nil
 }
 
