@@ -31,6 +31,7 @@ var mayCall = map[string][]seal.Role{
 	"choir.v1.Operators": {seal.RoleOperator},
 	"choir.v1.Upkeep":    {seal.RoleOperator},
 	"choir.v1.Rollouts":  {seal.RoleOperator},
+	"choir.v1.Encoders":  {seal.RoleOperator},
 	"choir.v1.Orders":    {seal.RoleOperator, seal.RoleOfficer},
 	"choir.v1.Queries":   {seal.RoleOperator},
 	"choir.v1.Officers":  {seal.RoleOfficer},
