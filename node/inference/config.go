@@ -50,7 +50,8 @@ type Deps struct {
 	// model, or nil if it has none; may be nil
 	Personal func(release *model.Model) func(rows []data.Row, outputs []float32)
 	// replaces the texts in rows by the vectors of their columns' encoders, and counts the texts that
-	// were cut; nil if no release has an encoder
+	// were cut. Its error matches fs.ErrNotExist while an encoder is on its way. It may be nil if no
+	// release has an encoder.
 	Encode func(s *data.Schema, rows []data.Row) (cut int, err error)
 }
 

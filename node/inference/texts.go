@@ -3,12 +3,12 @@ package inference
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 
 	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/format"
 	"choir.example/model/data"
-	"choir.example/node/internal/encoders"
 )
 
 // encoded returns rows as a release reads them: a copy with vectors in place of the texts, if its
@@ -32,7 +32,7 @@ func (r *release) putVectors(rows []data.Row) (cut int, err error) {
 		return vectors.Set{}.Put(r.model.Schema, rows)
 	}
 	cut, err = r.encode(r.model.Schema, rows)
-	if errors.Is(err, encoders.ErrMissing) {
+	if errors.Is(err, fs.ErrNotExist) {
 		return 0, failed(failedEncoder, fmt.Errorf("the encoder of model %s is damaged or missing, and "+
 			"the node fetches it again; ask again later", r.model.Name))
 	}

@@ -10,6 +10,7 @@ import (
 
 	"choir.example/internal/encoder"
 	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/errkind"
 	"choir.example/internal/platform/mapfile"
 	"choir.example/internal/textvalue"
 	"choir.example/model/data"
@@ -17,7 +18,7 @@ import (
 )
 
 // ErrMissing says that an encoder's file is not here. If it is wanted, it is on its way.
-var ErrMissing = errors.New("the node does not have the encoder yet")
+var ErrMissing = errkind.Of(errors.New("the node does not have the encoder yet"), fs.ErrNotExist)
 
 // mapping is an open encoder. Keeper.mu guards users.
 type mapping struct {
