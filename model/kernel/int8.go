@@ -2,6 +2,7 @@ package kernel
 
 import (
 	"math"
+	"slices"
 	"unsafe"
 )
 
@@ -15,13 +16,14 @@ func panelWords(k int) int { return panelOutputs * (1 + (k+3)/4) }
 // PackedInt8 is the length of the result of PackInt8 for n outputs and k inputs.
 func PackedInt8(n, k int) int { return (n + panelOutputs - 1) / panelOutputs * panelWords(k) }
 
-// PackInt8 arranges weights of n outputs × k inputs, within ±127, in the order in which products
-// read them. It is the same on all paths, so files may hold it.
+// PackInt8 arranges weights of n outputs × k inputs in the order in which products read them.
+// It is the same on all paths, so files may hold it.
 //
 // The weights form panels of 16 outputs, and zeros fill the last one. A word holds four inputs of
 // one output, the first in its low byte, and a panel has a row of 16 words for every four inputs.
 // Before these comes a row with -128·Σ weights for each output: the correction for instructions
-// that need unsigned inputs, to which 128 was added.
+// that need unsigned inputs, to which 128 was added. The very first correction is odd if any
+// weight is -128, which only the plainest loop multiplies exactly.
 func PackInt8(packed []int32, weights []int8, n, k int) {
 	clear(packed[:PackedInt8(n, k)])
 	for j := range n {
@@ -30,6 +32,9 @@ func PackInt8(packed []int32, weights []int8, n, k int) {
 			column[0] -= 128 * int32(w)
 			column[(1+l/4)*panelOutputs] |= int32(uint32(uint8(w)) << (l % 4 * 8))
 		}
+	}
+	if slices.Contains(weights[:n*k], -128) {
+		packed[0] |= 1
 	}
 }
 
@@ -44,10 +49,18 @@ func ProductInt8(dst []int32, a []int8, packed []int32, m, n, k int) {
 		clear(dst[:m*n])
 		return
 	}
-	int8Product{dst: dst, dstStride: n, a: a, packed: packed, m: m, n: n, k: k}.inBands(Identity)
+	p := int8Product{dst: dst, dstStride: n, a: a, packed: packed, m: m, n: n, k: k}
+	if packed[0]&1 == 0 {
+		p.inBands(Identity)
+		return
+	}
+	for i := range m { // plain Go shares multiplications only among several rows
+		p.dst, p.a, p.m = dst[i*n:], a[i*Int8Stride(k):], 1
+		productInt8Go(p)
+	}
 }
 
-// Int8Layer is a dense layer with int8 weights, and from 1 to 2^16 inputs.
+// Int8Layer is a dense layer with int8 weights within ±127, and from 1 to 2^16 inputs.
 type Int8Layer struct {
 	Inputs, Outputs int
 	Packed          []int32   // from PackInt8

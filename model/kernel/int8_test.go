@@ -114,3 +114,16 @@ func TestQuantiseNarrow(t *testing.T) {
 		}
 	})
 }
+
+func TestProductInt8OfTheSmallestWeights(t *testing.T) {
+	const m, n, k = 5, 21, 130
+	packed := make([]int32, PackedInt8(n, k))
+	PackInt8(packed, slices.Repeat([]int8{-128}, n*k), n, k)
+	onPaths(t, func(t *testing.T) {
+		dst := make([]int32, m*n)
+		ProductInt8(dst, slices.Repeat([]int8{-128}, m*Int8Stride(k)), packed, m, n, k)
+		if want := slices.Repeat([]int32{128 * 128 * k}, m*n); !slices.Equal(dst, want) {
+			t.Errorf("%v, want %v", dst, want)
+		}
+	})
+}
