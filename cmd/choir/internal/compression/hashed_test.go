@@ -1,0 +1,71 @@
+package compression
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"testing"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/internal/encoder/encodertest"
+	"choir.example/internal/textvalue"
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+// The student has its own statistics, so a teacher's numbers must be converted. Here no public row
+// has a label.
+func TestHashedStudentLearnsANumber(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	var files encoders.Files
+	_, file := encodertest.New(t, 1)
+	digest, dim, err := files.Add(file)
+	check(err)
+	s := &data.Schema{Name: "q", Unit: "question", Label: "minutes", Columns: []data.Column{
+		{Name: "text", Kind: data.Text, Encoder: "tiny", Digest: digest, Dim: dim},
+		{Name: "minutes", Kind: data.Numeric, Max: 1000}}}
+	rowsWith := func(label func(i int) float64) (rows []data.Row) {
+		for i := range 40 {
+			row := make(data.Row, s.Values())
+			textvalue.PutText(row[:s.LabelPlace()], fmt.Sprint(encodertest.Words[i%10], " please"))
+			row[s.LabelPlace()] = label(i)
+			rows = append(rows, row)
+		}
+		return rows
+	}
+	labelled := rowsWith(func(i int) float64 { return float64(400 + 5*i) })
+	teacher := &model.Model{Name: "q", Variant: model.VariantFloat32, Schema: s}
+	teacher.Statistics, err = data.NewStatistics(s, data.Collect(s, labelled))
+	check(err)
+	spec := model.MLP(dim)
+	spec.Loss = "squared"
+	teacher.Network, err = spec.Compile()
+	check(err)
+	teacher.Params = teacher.Network.Initial(1)
+
+	quiet, flags := &cli.Terminal{Err: io.Discard}, &StudentFlags{StudentEpochs: 60}
+	w, err := flags.withEncoders(t.Context(), quiet, &jobfile.Pushed{Model: teacher}, files,
+		rowsWith(func(int) float64 { return math.NaN() }), labelled)
+	check(err)
+	student, err := w.hashed.maker.Make(t.Context(), model.VariantStudent)
+	check(err)
+	want, err := answersOf(teacher, w.bench.rows)
+	check(err)
+	got, err := answersOf(student, w.hashed.bench.rows)
+	check(err)
+	var errors, spread float64
+	for i := range want {
+		errors += math.Abs(float64(got[i][0] - want[i][0]))
+		spread += math.Abs(float64(want[(i+1)%len(want)][0] - want[i][0]))
+	}
+	if !(errors < spread/5) {
+		t.Errorf("the student answers %v, and its teacher %v", got[:10], want[:10])
+	}
+}
