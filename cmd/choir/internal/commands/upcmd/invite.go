@@ -101,7 +101,7 @@ func (c *InviteCommand) openChain(ctx context.Context, t *cli.Terminal) (*chain,
 	if err != nil {
 		return nil, err
 	}
-	if err := ch.readJob(); err != nil {
+	if err := ch.readJob(ctx); err != nil {
 		return nil, err
 	}
 	runsApart := func() bool {

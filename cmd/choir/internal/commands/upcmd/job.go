@@ -16,6 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/coordinator/state"
+	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/format"
 	"choir.example/internal/format/plaintext"
 	"choir.example/internal/job"
@@ -33,13 +34,14 @@ const patience = 15 * time.Second
 const tellAgain = 3 * time.Second // between lines of progress
 
 // readJob reads job.yaml and its schema. A single shop trains alone, unless the file forbids that.
-func (ch *chain) readJob() (err error) {
+func (ch *chain) readJob(ctx context.Context) (err error) {
 	path := ch.folder.Path(shopsfile.Job)
-	ch.job, err = jobfile.Read(path, jobfile.Overrides{Adapt: func(j *job.Description) {
+	alone := func(j *job.Description) {
 		if ch.trainsAlone() {
 			j.MinimumCohort = 1
 		}
-	}}, ch.t.Err)
+	}
+	ch.job, err = jobfile.ReadContext(ctx, path, jobfile.Overrides{Adapt: alone}, ch.t.Err)
 	if err != nil {
 		return err
 	}
@@ -91,7 +93,13 @@ func (ch *chain) train(ctx context.Context) (standing string, err error) {
 	if err := ch.applyJob(ctx, f); err != nil {
 		return "", fmt.Errorf("%s is not applied: %w", ch.folder.Path(shopsfile.Job), err)
 	}
-	last, since, told := "", time.Now(), time.Time{}
+	last, since, told, toldVectors := "", time.Now(), time.Time{}, time.Time{}
+	leftOut := func(s *choirv1.JobStatus) int {
+		if vectors.Needed(ch.schema) { // nodes are left out until they have the encoder
+			return 0
+		}
+		return len(s.LeftOut)
+	}
 	for retried := false; ; {
 		s, err := jobwatch.Get(ctx, f.Operators(), name, 1)
 		if err != nil && status.Code(err) != codes.Unavailable {
@@ -118,8 +126,14 @@ func (ch *chain) train(ctx context.Context) (standing string, err error) {
 			return "", cli.WithHint(fmt.Errorf("job %s: %s", name, s.Reason), "edit "+
 				ch.folder.Path(shopsfile.Job)+" or the rows, and run the same command again; "+
 				ch.folder.Path("logs")+" has the logs")
+		case awaitsVectors(s):
+			since = time.Now()
+			if time.Since(toldVectors) > tellAgain {
+				toldVectors = since
+				ch.say("job %s %s", name, plaintext.Line(s.Reason))
+			}
 		case s.State == state.JobPaused || s.State == state.JobStopped,
-			s.Release == 0 && int(least) > len(ch.shops)-len(s.LeftOut) && s.Reason != "" && !failed,
+			s.Release == 0 && int(least) > len(ch.shops)-leftOut(s) && s.Reason != "" && !failed,
 			!isWorking(s) && time.Since(since) > patience:
 			return standingOf(s), nil
 		case isWorking(s) && time.Since(told) > tellAgain:
@@ -199,6 +213,12 @@ func (ch *chain) update(ctx context.Context, f *client.Federation, to *choirv1.J
 // or masked job keeps its calendar.
 func (ch *chain) beginsOnRequest() bool {
 	return ch.job.Spec.EveryMs > 0 && !jobspec.Declare(ch.job.Spec).Guarded()
+}
+
+// awaitsVectors reports whether a job waits for nodes that fetch its encoder or encode their texts.
+// That ends by itself, but may take long.
+func awaitsVectors(s *choirv1.JobStatus) bool {
+	return strings.HasPrefix(s.Reason, "waits for nodes to fetch the encoder")
 }
 
 // isWorking reports whether a job has a round under way.

@@ -53,7 +53,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal, version cli.Version)
 		return err
 	}
 	defer unlock()
-	if err := ch.readJob(); err != nil { // under the lock, because public rows may take long to read
+	if err := ch.readJob(ctx); err != nil { // under the lock: public rows may take long to read
 		return err
 	}
 	ch.started = started
