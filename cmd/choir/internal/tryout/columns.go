@@ -78,6 +78,14 @@ const (
 	dependentSkill, nearlyAll = .9, .8
 )
 
+// readsOneText reports whether a text is the only input. A model is then meant to rely on it.
+func readsOneText(s *data.Schema) bool {
+	inputs := slices.DeleteFunc(slices.Clone(s.Columns), func(c data.Column) bool {
+		return c.Name == s.Label || !c.Feature()
+	})
+	return len(inputs) == 1 && inputs[0].Kind == data.Text
+}
+
 // leak returns nil if the best model's score is believable.
 func (r *Result) leak(nodes []node) *Leak {
 	m := r.best
@@ -93,7 +101,7 @@ func (r *Result) leak(nodes []node) *Leak {
 		room = 1 - room
 	}
 	var top Importance
-	if len(r.Importance) > 0 {
+	if len(r.Importance) > 0 && !readsOneText(m.data.Schema) {
 		top = r.Importance[0]
 	}
 	skill := gain.Value / room
