@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/encoder"
 	"choir.example/internal/platform/lockdir"
 )
 
@@ -50,6 +51,8 @@ func (m *model) isComplete() bool {
 	for _, file := range []string{"config.json", "modules.json", tokenizerFile, weightsFile} {
 		complete = complete && exists(filepath.Join(m.snapshot(), file))
 	}
+	// sentence-transformers fetches the pooling last, so an interrupted download lacks only that.
+	complete = complete && !errors.Is(encoder.Check(os.DirFS(m.snapshot())), fs.ErrNotExist)
 	if !complete {
 		m.commit = ""
 	}

@@ -144,6 +144,18 @@ func TestFetchFillsPythonsCacheOnce(t *testing.T) {
 	}
 }
 
+func TestFetchCompletesAnotherProgramsDownload(t *testing.T) {
+	m := newMirror(t)
+	if err := os.RemoveAll(filepath.Join(m.mustFetch(t), "1_Pooling")); err != nil {
+		t.Fatal(err)
+	}
+	m.ranges = nil
+	m.mustFetch(t)
+	if m.ranges != nil {
+		t.Error("the weights came again")
+	}
+}
+
 func TestRefusalsCostNoWeights(t *testing.T) {
 	for want, change := range map[string]func(*mirror){
 		`"mpnet"`:              func(m *mirror) { m.files["config.json"].Data = []byte(`{"model_type":"mpnet"}`) },
