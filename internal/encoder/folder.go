@@ -9,7 +9,9 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode"
 )
 
 // Limits of a published folder's files.
@@ -135,12 +137,15 @@ func (d *description) readModules(folder fs.FS) error {
 		if strings.HasPrefix(m.Type, "sentence_transformers.") { // others are the folder's own code
 			m.Type = m.Type[strings.LastIndex(m.Type, ".")+1:]
 		}
-		kinds = append(kinds, m.Type)
+		kinds = append(kinds, strings.Trim(strconv.Quote(m.Type), `"`)) // it may reach a terminal
 	}
 	usual := []string{"Transformer", "Pooling", "Normalize"}
 	if !slices.Equal(kinds, usual) && !slices.Equal(kinds, usual[:2]) || modules[0].Path != "" {
 		return fmt.Errorf("its modules are %.100s; want Transformer in the folder itself, Pooling, "+
 			"and perhaps Normalize", strings.Join(kinds, ", "))
+	}
+	if strings.ContainsFunc(modules[1].Path, unicode.IsControl) {
+		return fmt.Errorf("its pooling is in %.60q, want a plain name", modules[1].Path)
 	}
 	var pooling map[string]any
 	if err := readJSON(folder, path.Join(modules[1].Path, "config.json"), &pooling); err != nil {

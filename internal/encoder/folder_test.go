@@ -62,6 +62,8 @@ func TestRefusalsNameWhatAConfigurationHas(t *testing.T) {
 		{"modules.json", "", `[{"type":"custom.Transformer"},` + pools + `]`, "custom.Transformer"},
 		{"modules.json", "", first + `,"path":"0_BERT"},` + pools + `]`, "in the folder itself"},
 		{"modules.json", "", first + `},` + strings.Replace(pools, "1_", "../1_", 1) + `]`, "../1_"},
+		{"modules.json", "", `[{"type":"\u001b[2J"}]`, `are \x1b[2J;`},
+		{"modules.json", "", first + `},` + strings.Replace(pools, "1_", `\u001b`, 1) + `]`, `"\x1bP`},
 		{pooling, "pooling_mode", `"lasttoken"`, `pooling is "lasttoken"`},
 		{pooling, "pooling_mode", `["cls","mean"]`, `pooling is "cls mean"`},
 		{pooling, "", `{"pooling_mode_weightedmean_tokens":true}`, `pooling is "weightedmean"`},
