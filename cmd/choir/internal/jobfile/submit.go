@@ -73,12 +73,15 @@ func (s *Submission) Replace(
 	if err := f.SendEncoders(ctx, s.Spec, s.encoderFile, talk); err != nil {
 		return nil, err
 	}
-	req := s.SubmitJobRequest
+	req, note := s.SubmitJobRequest, s.VectorsNote()
 	req.Spec, req.Update, req.RenewStatistics, req.Narrow = nil, req.Spec, renew, narrow
 	defer func() { req.Spec, req.Update = req.Update, nil }()
 	reply, err := f.Operators().SubmitJob(ctx, req)
 	if err != nil {
 		return nil, client.JobError(present.Name, err)
+	}
+	if note != "" && len(jobspec.Encoders(present.Spec)) == 0 {
+		fmt.Fprintln(talk, "choir: note:", note)
 	}
 	return reply, nil
 }
