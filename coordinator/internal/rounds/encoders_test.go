@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/encoder/encodertest"
 	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/protocol"
 	"choir.example/internal/textvalue"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -115,6 +116,29 @@ func TestRoundsWaitForNodesThatPrepare(t *testing.T) {
 				}
 				l.pass(3 * time.Second)
 				l.invited(invited)
+			})
+		})
+	}
+}
+
+// A node may have its encoder before the attempt that it declined has ended.
+func TestAShortPreparationCostsNoAttempt(t *testing.T) {
+	for reason, fails := range map[string]bool{protocol.FetchesEncoder: false,
+		protocol.EncodesTexts: false, "it is paused": true} {
+		t.Run(reason, func(t *testing.T) {
+			withLeader(t, "a b", func(t *testing.T, l *testLeader) {
+				l.arrive("a b")
+				spec := l.textJob(resolved(nil, encodertest.Dim))
+				spec.MaxAttempts = 1
+				l.submit(spec)
+				key := l.invited("a b").Key(testJob)
+				for _, node := range []string{"a", "b"} {
+					l.says(node, &choirv1.PollRequest{Declined: []*choirv1.Decline{{Key: key, Reason: reason}}})
+				}
+				l.logged("OpenRound AbandonRound")
+				if got := l.Replica.State().Jobs[testJob].Ended(); got != fails {
+					t.Errorf("the job has ended: %v, want %v", got, fails)
+				}
 			})
 		})
 	}

@@ -6,8 +6,10 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
 )
 
 // A node learns of a job's encoder from its first task. It declines that, and says in its polls
@@ -67,6 +69,10 @@ func (rs *Rounds) invitedPrepare(
 		len(state.EncoderBlobs(spec)) == 0 {
 		return false
 	}
-	all := rs.survey(ctx, s, j, spec)
-	return slices.ContainsFunc(r.Cohort, func(node string) bool { return all[node].Preparing })
+	// A node that is ready by now no longer says so in its polls.
+	all, why := rs.survey(ctx, s, j, spec), rs.presence.Declined(ctx, s, attempt.Of(r.Key(j.Name)))
+	return slices.ContainsFunc(r.Cohort, func(node string) bool {
+		return all[node].Preparing || why[node] == protocol.FetchesEncoder ||
+			why[node] == protocol.EncodesTexts
+	})
 }

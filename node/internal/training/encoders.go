@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/protocol"
 	"choir.example/model/data"
 	"choir.example/node/internal/backlog"
 	"choir.example/node/internal/encoders"
@@ -41,7 +42,7 @@ func (w *Trainer) checkEncoders(job *Spec) error {
 			if total > 0 {
 				text += fmt.Sprintf("; it has %s of %s", memory.Size(done), memory.Size(total))
 			}
-			return &refusal.Error{Text: text, Public: "it fetches the encoder", Preparing: true}
+			return &refusal.Error{Text: text, Public: protocol.FetchesEncoder, Preparing: true}
 		} else if err != nil {
 			return err
 		}

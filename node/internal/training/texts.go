@@ -9,6 +9,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/protocol"
 	"choir.example/model/data"
 	"choir.example/node/internal/backlog"
 	"choir.example/node/internal/examples"
@@ -55,7 +56,7 @@ func (w *Trainer) hidesBacklog(job *Spec) bool {
 }
 
 func stillEncoding(job *Spec, rows int) error {
-	return &refusal.Error{Public: "it is still encoding its texts", Preparing: true,
+	return &refusal.Error{Public: protocol.EncodesTexts, Preparing: true,
 		Text: fmt.Sprintf("job %s needs the vectors of %d more texts; the node takes part when it has "+
 			"encoded them", job.Name, rows)}
 }
