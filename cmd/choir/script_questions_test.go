@@ -13,10 +13,12 @@ import (
 )
 
 // questions FILE SEED ROWS writes questions with their intents: delivery, refund or card. It also
-// writes the tiny encoder, which knows their words, to the folder tiny unless that exists.
+// writes two tiny encoders, which know their words, to the folders tiny and other, unless tiny
+// exists.
 func questions(ts *testscript.TestScript, _ bool, args []string) {
 	if _, err := os.Stat(ts.MkAbs("tiny")); err != nil {
 		ts.Check(os.CopyFS(ts.MkAbs("tiny"), encodertest.Folder(1)))
+		ts.Check(os.CopyFS(ts.MkAbs("other"), encodertest.Folder(2)))
 	}
 	seed, err := strconv.ParseUint(args[1], 10, 64)
 	ts.Check(err)

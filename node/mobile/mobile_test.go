@@ -59,15 +59,17 @@ func TestBadConfiguration(t *testing.T) {
 type shop struct {
 	*testing.T
 	*federation.Federation
+	network *federation.Network
 	apps    []*mobile.Node
 	configs []string
 }
 
 func newShop(t *testing.T) *shop {
+	network := federation.NewNetwork()
 	f, err := federation.Start(t.Context(), federation.FederationConfig{Dir: t.TempDir(),
-		Cluster: "test", Coordinators: 1, Network: federation.NewNetwork(),
+		Cluster: "test", Coordinators: 1, Network: network,
 		Log: slog.New(slog.DiscardHandler)})
-	s := &shop{T: t, Federation: f}
+	s := &shop{T: t, Federation: f, network: network}
 	s.ok(err)
 	t.Cleanup(func() { s.ok(f.Close()) })
 	var rows strings.Builder
