@@ -3,6 +3,7 @@ package rounds
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
@@ -42,6 +43,17 @@ func ParseJob(spec *choirv1.JobSpec, cfg *Config) (p *ParsedJob, err error) {
 	return p, err
 }
 
+// encoderCure is a further cure for a private job that needs public rows only for its hashed texts.
+func (p *ParsedJob) encoderCure() string {
+	s := p.Schema
+	if s == nil || s.Image != nil || p.spec.EveryMs > 0 ||
+		slices.ContainsFunc(s.Columns, func(c data.Column) bool { return c.Kind == data.Sequence }) {
+		return ""
+	}
+	return "; texts need no public rows if their column has a pretrained encoder, such as " +
+		"encoder: sentence-transformers/all-MiniLM-L6-v2"
+}
+
 // checkSupported refuses algorithms that coordinators cannot run outside experiments.
 func (p *ParsedJob) checkSupported(cfg *Config) error {
 	_, asynchronous := p.Strategy.(fedavg.Asynchronous)
@@ -56,7 +68,7 @@ func (p *ParsedJob) checkSupported(cfg *Config) error {
 	case p.Declared.Synthetic && jobspec.Publishes(p.spec) && !jobspec.DrawsFeatures(p.spec):
 		return errors.New("validation: nodes of a private job evaluate nothing, and nobody can " +
 			"make up texts, histories or images; name a file of public rows as validation, " +
-			"or set publish: none")
+			"or set publish: none" + p.encoderCure())
 	case jobspec.NamesStudent(p.spec) && len(p.spec.Public) == 0 && !jobspec.SynthesisesRows(p.spec):
 		return errors.New("student: it learns from rows, and nobody can make up texts, histories " +
 			"or images; name a file of rows as public, or leave student out")

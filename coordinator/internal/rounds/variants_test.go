@@ -118,6 +118,19 @@ func TestStudentWithoutRowsIsRefused(t *testing.T) {
 	}
 }
 
+func TestOnlyTextsAreToldOfAnEncoder(t *testing.T) {
+	for schema, told := range map[string]bool{questions: true, pictures(): false} {
+		p := &ParsedJob{spec: &choirv1.JobSpec{Schema: []byte(schema), Rounds: 1}}
+		var err error
+		if p.Schema, err = jobspec.Schema(p.spec); err != nil {
+			t.Fatal(err)
+		}
+		if cure := p.encoderCure(); strings.Contains(cure, "encoder: ") != told {
+			t.Errorf("%s: %q", p.Schema.Unit, cure)
+		}
+	}
+}
+
 // variantsJob is a job whose release has pruned variants, with a named student if student is not
 // empty.
 func variantsJob(t *testing.T, schema, architecture, student string) *choirv1.JobSpec {

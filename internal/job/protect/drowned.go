@@ -20,6 +20,8 @@ type Training struct {
 	Network *model.Network
 	Rounds  int // that read one row
 	Nodes   int // in a round
+
+	needsTexts bool // whether the model must learn from its hashed texts, whatever else it reads
 }
 
 const (
@@ -28,6 +30,8 @@ const (
 	rowsPerNoise = .4
 	// UsualUnits stands in where nobody knows how many rows or users the nodes have.
 	UsualUnits = 10_000
+	// fewUnits are too few to mention, except for texts, of which small federations have fewer.
+	fewUnits = 1000
 )
 
 // UnitsNeeded estimates how many rows or users all nodes need together for the model to learn more
@@ -60,7 +64,7 @@ func (t Training) size() (n float64) {
 		case l.Frozen:
 		case !strings.HasPrefix(l.Kind, "embedding"):
 			n += float64(l.Parameters)
-		case plain < 0:
+		case plain < 0 || t.needsTexts:
 			n += 4 * float64(l.Parameters)
 		}
 	}
@@ -77,7 +81,7 @@ func (t Training) Drowned(units int) string {
 	if t.Privacy.User != "" {
 		unit = "users"
 	}
-	digit := math.Pow(10, math.Floor(math.Log10(needed)))
+	digit := math.Pow(10, math.Floor(math.Log10(max(needed, 1))))
 	return fmt.Sprintf("at epsilon %v on %s, noise drowns a model of %s parameters unless the "+
 		"nodes have about %s %s or more together; %s",
 		t.Privacy.Epsilon, format.Count(t.Nodes, "node"),
@@ -85,9 +89,21 @@ func (t Training) Drowned(units int) string {
 		format.Thousands(fmt.Sprint(int64(math.Ceil(needed/digit)*digit)), ","), unit, t.cure())
 }
 
+// Demand is Drowned for a reader who knows the number of rows. It is empty if the job has no texts
+// and needs few rows.
+func (t Training) Demand() string {
+	isText := func(c data.Column) bool { return c.Kind == data.Text }
+	if t.Schema == nil || !slices.ContainsFunc(t.Schema.Columns, isText) {
+		return t.Drowned(fewUnits - 1)
+	}
+	t.needsTexts = slices.ContainsFunc(t.Schema.Columns, isHashedText)
+	return t.Drowned(0)
+}
+
+func isHashedText(c data.Column) bool { return c.Kind == data.Text && c.Encoder == "" }
+
 func (t Training) cure() string {
-	hashed := slices.IndexFunc(t.Schema.Columns,
-		func(c data.Column) bool { return c.Kind == data.Text && c.Encoder == "" })
+	hashed := slices.IndexFunc(t.Schema.Columns, isHashedText)
 	switch {
 	case hashed >= 0:
 		return fmt.Sprintf("give column %s a pretrained encoder in the schemas of job and nodes, such "+

@@ -62,9 +62,10 @@ func (plain) checkCount(w *Trainer, job *Spec, schema *data.Schema) error {
 		err = refusal.New(fmt.Sprintf("job %s needs at least %d training examples, but this node has %d",
 			job.Name, job.MinimumExamples, n),
 			fmt.Sprintf("it has fewer than %d training examples", job.MinimumExamples))
+		return w.blameHashes(job, schema, err)
 	}
 	if err == nil && n < leastOwners && vectors.Needed(schema) {
-		return tooFewOwners(job, n)
+		return w.blameHashes(job, schema, tooFewOwners(job, n))
 	}
 	return err
 }

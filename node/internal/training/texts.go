@@ -88,6 +88,29 @@ func tooFewOwners(job *Spec, n int) error {
 			leastOwners))
 }
 
+// blameHashes adds the cure to a refusal for too few rows, if the job's encoder leaves out rows
+// that have only hashes. Where rows are hidden, only the node's owner hears of those.
+func (w *Trainer) blameHashes(job *Spec, schema *data.Schema, tooFew error) error {
+	why, refused := errors.AsType[*refusal.Error](tooFew)
+	if !refused || !vectors.Needed(schema) {
+		return tooFew
+	}
+	table, err := w.table(schema)
+	if err != nil {
+		return tooFew
+	}
+	if n, _ := table.HashedRows(); n == 0 {
+		return tooFew
+	}
+	const cure = "; rows with only hashes of their texts do not count, so import their files again"
+	told := *why
+	told.Text += cure
+	if !w.hidesBacklog(job) {
+		told.Public += cure
+	}
+	return &told
+}
+
 // checkOwners refuses a round of a plain job with an encoder, unless it has enough owners. Windows
 // widen to so many rows, but not to so many owners.
 func (w *Trainer) checkOwners(s *ParsedJob) error {
@@ -96,7 +119,7 @@ func (w *Trainer) checkOwners(s *ParsedJob) error {
 	}
 	n, err := w.rows.Owners(leastOwners)
 	if errors.Is(err, examples.ErrNone) || err == nil && n < leastOwners {
-		return tooFewOwners(s.spec, n)
+		return w.blameHashes(s.spec, s.Schema, tooFewOwners(s.spec, n))
 	}
 	return err
 }

@@ -114,3 +114,21 @@ func TestAJobDoesNotMakeATableKeepTexts(t *testing.T) {
 		t.Error("the table keeps texts now")
 	}
 }
+
+func TestHashesAreNamedUnlessRowsAreHidden(t *testing.T) {
+	t.Parallel()
+	e := texttest.NewEncoders(t)
+	b, task := newTextTrainer(t, e, texttest.Schema(t, texttest.Hashes), texttest.CSV(0, 40))
+	b.store = fedtest.Must(b.Tables.SetSchema("", e.Schema))
+	const cure = "only hashes of their texts do not count, so import their files again"
+	_, err := b.work(t.Context(), task)
+	wantPublic(t, err, cure)
+	needs := fedtest.Must(b.NeedsOf(NewTask(task)))
+	if why := b.WhyUnfit(needs).GetReason(); !strings.Contains(why, cure) {
+		t.Errorf("it tells %q", why)
+	}
+	afterPrivateJob(b.Trainer)
+	if why := b.WhyUnfit(needs).GetReason(); why == "" || strings.Contains(why, "hashes") {
+		t.Errorf("with protected rows it tells %q", why)
+	}
+}

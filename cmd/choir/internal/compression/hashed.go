@@ -3,13 +3,17 @@ package compression
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"math"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -44,6 +48,47 @@ func (f *StudentFlags) withEncoders(
 	}
 	w.names = append(w.names, w.hashed.names...)
 	return w, nil
+}
+
+// publicTexts reads a public file that was refused for its columns, if it has the texts. The other
+// columns come from the validation rows in turn, so that the student sees usual values in them.
+func (f *StudentFlags) publicTexts(
+	t *cli.Terminal, source modelfile.Source, s *data.Schema, validation []data.Row, refusal error,
+) ([]data.Row, error) {
+	if !errors.Is(refusal, data.ErrMissingColumn) && !errors.Is(refusal, data.ErrUnknownColumn) {
+		return nil, refusal
+	}
+	only := &data.Schema{Name: s.Name, Unit: s.Unit, Label: s.Label, Ignore: slices.Clone(s.Ignore)}
+	var texts []string
+	for _, c := range s.Columns {
+		if c.Kind == data.Text {
+			texts = append(texts, c.Name)
+		} else if c.Name != s.Label {
+			only.Ignore = append(only.Ignore, c.Name)
+			continue
+		}
+		only.Columns = append(only.Columns, c)
+	}
+	names := strings.Join(texts, ", ")
+	rows, err := source.Rows(t, f.Public, only, true)
+	if errors.Is(err, data.ErrMissingColumn) || errors.Is(err, data.ErrUnknownColumn) {
+		return nil, cli.WithHint(refusal, "--public takes rows like those of --validation, or a CSV "+
+			"file of only texts, whose first line is: "+strings.Join(texts, ","))
+	} else if err != nil {
+		return nil, err
+	}
+	for i, read := range rows {
+		rows[i] = slices.Clone(validation[i%len(validation)])
+		rows[i][s.LabelPlace()] = math.NaN()
+		for _, name := range texts {
+			from, to := only.Place(name)
+			at, _ := s.Place(name)
+			copy(rows[i][at:], read[from:to])
+		}
+	}
+	fmt.Fprintf(t.Err, "note: %s lacks columns, so the student takes only %s from it, and the other "+
+		"inputs from the validation rows\n", filepath.Base(f.Public), names)
+	return rows, nil
 }
 
 func isStudent(variant string) bool { return strings.HasPrefix(variant, model.VariantStudent) }

@@ -99,7 +99,8 @@ func (f *StudentFlags) fromModel(
 func compressible(m *model.Model, path string) (*model.Model, error) {
 	if m.Quantised != nil {
 		return nil, cli.WithHint(fmt.Errorf("%s has int8 weights, want float32", path),
-			"compress the file that they were made from")
+			"compress the file that they were made from; for a release, get it with "+
+				"choir model pull NAME --variant float32")
 	}
 	m, err := m.Native()
 	if err != nil {
@@ -120,7 +121,11 @@ func (f *StudentFlags) studentRows(
 		teach, gate := jobfile.Divide(t.Err, schema, len(validation), f.Public != "")
 		return pick(validation, teach), pick(validation, gate), nil
 	}
-	if public, err = source.Rows(t, f.Public, schema, true); err != nil {
+	public, err = source.Rows(t, f.Public, schema, true)
+	if err != nil && vectors.Needed(schema) {
+		public, err = f.publicTexts(t, source, schema, validation, err)
+	}
+	if err != nil {
 		return nil, nil, err
 	}
 	jobfile.WarnOfOverlap(t.Err, schema, public, validation)

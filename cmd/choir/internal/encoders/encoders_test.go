@@ -90,3 +90,15 @@ func TestRefusalListsTheSupportedModels(t *testing.T) {
 		t.Errorf("got %#v", err)
 	}
 }
+
+func TestANameWithoutItsOwnerGetsTheFullName(t *testing.T) {
+	ownCaches(t)
+	for _, full := range Supported {
+		short, out := filepath.Base(full), t.TempDir()
+		_, _, err := Resolve(t.Context(), quiet, schemaWith(SeenFrom(out, short, ".")), out)
+		hinted, is := err.(*cli.Hinted)
+		if !is || hinted.Hint != cli.DidYouMean(full) || strings.Contains(err.Error(), "/") {
+			t.Errorf("%s: got %v", short, err)
+		}
+	}
+}

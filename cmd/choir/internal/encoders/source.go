@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 
@@ -14,8 +15,26 @@ import (
 
 // Supported lists the models that are checked against sentence-transformers.
 var Supported = []string{"sentence-transformers/all-MiniLM-L6-v2",
-	"sentence-transformers/all-MiniLM-L12-v2", "intfloat/e5-small-v2",
-	"sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2"}
+	"sentence-transformers/all-MiniLM-L12-v2", "intfloat/e5-small-v2", Multilingual}
+
+// Multilingual is the supported model that reads other languages than English.
+const Multilingual = "sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2"
+
+// IsEnglish reports whether an encoder is known to read only English.
+func IsEnglish(name string) bool {
+	full := fullName(name)
+	return full != "" && full != Multilingual
+}
+
+// fullName returns the supported model with the same last name, or else nothing.
+func fullName(name string) string {
+	for _, full := range Supported {
+		if strings.EqualFold(path.Base(full), path.Base(name)) {
+			return full
+		}
+	}
+	return ""
+}
 
 // source is where an encoder comes from.
 type source struct {
@@ -48,6 +67,10 @@ func (s source) read(ctx context.Context, t *cli.Terminal) ([]byte, error) {
 		}
 	}
 	if info, err := os.Stat(folder); err != nil || !info.IsDir() {
+		if full := fullName(s.name); full != "" {
+			return nil, cli.WithHint(errors.New("there is no such folder, and a model's name begins "+
+				"with its owner"), cli.DidYouMean(full))
+		}
 		return nil, cli.WithHint(errors.New("there is no folder "+folder),
 			"name a folder of sentence-transformers, or a model such as "+Supported[0])
 	}
@@ -98,6 +121,9 @@ func SeenFrom(to, name, dir string) string {
 	folder := locate(name, dir).folder
 	if name == "" || folder == "" {
 		return name
+	}
+	if fullName(name) != "" && name == path.Base(name) && !cli.Exists(folder) {
+		return name // a model without its owner, which read refuses with the full name
 	}
 	if locate(name, to).folder == folder && !filepath.IsAbs(name) {
 		return name

@@ -11,9 +11,10 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// NoiseWarning warns of a private job that needs more rows than federations usually have. It is
-// empty for other jobs, and for one that starts from a release, which has learnt already.
-func (s *Submission) NoiseWarning(ctx context.Context, to Federation) string {
+// NoiseNote says how many rows a private job needs. It begins with "warning:" if federations
+// usually have fewer, and otherwise with "note:". It is empty for other jobs, and for one that
+// starts from a release, which has learnt already.
+func (s *Submission) NoiseNote(ctx context.Context, to Federation) string {
 	if !s.file.Privacy.Protects() || s.Spec.Start != nil || s.Model != nil {
 		return ""
 	}
@@ -24,8 +25,15 @@ func (s *Submission) NoiseWarning(ctx context.Context, to Federation) string {
 	fleet, _ := to.Older(ctx, protocol.V4) // without an answer, the smallest cohort stands in
 	nodes := cmp.Or(s.Spec.Goal, max(fleet.GetNodes(), s.Spec.MinimumCohort))
 	runs, rounds := j.Declared.Runs(s.Spec)
-	return protect.Training{Privacy: j.Privacy, Schema: j.Schema, Network: j.Network,
-		Rounds: runs * rounds, Nodes: int(nodes)}.Drowned(protect.UsualUnits)
+	t := protect.Training{Privacy: j.Privacy, Schema: j.Schema, Network: j.Network,
+		Rounds: runs * rounds, Nodes: int(nodes)}
+	if text := t.Drowned(protect.UsualUnits); text != "" {
+		return "warning: " + text
+	}
+	if text := t.Demand(); text != "" {
+		return "note: " + text
+	}
+	return ""
 }
 
 // VectorsNote says what a job with an encoder and without privacy reveals; it is empty for others.

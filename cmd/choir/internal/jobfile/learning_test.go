@@ -36,11 +36,14 @@ func TestWarningOfTooMuchNoise(t *testing.T) {
 		want    string
 	}{
 		{hashed, 77, "3", 10, "about 50,000 rows or more together; give column q a pretrained encoder"},
-		{hashed, 77, "3", 2, "on 2 nodes"},
+		{hashed, 77, "3", 2, "warning: at epsilon 3 on 2 nodes"},
+		{hashed, 5, "3", 3, "note: at epsilon 3 on 3 nodes"},
+		{hashed + ", " + number, 5, "3", 3, ",000 rows or more together; give column q"},
+		{hashed, 2, "50", 2, "note: at epsilon 50"},
 		{hashed, 77, shared, 10, "about 20,000 rows"},
 		{number, 2, "1", 1000, ""},
 		{ids, 2, "1", 50, ""},
-		{number, 77, "3", 10, ""},
+		{number, 77, "3", 10, "note: at epsilon 3"},
 		{number, 77, "0.5", 1000, "share the noise"},
 	} {
 		dir, classes := t.TempDir(), make([]string, c.classes)
@@ -55,7 +58,7 @@ func TestWarningOfTooMuchNoise(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := s.NoiseWarning(t.Context(), fleetOf{nodes: c.nodes})
+		got := s.NoiseNote(t.Context(), fleetOf{nodes: c.nodes})
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%+v: %q", c, got)
 		}

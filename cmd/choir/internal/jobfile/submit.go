@@ -39,8 +39,8 @@ func (s *Submission) Submit(ctx context.Context, f *client.Federation, talk io.W
 	if note := s.VectorsNote(); note != "" {
 		fmt.Fprintln(talk, "choir: note:", note)
 	}
-	if note := s.NoiseWarning(ctx, f); note != "" {
-		fmt.Fprintln(talk, "choir: warning:", note)
+	if note := s.NoiseNote(ctx, f); note != "" {
+		fmt.Fprintln(talk, "choir:", note)
 	}
 	if note := s.WindowNote(); note != "" {
 		fmt.Fprintln(talk, "choir: note:", note)

@@ -72,6 +72,9 @@ func DraftChain(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*Ch
 	if from.Draft.Label == "" {
 		fmt.Fprintf(t.Err, "the label is %s; name another with --label\n", d.Schema.Label)
 	}
+	for i, file := range all.files {
+		noteLanguages(d, format, file, all.hows[i])
+	}
 	d.Schema.Name = shopsfile.ModelName(d.Schema.Label)
 	if err := setEncoder(d.Schema, encoders.SeenFrom(from.Out, from.Encoder, ".")); err != nil {
 		return nil, err
@@ -120,7 +123,8 @@ func explain(t *cli.Terminal, d *data.Draft) {
 		d.Notes[first] = strings.TrimSuffix(note+"; "+d.Notes[first], "; ")
 	}
 	if at := slices.IndexFunc(d.Schema.Columns, hashesText); at >= 0 {
-		fmt.Fprintf(t.Err, "note: column %s is read as %s\n", d.Schema.Columns[at].Name, encoderAdvice)
+		fmt.Fprintf(t.Err, "note: column %s is read as %s\n", d.Schema.Columns[at].Name,
+			encoderAdvice(d))
 	}
 	said := slices.ContainsFunc(d.Warnings,
 		func(w string) bool { return strings.Contains(w, "--zone") })

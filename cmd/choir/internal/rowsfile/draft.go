@@ -39,6 +39,7 @@ func Draft(
 		return nil, Hinted(err)
 	}
 	printDoubts(t, d)
+	noteLanguages(d, found, file, d.How)
 	if needed := readFlags(d.How); needed != readFlags(how) {
 		fmt.Fprintf(t.Err, "note: import the file with%s\n", needed)
 	}
@@ -123,7 +124,7 @@ func draftText(d *data.Draft, files ...string) ([]byte, error) {
 		c := s.Columns[i]
 		note := d.Notes[c.Name]
 		if hashesText(c) {
-			note = strings.TrimPrefix(note+"; "+encoderAdvice, "; ")
+			note = strings.TrimPrefix(note+"; "+encoderAdvice(d), "; ")
 		}
 		w.line("  - ", withoutDerived(c), note)
 	}

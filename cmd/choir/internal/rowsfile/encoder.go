@@ -4,17 +4,84 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
+	"slices"
+	"strings"
+	"unicode"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/textvalue"
 	"choir.example/model/data"
 )
 
-// encoderAdvice is the comment on a drafted text column without an encoder.
-var encoderAdvice = "hashed n-grams; a pretrained encoder learns from fewer rows: --encoder " +
-	encoders.Supported[0]
+// notEnglish is the note on a text column of which at least a tenth of the letters are not ASCII.
+const notEnglish = "many letters are not ASCII"
+
+// encoderAdvice is the comment on a drafted text column without an encoder. --encoder sets all text
+// columns, so one that is not English decides.
+func encoderAdvice(d *data.Draft) string {
+	name := encoders.Supported[0]
+	for _, note := range d.Notes {
+		if strings.Contains(note, notEnglish) {
+			name = encoders.Multilingual
+		}
+	}
+	return "hashed n-grams; a pretrained encoder learns from fewer rows: --encoder " + name
+}
+
+// noteLanguages gives the note notEnglish to a draft's columns, by the first rows of a file.
+func noteLanguages(d *data.Draft, format data.Format, file io.ReadSeeker, how data.CSV) {
+	const sample = 1000
+	s := *d.Schema
+	s.Columns = slices.Clone(s.Columns)
+	texts := map[string]*letters{}
+	for i := range s.Columns {
+		if c := &s.Columns[i]; hashesText(*c) && !strings.Contains(d.Notes[c.Name], notEnglish) {
+			c.Keep, texts[c.Name] = true, &letters{}
+		}
+	}
+	if len(texts) == 0 {
+		return
+	}
+	if _, err := file.Seek(0, io.SeekStart); err != nil {
+		return
+	}
+	rows := 0
+	// An error only shortens the sample: the draft has judged the file.
+	_, _ = format.Read(file, "", &s, how, func(_ int, row data.Row) error {
+		for name, seen := range texts {
+			from, to := s.Place(name)
+			seen.add(textvalue.TextOf(row[from:to]))
+		}
+		if rows++; rows >= sample {
+			return errors.New("the sample is full")
+		}
+		return nil
+	})
+	for name, seen := range texts {
+		if seen.other > 0 && 10*seen.other >= seen.all {
+			d.Notes[name] = strings.TrimPrefix(d.Notes[name]+"; "+notEnglish, "; ")
+		}
+	}
+}
+
+// letters counts all letters of texts, and those that are not ASCII.
+type letters struct{ all, other int }
+
+func (l *letters) add(text string) {
+	for _, r := range text {
+		if !unicode.IsLetter(r) {
+			continue
+		}
+		l.all++
+		if r > unicode.MaxASCII {
+			l.other++
+		}
+	}
+}
 
 func hashesText(c data.Column) bool { return c.Kind == data.Text && c.Encoder == "" }
 

@@ -113,6 +113,16 @@ func (r *Result) leak(nodes []node) *Leak {
 		return &Leak{Warning: text + "Check whether the rows give the label away, or repeat."}
 	}
 	return &Leak{top.Column, text + fmt.Sprintf("The model relies most on column %s, which may give "+
-		"the label away. Unless it is known at the time of a prediction, move it to ignore in the "+
-		"schema, and try again with --schema.", top.Column)}
+		"the label away. %s", top.Column, leakCure(m.data.Schema, top.Column))}
+}
+
+// leakCure says what to do about a suspect column. A model is meant to rely on its only text.
+func leakCure(s *data.Schema, column string) string {
+	texts := slices.DeleteFunc(slices.Clone(s.Columns),
+		func(c data.Column) bool { return c.Kind != data.Text })
+	if len(texts) == 1 && texts[0].Name == column {
+		return "Check whether its texts repeat, or were written after the label was known."
+	}
+	return "Unless it is known at the time of a prediction, move it to ignore in the schema, and " +
+		"try again with --schema."
 }

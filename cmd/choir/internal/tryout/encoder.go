@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/job"
 	"choir.example/model/data"
 )
@@ -36,6 +37,9 @@ func (r *Result) compareHashed(ctx context.Context, c Config, f *fleet) error {
 		r.Failed = append(r.Failed, fmt.Sprintf("%s: %v", hashedName, err))
 		return ctx.Err()
 	}
+	for column := range vectors.Columns(c.Schema) {
+		r.english = r.english || encoders.IsEnglish(column.Encoder)
+	}
 	r.Hashed, r.OverHashed = m, r.best.gain(f.judged, r.best.served, m.served)
 	return nil
 }
@@ -54,7 +58,12 @@ func (r *Result) EncoderNote() string {
 	case g.clearlyAbove():
 		return text + "."
 	case g.clearlyBelow():
-		return text + ", so it does harm here; try again without it."
+		text += ", so it does harm here; try again without it."
+	default:
+		text += ", which may be chance; n-grams are smaller and faster."
 	}
-	return text + ", which may be chance; n-grams are smaller and faster."
+	if r.english && g.Value < 0 {
+		text += " It reads only English; for other languages try --encoder " + encoders.Multilingual
+	}
+	return text
 }

@@ -70,6 +70,8 @@ type Result struct {
 	files bool // whether each node is a file
 	blind bool // whether nodes differ in a way that the shared model cannot know
 	best  *Model
+
+	english bool // whether an encoder reads only English
 }
 
 // Model is the outcome for one model. Its figures are those on the test rows.

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/encoder/vectors"
 	"choir.example/model"
 	"choir.example/model/csource"
 )
@@ -91,7 +92,10 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	out, err := c.encode(ctx, t, m)
-	if err != nil {
+	if err != nil && c.Format != "safetensors" && vectors.Needed(m.Schema) {
+		return cli.WithHint(err, "FILE is the float32 model, which choir model pull NAME --variant "+
+			"float32 writes; TEXTS is a CSV file with a header, and needs only the texts")
+	} else if err != nil {
 		return err
 	}
 	if err := cli.WriteNew(c.To, out, c.Force); err != nil {

@@ -13,6 +13,8 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/tableimport"
+	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/format"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )
@@ -38,6 +40,28 @@ func (ch *chain) importRows(ctx context.Context) error {
 				"under read, as in read: {skip_bad: 10}; then run the same command again")
 	}
 	return nil
+}
+
+// warnOfHashes names the running nodes with rows that the job's encoder cannot read.
+func (ch *chain) warnOfHashes() {
+	if !vectors.Needed(ch.schema) {
+		return
+	}
+	for _, s := range ch.shops {
+		status, _ := s.node.Status() // an error is about other fields
+		if status == nil {
+			continue
+		}
+		for _, texts := range status.Texts {
+			if texts.Table != ch.schema.Name || texts.HashedRows == 0 {
+				continue
+			}
+			err := fmt.Errorf("node %s has only hashes of %s in %s, which the encoder cannot read",
+				s.Name, strings.Join(texts.HashedColumns, ", "), format.Count(texts.HashedRows, "row"))
+			ch.warn(cli.WithHint(err, fmt.Sprintf("import their files again, in %s: choir data import "+
+				"--node %s FILE", cli.ShellWord(ch.dir()), s.Name)))
+		}
+	}
 }
 
 // load brings one shop's table up to date.

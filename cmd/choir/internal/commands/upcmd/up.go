@@ -101,6 +101,7 @@ func (c *Command) start(ctx context.Context, ch *chain) error {
 	if err := ch.startNodes(ctx); err != nil {
 		return err
 	}
+	ch.warnOfHashes()
 	if len(ch.unserved()) == 0 { // predictions need no coordinator
 		ch.started()
 	}
