@@ -31,6 +31,11 @@ func (f *Federation) Rollouts() choirv1.RolloutsClient {
 	return choirv1.NewRolloutsClient(&anyCoordinator{f})
 }
 
+// Encoders is like Operator, for uploading the pretrained encoders that jobs name.
+func (f *Federation) Encoders() choirv1.EncodersClient {
+	return choirv1.NewEncodersClient(&anyCoordinator{f})
+}
+
 // anyCoordinator opens a connection for each call, to the first running coordinator.
 type anyCoordinator struct{ f *Federation }
 

@@ -37,6 +37,9 @@ func (f *fleet) loadFirst(ctx context.Context, version uint64) (*firstModel, err
 	if err != nil {
 		return nil, err
 	}
+	if file, err = f.files.Attach(file, m.Schema); err != nil {
+		return nil, err
+	}
 	release, err := predict.Load(file)
 	if err != nil {
 		return nil, err

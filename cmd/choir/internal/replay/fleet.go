@@ -11,8 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/internal/canon/blob"
 	"choir.example/internal/pause"
 	"choir.example/internal/platform/diskspace"
+	"choir.example/internal/rpc"
 	"choir.example/node"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/federation"
@@ -25,6 +28,7 @@ type fleet struct {
 	dir     string
 	table   *table
 	job     *choirv1.SubmitJobRequest
+	files   encoders.Files
 	nodes   []*member
 	skipped atomic.Int64  // how far the clock is ahead, in nanoseconds
 	took    chan struct{} // signals that some node has taken a release
@@ -43,7 +47,7 @@ type member struct {
 }
 
 func startFleet(ctx context.Context, t *table, names []string, c Config) (_ *fleet, err error) {
-	f := &fleet{network: federation.NewMemoryNetwork(), table: t, job: c.Job,
+	f := &fleet{network: federation.NewMemoryNetwork(), table: t, job: c.Job, files: c.Encoders,
 		took: make(chan struct{}, 1)}
 	byName := map[string]*member{}
 	for _, name := range names {
@@ -126,6 +130,11 @@ type Night struct {
 // submit submits the job, and waits until it rests.
 func (f *fleet) submit(ctx context.Context) (Night, error) {
 	err := f.Retry(ctx, func(ctx context.Context) error {
+		for _, file := range f.files.Bytes {
+			if _, err := rpc.PutEncoder(ctx, f.Encoders(), blob.ID(file), file, nil); err != nil {
+				return err
+			}
+		}
 		_, err := f.Operator().SubmitJob(ctx, f.job)
 		return err
 	})

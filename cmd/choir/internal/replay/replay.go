@@ -16,6 +16,7 @@ import (
 	"log/slog"
 	"time"
 
+	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/meanratio"
 	"choir.example/model/data"
@@ -28,6 +29,8 @@ const Day = 24 * time.Hour
 // Config says how to play a file.
 type Config struct {
 	Job *choirv1.SubmitJobRequest // of a job that Adapt has changed
+	// the encoders that the job names
+	Encoders encoders.Files
 	// scored rows arrive as feedback on their predictions, instead of as imports
 	Feedback     bool
 	Coordinators int           // 0 means 1

@@ -15,7 +15,6 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/job"
 	"choir.example/model/data"
-	choirv1 "choir.example/proto/choir/v1"
 )
 
 // replayCommand is `choir simulate replay`.
@@ -161,7 +160,7 @@ func (c *replayCommand) read(t *cli.Terminal, out rowsfile.Output) (_ *replay.Fi
 // job reads the user's job, or writes one.
 func (c *replayCommand) job(
 	t *cli.Terminal, out rowsfile.Output,
-) (*choirv1.SubmitJobRequest, error) {
+) (*jobfile.Submission, error) {
 	if c.Job == "" {
 		text := "name: replay\nschema: " + rowsfile.SchemaFile + "\nevery: 24h\n"
 		switch c.Model {
@@ -187,11 +186,7 @@ func (c *replayCommand) job(
 		return nil, cli.WithHint(errors.New("a replay cannot start from a model's file"),
 			"use a job with one of choir's own architectures")
 	}
-	if len(s.Encoders.Bytes) > 0 {
-		return nil, cli.WithHint(errors.New("a replay cannot use an encoder"),
-			"take the key encoder out of the schema, or try the encoder with choir simulate run")
-	}
-	return s.SubmitJobRequest, nil
+	return s, nil
 }
 
 // absolute keeps a path from being read beside the job's file.
@@ -205,10 +200,11 @@ func absolute(path string) string {
 
 // play runs the replay, and shows its progress.
 func (c *replayCommand) play(
-	ctx context.Context, t *cli.Terminal, file *replay.File, request *choirv1.SubmitJobRequest,
+	ctx context.Context, t *cli.Terminal, file *replay.File, request *jobfile.Submission,
 ) (*replay.Result, error) {
 	meter, done := cli.NewMeter(t.Err, "replay"), 0
-	cfg := replay.Config{Job: request, Feedback: c.Feedback, Coordinators: c.Coordinators}
+	cfg := replay.Config{Job: request.SubmitJobRequest, Encoders: request.Encoders,
+		Feedback: c.Feedback, Coordinators: c.Coordinators}
 	cfg.Progress = func(p *replay.Period) {
 		done++
 		meter.Count(int64(done), int64(file.Scored()), "periods, up to "+p.Name)
