@@ -82,6 +82,9 @@ func build(root, work string, id identity, all []binary) ([]binary, error) {
 // record it in every checkout.
 func compile(root, path string, id identity, environment ...string) error {
 	flags := fmt.Sprintf("-s -w -X main.release=%s -X main.commit=%s", id.version, id.commit)
+	if slices.Contains(environment, "GOOS=windows") { // its unwind tables add a megabyte
+		flags += " -funcalign=16"
+	}
 	c := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", flags, "-o", path,
 		"./cmd/choir")
 	c.Dir, c.Stderr = root, os.Stderr
