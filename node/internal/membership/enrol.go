@@ -60,11 +60,23 @@ func Enrol(ctx context.Context, name string, token *seal.Token, deps Deps) error
 	if errors.Is(err, seal.ErrExpired) {
 		id.Root = nil
 		id.Clock.Doubt()
-		if d.search(ctx, token.Addresses, unmeasured).clockMoved {
+		if e.borrowTime(ctx, d) {
 			return e.join(ctx)
 		}
 	}
 	return err
+}
+
+// borrowTime asks the coordinators for the time, and reports whether the clock has moved. It asks
+// again while no majority answers, since coordinators may be starting, or stalled for a moment.
+func (e *enrolment) borrowTime(ctx context.Context, d *discovery) bool {
+	const tries = 4
+	for try := 1; ; try++ {
+		f := d.search(ctx, e.token.Addresses, unmeasured)
+		if f.clockMoved || !e.id.Clock.IsDoubted() || try == tries || pause.For(ctx, time.Second) != nil {
+			return f.clockMoved
+		}
+	}
 }
 
 // openClock makes the enrolment tell the time by the identity's clock. It returns the discovery
