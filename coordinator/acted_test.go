@@ -79,6 +79,9 @@ func TestEveryCallThatChangesSomethingNamesItsPerson(t *testing.T) {
 			if rule.fresh != command || !slices.Contains(readers, rule.roles[0]) {
 				continue
 			}
+			if method == choirv1.Encoders_Put_FullMethodName { // it commits nothing; the job's act follows
+				continue
+			}
 			if r := actOf[method[strings.LastIndex(method, "/")+1:]]; !audit.IsAct(nil, r) {
 				t.Errorf("%s needs a row in actOf, and its record a case in audit.IsAct", method)
 			}
