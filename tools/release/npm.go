@@ -45,8 +45,13 @@ func writeNPM(root, out, work string, id identity) error {
 // wasmFiles are choir.wasm, the wasm_exec.js of the Go that compiled it, and their licences.
 func wasmFiles(root, work string) ([]file, error) {
 	program := filepath.Join(work, "choir.wasm")
-	if _, err := goForWasm(root, "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w",
-		"-o", program, wasmProgram); err != nil {
+	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w", "-o", program}
+	// Inlining adds 2 % to the download in these packages. The long loops are elsewhere.
+	for _, name := range []string{"model", "model/internal/data", "model/internal/families",
+		"model/internal/nn", "internal/safetensors"} {
+		args = append(args, "-gcflags=choir.example/"+name+"=-l")
+	}
+	if _, err := goForWasm(root, append(args, wasmProgram)...); err != nil {
 		return nil, err
 	}
 	goroot, err := goForWasm(root, "env", "GOROOT")
