@@ -59,7 +59,7 @@ func askedValue(c *data.Column, rng *rand.Rand) any {
 	case c.Kind == data.Sequence:
 		return either([]any{4, 2, 77, 9}, []any{5}, "1 2")
 	case c.Hashed:
-		return either("u1", " Jose\u0301", 77, "77.0", 1<<62+1)
+		return either("u1", " Jose\u0301", 77, "77.0", int64(1<<62+1))
 	case len(c.Categories) > 0:
 		known := c.Categories[rng.IntN(len(c.Categories))]
 		return either(known, known, " "+known, "unknown", "Ko\u0308ln")
