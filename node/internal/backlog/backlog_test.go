@@ -52,6 +52,11 @@ func TestRunEncodesEachTextOnce(t *testing.T) {
 				t.Fatalf("%d texts were encoded, want %d", got, texts)
 			}
 		}
+		e.Each = func() { // a block has 31 rows
+			if e.Texts.Load() == 62 {
+				when.Hours = "3-4 UTC"
+			}
+		}
 		table, stop := start()
 		storetest.Import(t, table, store.Train, texttest.CSV(0, 100))
 		storetest.Import(t, table, store.Held, texttest.CSV(100, 110))
@@ -62,11 +67,6 @@ func TestRunEncodesEachTextOnce(t *testing.T) {
 		const status = "column text of table texts: %d of %d rows encoded with tiny"
 		wantLines(t, table, fmt.Sprintf(status, 0, 100))
 
-		e.Each = func() { // a block has 31 rows
-			if e.Texts.Load() == 62 {
-				when.Hours = "3-4 UTC"
-			}
-		}
 		after(10*time.Minute, 62)
 		wantLines(t, table, fmt.Sprintf(status, 62, 100))
 		stop()
