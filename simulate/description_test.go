@@ -19,7 +19,7 @@ var jobOnlyKeys = []string{
 	"every", "window", "start",
 	// an experiment makes no release
 	"model", "publish", "canary", "unseen", "alert", "unsure", "validation", "gate_int8", "prune",
-	"gate_pruned", "gate_student", "student", "student_hidden", "student_rows",
+	"gate_pruned", "gate_student", "gate_answers", "student", "student_hidden", "student_rows",
 	"student_temperature", "student_epochs", "student_rate",
 }
 

@@ -44,7 +44,7 @@ func TestGatesCompareAnswersUnderProtection(t *testing.T) {
 				if evaluates == privacy.Protects() {
 					s.t.Errorf("rounds:\n%s", describe(job))
 				}
-			})
+			}, enoughForNoise)
 		})
 	}
 }

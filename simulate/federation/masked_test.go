@@ -185,12 +185,15 @@ func TestMaskedJobsShareThreeNodes(t *testing.T) {
 		if !overlapped.Load() {
 			s.t.Error("no node was ever in two rounds at once")
 		}
-	}, func(s *shops, cfg *FederationConfig) {
-		cfg.NoiseSeed = new(uint64)
-		for i := range cfg.Parts { // a noised count of 20 rows may be too small for the job
-			cfg.Parts[i].Train = noisyRows(s.rng, 200, false)
-		}
-	})
+	}, enoughForNoise)
+}
+
+// enoughForNoise prepares shops for private jobs. A noised count of 20 rows may be too small.
+func enoughForNoise(s *shops, cfg *FederationConfig) {
+	cfg.NoiseSeed = new(uint64)
+	for i := range cfg.Parts {
+		cfg.Parts[i].Train = noisyRows(s.rng, 200, false)
+	}
 }
 
 // The counts of a recommender are masked like its gradients.

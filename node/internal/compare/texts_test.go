@@ -47,3 +47,32 @@ func TestReleasesOfOtherEncodersAreCompared(t *testing.T) {
 		t.Errorf("%d texts were encoded, want 40 by each encoder", n)
 	}
 }
+
+// The check of a release leaves a large backlog to the background, which keeps to the hours.
+func TestComparisonEncodesFewTexts(t *testing.T) {
+	t.Parallel()
+	e, tables := texttest.NewEncoders(t), storetest.Tables(t, t.TempDir())
+	table := texttest.Table(t, tables)
+	storetest.Import(t, table, store.Validation, texttest.CSV(0, backlog.Small+1))
+	pool := examples.NewPool(fedtest.Must(examples.NewBudget("", 0)))
+	pool.Backlog = backlog.New(tables, e, slog.Default())
+	hashes := texttest.Schema(t, texttest.Hashes)
+	compared := func(used, next *data.Schema) int {
+		old, rows := texttest.Model(t, used), fedtest.Must(pool.Aside(table, next))
+		defer rows.Close()
+		before, now, err := measureBoth(old, old.Predictor(), texttest.Model(t, next), rows)
+		if err != nil || len(before.losses) != len(now.losses) {
+			t.Fatalf("%d and %d losses (%v)", len(before.losses), len(now.losses), err)
+		}
+		return len(now.losses)
+	}
+	if n := compared(hashes, e.Schema); n != mostUnencoded || e.Texts.Load() > 2*mostUnencoded {
+		t.Errorf("%d rows were compared, and %d texts encoded", n, e.Texts.Load())
+	}
+	if n := compared(e.Add(t, 2), hashes); n != mostUnencoded {
+		t.Errorf("%d rows were compared with a release whose encoder is behind", n)
+	}
+	if n := compared(hashes, e.Schema); n != backlog.Small+1 {
+		t.Errorf("%d rows were compared with a small backlog, want all", n)
+	}
+}

@@ -27,6 +27,9 @@ const (
 	leastRows = 5
 	// mostRows is the number of newest rows on which releases are compared. Their losses are kept.
 	mostRows = 1 << 16
+	// mostUnencoded is that number while the background is far behind with their texts. A release
+	// does not wait for the owner's hours, so its check must stay a matter of seconds.
+	mostUnencoded = 256
 )
 
 // measured is how a model does on rows.
@@ -65,13 +68,17 @@ func value(millionths int64) *float64 {
 func measureBoth(
 	old *model.Model, p task.Predictor, m *model.Model, rows *examples.Reader,
 ) (before, now measured, err error) {
-	rows.Limit(store.Validation, mostRows)
+	most := mostRows
+	if rows.IsFarBehind(m.Schema) || rows.IsFarBehind(old.Schema) {
+		most = mostUnencoded
+	}
+	rows.Limit(store.Validation, most)
 	oldRows, terms, newLoss := rows, m, review.NewLossAs
 	if !review.Comparable(m.Schema, old.Schema) { // it reads what the rows of the new one lack
 		if oldRows, err = rows.As(old.Schema); err != nil {
 			return before, now, err
 		}
-		oldRows.Limit(store.Validation, mostRows)
+		oldRows.Limit(store.Validation, most)
 		oldRows.Common(rows)
 		terms, newLoss = old, review.NewLoss
 	}

@@ -75,6 +75,12 @@ func (s *rows) encodeBlock(e vectorcache.Encoding) (vectorcache.Block, error) {
 	return block, err
 }
 
+// IsFarBehind reports whether more than a small backlog of the table's texts lacks the vectors that
+// a schema needs.
+func (r *Reader) IsFarBehind(schema *data.Schema) bool {
+	return len(encodedIn(schema)) > 0 && backlog.Left(r.table, schema) > backlog.Small
+}
+
 // Owners counts the owners of the training rows that a round uses, up to most. A row without an
 // owner counts as one. It takes the table's owner, which a job's schema may lack.
 func (r *Reader) Owners(most int) (int, error) {
