@@ -107,7 +107,8 @@ func (t Training) cure() string {
 	switch {
 	case hashed >= 0:
 		return fmt.Sprintf("give column %s a pretrained encoder in the schemas of job and nodes, such "+
-			"as encoder: sentence-transformers/all-MiniLM-L6-v2, and keep the default settings",
+			"as encoder: sentence-transformers/all-MiniLM-L6-v2, import the nodes' files again, and "+
+			"then submit a job with the default settings",
 			t.Schema.Columns[hashed].Name)
 	case mechanism.SharesNoise(t.Privacy):
 		return "raise epsilon or hide_among, or use fewer classes or a smaller architecture"

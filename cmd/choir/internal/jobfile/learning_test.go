@@ -36,6 +36,7 @@ func TestWarningOfTooMuchNoise(t *testing.T) {
 		want    string
 	}{
 		{hashed, 77, "3", 10, "about 50,000 rows or more together; give column q a pretrained encoder"},
+		{hashed, 77, "3", 10, "import the nodes' files again, and then submit"},
 		{hashed, 77, "3", 2, "warning: at epsilon 3 on 2 nodes"},
 		{hashed, 5, "3", 3, "note: at epsilon 3 on 3 nodes"},
 		{hashed + ", " + number, 5, "3", 3, ",000 rows or more together; give column q"},
