@@ -16,6 +16,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"choir.example/internal/encoder/encodertest"
 )
 
 var library = flag.String("library", "",
@@ -81,6 +83,50 @@ func TestLibrary(t *testing.T) {
 	if out, errs, code := run(s.dir, s.env(), "", compile(s, "testdata/mistakes.c"), appConfig,
 		appRow); code != 0 {
 		t.Errorf("mistakes: exit %d\n%s%s", code, out, errs)
+	}
+}
+
+// A C program fetches a job's encoder, trains on its texts, and answers without a coordinator.
+func TestLibraryWithAnEncoder(t *testing.T) {
+	if *library == "" {
+		t.Skip("-library is not set")
+	}
+	s := newSite(t)
+	if err := os.CopyFS(s.path("tiny"), encodertest.Folder(1)); err != nil {
+		t.Fatal(err)
+	}
+	write(t, s.path("asks.json"), `{"name": "asks", "unit": "question", "label": "intent", "columns": [
+		{"name": "question", "kind": "text", "encoder": "tiny"},
+		{"name": "intent", "kind": "category", "categories": ["card", "delivery"]}]}`)
+	write(t, s.path("asks.csv"),
+		"question,intent\n"+strings.Repeat("my card is lost,card\nwhere is my parcel,delivery\n", 40))
+	write(t, s.path("intent.yaml"), "name: intent\nschema: asks.json\nminimum_cohort: 2\nrounds: 2\n")
+	s.bootstrap()
+	s.enrol("n1")
+	s.choir("data", "import", "--config", "n1.yaml", "--schema", "asks.json", "asks.csv")
+	s.choir("token", "create", "--out", "app.token")
+	a := startApp(s)
+	for _, command := range []string{"enrol app.token", "open", "schema asks.json",
+		"rows asks asks.csv", "train"} {
+		a.do(command)
+	}
+	s.choir("job", "submit", "intent.yaml")
+	s.ended("intent", 2*time.Minute)
+	const ask = `predict intent {"question": "where is my parcel"}`
+	eventually(t, time.Minute, "the app has the release", func() error {
+		if code, text := a.try(ask); code != "0" {
+			return fmt.Errorf("%s", text)
+		}
+		return nil
+	})
+	a.do("close")
+	s.stopAll()
+	a.do("open")
+	for question, want := range map[string]string{"my parcel": "delivery", "card lost": "card"} {
+		answer := a.do(fmt.Sprintf(`predict intent {"question": %q}`, question))
+		if !strings.Contains(answer, fmt.Sprintf(`"data":[%q]`, want)) {
+			t.Errorf("%q gets %s, want %s", question, answer, want)
+		}
 	}
 }
 
