@@ -144,7 +144,8 @@ func (s *Store) mayGainTexts(r *Import) bool {
 
 // giveTexts gives stored rows the texts of the file's rows that have the same hashes and values.
 // They keep their import, split and arrival. It marks those rows of the file, and returns their
-// number. If old is not nil, only that import is compared.
+// number. If old is not nil, only that import is compared. Otherwise a few equal rows do not count:
+// a new row that is taken for a stored one is lost.
 func (f *importWriter) giveTexts(
 	ctx context.Context, old *record, absent []string, paired marks,
 ) (int, error) {
@@ -158,7 +159,7 @@ func (f *importWriter) giveTexts(
 		func(b *block) bool { return old != nil && b.owner != old.ID })
 	m := &matching{c: c, file: f.file.each, absent: absent, blocks: blocks, counts: hashed.lack,
 		trusts: func(v overlap.Verdict) bool {
-			return old != nil || v.Overlaps || v.Distinct && v.Equal == f.file.rows
+			return old != nil || v.Overlaps && v.Most || v.Distinct && v.Equal == f.file.rows
 		}}
 	pairs := c.newSorter()
 	defer pairs.Close()

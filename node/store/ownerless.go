@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
 	"strings"
 
+	"choir.example/internal/format"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/overlap"
@@ -77,6 +79,12 @@ func (f *importWriter) mergeKeyless(
 	filled, err := f.giveTexts(ctx, old, n.absent, n.paired)
 	if err != nil {
 		return nil, err
+	}
+	if old == nil && filled > 0 {
+		done.Skipped.Warnings = append(done.Skipped.Warnings, fmt.Sprintf("stored rows with equal "+
+			"hashes and values got the texts of %s of %s; a new row that is equal by chance is among "+
+			"them, and was not added. Only a key, or the very file of the first import, tells them apart",
+			format.Count(filled, "row"), f.src.Name))
 	}
 	staged, known := f.file.to.record, n.paired.count()
 	done.Named, done.Replaced, done.Added = done.Named+named, done.Replaced+filled, done.Added-known

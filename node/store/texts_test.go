@@ -132,7 +132,8 @@ func TestImportingAgainGivesHashedRowsTheirTexts(t *testing.T) {
 			f.restart()
 			s := f.named("a")
 			wantTexts(t, s, "# #  # # new", 4)
-			if got := f.add("a", first); got.Replaced != 2 || got.Added != 0 || got.Already {
+			if got := f.add("a", first); got.Replaced != 2 || got.Added != 0 || got.Already ||
+				len(got.Skipped.Warnings) > 0 {
 				t.Errorf("the first file again: %s", got)
 			}
 			wantTexts(t, s, "Lost stolen  # # new", 2)
@@ -267,6 +268,30 @@ func TestDamagedVectorsStopNothing(t *testing.T) {
 		wantVectors(t, s, "", vectorcache.Progress{Rows: rows, Left: rows})
 		if s.Damage() != "" {
 			t.Errorf("after the %s: %s", name, s.Damage())
+		}
+	}
+}
+
+// A new file has two rows that equal hashed ones by chance. Beside a small import that looks like
+// an overlap.
+func TestChanceDuplicatesOfHashedRowsAreNotLostInSilence(t *testing.T) {
+	rows := func(from, to int, word string) (all string) {
+		for i := from; i < to; i++ {
+			all += fmt.Sprintf(" %d@0=%s%d", i+1, word, i)
+		}
+		return all
+	}
+	for _, c := range []struct{ stored, replaced int }{{20, 0}, {3, 2}} {
+		f := newForgetful(t)
+		f.textTable(onlyHashes, noOwner)
+		f.add("a", rows(0, c.stored, "w"))
+		s := f.textTable(withEncoder, noOwner)
+		got := f.add("a", rows(0, 2, "W")+rows(100, 698, "w"))
+		hashed, _ := s.HashedRows()
+		warned := strings.Contains(fmt.Sprint(got.Skipped.Warnings), "2 rows of rows.csv")
+		if got.Replaced != c.replaced || got.Added != 600-c.replaced ||
+			hashed != c.stored-c.replaced || warned != (c.replaced > 0) {
+			t.Errorf("beside %d rows: %s, %d hashed, %q", c.stored, got, hashed, got.Skipped.Warnings)
 		}
 	}
 }
