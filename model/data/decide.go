@@ -186,13 +186,24 @@ func (o *observed) decideWords(rows int) {
 }
 
 // text reports whether the values are sentences. Two letters of a script without blanks count as a
-// word. Short phrases that repeat are classes, and so are a few long ones.
+// word. Short phrases that repeat are classes, and so are a few long ones, unless people say
+// them.
 func (o *observed) text() bool {
 	words := float64(o.values+o.blanks+o.unspaced/2) / float64(o.values)
 	different := o.words == nil || len(o.words) > core.MaxCategories ||
 		len(o.words)*shareOfWords > o.values
 	return o.long || different && words >= sentence ||
-		len(o.words) > fewWords && words >= 2*sentence && !o.header.Thing()
+		len(o.words) > fewWords && words >= 2*sentence && !o.header.Thing() ||
+		words >= 2 && o.spoken()
+}
+
+// spoken reports whether many values are questions or requests. Question marks, and the particles
+// and pronouns of Chinese, tell these from the names of places and goods.
+func (o *observed) spoken() bool {
+	values := o.distinct(judged)
+	return len(values) > fewWords && shareOf(values, func(value string) bool {
+		return strings.ContainsAny(value, "？吗嗎呢么麼啥哪了我你您请請没沒") || strings.HasSuffix(value, "?")
+	}) >= .25
 }
 
 // texts makes the column a text with room for the n-grams of most values.

@@ -76,7 +76,7 @@ func DraftChain(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*Ch
 		noteLanguages(d, format, file, all.hows[i])
 	}
 	d.Schema.Name = shopsfile.ModelName(d.Schema.Label)
-	if err := setEncoder(d.Schema, encoders.SeenFrom(from.Out, from.Encoder, ".")); err != nil {
+	if err := setEncoder(t, d.Schema, encoders.SeenFrom(from.Out, from.Encoder, ".")); err != nil {
 		return nil, err
 	}
 	explain(t, d)

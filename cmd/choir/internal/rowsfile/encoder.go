@@ -1,7 +1,6 @@
 package rowsfile
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -86,28 +85,36 @@ func (l *letters) add(text string) {
 func hashesText(c data.Column) bool { return c.Kind == data.Text && c.Encoder == "" }
 
 // errNoText is the error of --encoder for rows without texts.
-var errNoText = cli.WithHint(errors.New("--encoder is for a column of texts, and the schema has none"),
+var errNoText = cli.WithHint(
+	errors.New("--encoder is for a column of texts, and the schema has none"),
 	"leave --encoder out; or write the column into the schema as {name: NAME, kind: text}")
 
 // setEncoder gives each text column of a draft an encoder in place of its n-grams. An empty name
-// changes nothing.
-func setEncoder(s *data.Schema, name string) error {
+// changes nothing. It names these columns if there are others, which the user may have meant.
+func setEncoder(t *cli.Terminal, s *data.Schema, name string) error {
 	if name == "" {
 		return nil
 	}
-	var err error = errNoText
+	var texts []string
 	for i := range s.Columns {
 		if c := &s.Columns[i]; c.Kind == data.Text {
-			c.Encoder, err = name, nil
+			c.Encoder, texts = name, append(texts, c.Name)
 			c.Length, c.Buckets, c.Words, c.Characters = 0, 0, 0, 0
 		}
 	}
-	return cmp.Or(err, s.Validate())
+	if len(texts) == 0 {
+		return errNoText
+	}
+	if len(texts)+1 < len(s.Columns)+len(s.Ignore) {
+		fmt.Fprintf(t.Err, "note: the encoder reads only %s; in a schema, another column can get "+
+			"kind: text and the encoder\n", strings.Join(texts, " and "))
+	}
+	return s.Validate()
 }
 
 // SetEncoder gives each text column of the draft an encoder. An empty name changes nothing.
-func (d *Drafted) SetEncoder(name, file string) (err error) {
-	if err := setEncoder(d.Schema, name); err != nil {
+func (d *Drafted) SetEncoder(t *cli.Terminal, name, file string) (err error) {
+	if err := setEncoder(t, d.Schema, name); err != nil {
 		return err
 	}
 	d.Text, err = draftText(d.Draft, filepath.Base(file))
@@ -117,7 +124,9 @@ func (d *Drafted) SetEncoder(name, file string) (err error) {
 // moveEncoders prepares the user's schema for its copy in the directory to: folders of encoders
 // are named as seen from there, and from.Encoder replaces them all. It changes s, and returns the
 // copy's text, which keeps its comments.
-func (from SchemaSource) moveEncoders(s *data.Schema, text []byte, to string) (_ []byte, err error) {
+func (from SchemaSource) moveEncoders(
+	s *data.Schema, text []byte, to string,
+) (_ []byte, err error) {
 	texts := 0
 	for i := range s.Columns {
 		c := &s.Columns[i]

@@ -39,3 +39,26 @@ func TestAdvisedEncoderReadsTheLanguage(t *testing.T) {
 		}
 	}
 }
+
+func TestShortQuestionsThatRepeatGetTheEncoder(t *testing.T) {
+	goods := strings.Fields("手机 耳机 外套 鞋子 水杯")
+	asks := strings.Fields("包邮吗 坏了 怎么退 几天能到")
+	kinds := strings.Fields("经典黑色款 加大加厚款 限量联名款 夏季新款")
+	rows, path := "问题,x,意图\n", filepath.Join(t.TempDir(), "north.csv")
+	for i := range 400 {
+		rows += fmt.Sprintf("%s%s,%[1]s%[3]s,%c\n", goods[i%5], asks[i%4], kinds[i/7%4], 'a'+i%4)
+	}
+	if err := os.WriteFile(path, []byte(rows), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var said strings.Builder
+	c, err := DraftChain(&cli.Terminal{Err: &said}, []shopsfile.Shop{{Name: "north", File: path}},
+		SchemaSource{Flags: &Flags{}, Encoder: encoders.Multilingual})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c.Schema.Columns[0].Encoder != encoders.Multilingual ||
+		!strings.Contains(said.String(), "the encoder reads only 问题;") {
+		t.Errorf("%s\n%s", c.Text, &said)
+	}
+}

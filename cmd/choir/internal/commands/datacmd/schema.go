@@ -67,7 +67,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		d, err := rowsfile.Draft(t, c.Draft, c.Format, &c.Flags,
 			data.DraftOptions{Label: c.Label, NodesBy: c.NodesBy})
 		if err == nil {
-			err = d.SetEncoder(c.Encoder, c.Draft)
+			err = d.SetEncoder(t, c.Encoder, c.Draft)
 		}
 		if err == nil {
 			_, err = t.Out.Write(d.Text)
