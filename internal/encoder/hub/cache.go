@@ -25,6 +25,7 @@ import (
 //	models--OWNER--MODEL/refs/main              the commit
 //	models--OWNER--MODEL/blobs/HASH             a file; HASH.incomplete while it comes
 //	models--OWNER--MODEL/snapshots/COMMIT/FILE  a link to the blob
+//	models--OWNER--MODEL/.no_exist/COMMIT/FILE  empty: the model has no such file
 //	.locks/models--OWNER--MODEL/HASH.lock
 type model struct {
 	Config
@@ -43,8 +44,8 @@ func newModel(c Config, name string, progress func(done, total uint64)) *model {
 
 func (m *model) snapshot() string { return filepath.Join(m.dir, "snapshots", m.commit) }
 
-// isComplete reports whether the cache has the model, and then takes its commit.
-func (m *model) isComplete() bool {
+// isUsable reports whether the cache has the files that no model lacks, and then takes its commit.
+func (m *model) isUsable() bool {
 	ref, _ := os.ReadFile(filepath.Join(m.dir, "refs", "main")) // none is no commit
 	m.commit = strings.TrimSpace(string(ref))
 	complete := commitPattern.MatchString(m.commit)
@@ -66,6 +67,19 @@ func (m *model) remember() error {
 		os.WriteFile(filepath.Join(refs, "main"), []byte(m.commit), 0o666))
 }
 
+// needIfAny is need for a file that a model may lack. The cache remembers if it does.
+func (m *model) needIfAny(ctx context.Context, file string) error {
+	mark := filepath.Join(m.dir, ".no_exist", m.commit, file)
+	if filepath.IsLocal(file) && exists(mark) && !exists(filepath.Join(m.snapshot(), file)) {
+		return &fs.PathError{Op: "fetch", Path: file, Err: fs.ErrNotExist}
+	}
+	err := m.need(ctx, file)
+	if errors.Is(err, fs.ErrNotExist) && os.MkdirAll(filepath.Dir(mark), 0o777) == nil {
+		_ = os.WriteFile(mark, nil, 0o666) // without it, the hub is asked again
+	}
+	return err
+}
+
 // need brings a file into the snapshot. The error is fs.ErrNotExist if the model has no such file.
 func (m *model) need(ctx context.Context, file string) error {
 	if !fs.ValidPath(file) || !filepath.IsLocal(file) {
@@ -73,6 +87,9 @@ func (m *model) need(ctx context.Context, file string) error {
 	}
 	if m.commit != "" && exists(filepath.Join(m.snapshot(), file)) {
 		return nil
+	}
+	if m.Offline {
+		return fmt.Errorf("%w of %s: HF_HUB_OFFLINE is set", ErrUnreachable, file)
 	}
 	e, err := m.ask(ctx, file)
 	if err != nil {

@@ -75,7 +75,8 @@ func (m *model) ask(ctx context.Context, file string) (entry, error) {
 	}
 	answer.Body.Close()
 	switch code := answer.StatusCode; {
-	case code == http.StatusNotFound && m.commit != "":
+	case code == http.StatusNotFound && m.commit != "" && // and not the revision or the model
+		cmp.Or(answer.Header.Get("X-Error-Code"), "EntryNotFound") == "EntryNotFound":
 		return entry{}, &fs.PathError{Op: "fetch", Path: file, Err: fs.ErrNotExist}
 	case code == http.StatusNotFound, code == http.StatusUnauthorized, code == http.StatusForbidden:
 		return entry{}, fmt.Errorf("there is no such folder, and the hub has no such model or wants "+

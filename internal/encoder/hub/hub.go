@@ -95,9 +95,12 @@ func limitOf(file string) int64 {
 	return 1 << 20
 }
 
-// Fetch returns the folder of a model in the cache. A model that is there is taken as it is, and
-// nobody is contacted; so a name keeps its meaning on one machine. Small files come first: a model
-// that package encoder refuses costs no weights. Progress is that of the file under way, in bytes.
+// Fetch returns the folder of a model in the cache. A model that is there keeps its revision, so a
+// name keeps its meaning on one machine. Small files come first: a model that package encoder
+// refuses costs no weights. Progress is that of the file under way, in bytes.
+//
+// The hub is asked once for each optional file that the cache lacks and has not marked as absent.
+// If only that fails, Fetch returns the folder with the error, which the caller must show.
 func Fetch(
 	ctx context.Context, c Config, name string, progress func(done, total uint64),
 ) (folder string, _ error) {
@@ -108,22 +111,26 @@ func Fetch(
 		return "", fmt.Errorf("%w: there is no directory for it; set HF_HOME", ErrUnreachable)
 	}
 	m := newModel(c, name, progress)
-	if m.isComplete() {
-		return m.snapshot(), nil
-	}
-	if c.Offline {
+	usable := m.isUsable()
+	if c.Offline && !usable {
 		return "", fmt.Errorf("%w: it is not in %s, and HF_HUB_OFFLINE is set", ErrUnreachable, c.Cache)
 	}
 	defer m.client.CloseIdleConnections()
 	var failure error // of a download; Check would take a missing file for an optional one
 	need := func(file string) error {
-		err := m.need(ctx, file)
+		if failure != nil {
+			return failure
+		}
+		err := m.needIfAny(ctx, file)
 		if !errors.Is(err, fs.ErrNotExist) {
-			failure = cmp.Or(failure, err)
+			failure = err
 		}
 		return err
 	}
 	err := encoder.Check(lazy{m, need})
+	if usable && ctx.Err() == nil {
+		return m.snapshot(), failure // a refusal comes again when the folder is read
+	}
 	if err = cmp.Or(failure, err); err != nil {
 		return "", err
 	}
@@ -134,7 +141,10 @@ func Fetch(
 			return "", err
 		}
 	}
-	return m.snapshot(), m.remember()
+	if err := m.remember(); err != nil {
+		return "", err
+	}
+	return m.snapshot(), nil
 }
 
 // lazy is a model's folder that fetches a file when it is opened.

@@ -156,6 +156,32 @@ func TestFetchCompletesAnotherProgramsDownload(t *testing.T) {
 	}
 }
 
+func TestFetchCompletesOptionalFiles(t *testing.T) {
+	const prompts = "config_sentence_transformers.json"
+	m := newMirror(t)
+	m.files[prompts] = &fstest.MapFile{Data: []byte("{}")}
+	path := filepath.Join(m.mustFetch(t), prompts)
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	m.Offline, m.asked = true, nil
+	if folder, err := m.fetch(t); folder == "" || !strings.Contains(fmt.Sprint(err), prompts) {
+		t.Errorf("offline: %q, %v", folder, err)
+	}
+	m.Offline = false
+	m.mustFetch(t)
+	if err := os.Remove(path); err != nil || len(slices.Compact(m.asked)) != 1 {
+		t.Errorf("%v, after asking for %v", err, m.asked)
+	}
+	delete(m.files, prompts)
+	m.mustFetch(t)
+	m.Offline = true
+	m.mustFetch(t)
+	if _, err := os.Stat(strings.Replace(path, "snapshots", ".no_exist", 1)); err != nil {
+		t.Errorf("Python would not find the mark: %v", err)
+	}
+}
+
 func TestRefusalsCostNoWeights(t *testing.T) {
 	for want, change := range map[string]func(*mirror){
 		`"mpnet"`:              func(m *mirror) { m.files["config.json"].Data = []byte(`{"model_type":"mpnet"}`) },

@@ -3,6 +3,7 @@ package encoders
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path"
 	"path/filepath"
@@ -62,8 +63,12 @@ func (s source) read(ctx context.Context, t *cli.Terminal) ([]byte, error) {
 	folder := s.folder
 	if folder == "" {
 		var err error
-		if folder, err = fetch(ctx, t, s.name); err != nil {
+		if folder, err = fetch(ctx, t, s.name); folder == "" {
 			return nil, err
+		}
+		if err != nil {
+			fmt.Fprintf(t.Err, "warning: the cache may have only a part of %s, which can give other "+
+				"vectors: %v\n", s.name, err)
 		}
 	}
 	if info, err := os.Stat(folder); err != nil || !info.IsDir() {
