@@ -2,7 +2,6 @@ package inference
 
 import (
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"choir.example/internal/format/jsontext"
 	"choir.example/internal/predictor"
 	"choir.example/model/data"
 )
@@ -68,28 +68,28 @@ func (a *inferReply) parameters(each func(name, value string)) {
 func (a *inferReply) append(b []byte) (body []byte, text int) {
 	m := a.release
 	b = append(b, `{"model_name":`...)
-	b = appendText(b, m.model.Name)
+	b = jsontext.Append(b, m.model.Name)
 	b = append(b, `,"model_version":"`...)
 	b = strconv.AppendUint(b, m.version, 10)
 	b = append(b, '"')
 	if a.id != "" {
 		b = append(b, `,"id":`...)
-		b = appendText(b, a.id)
+		b = jsontext.Append(b, a.id)
 	}
 	b = append(b, `,"parameters":{"digest":"`...)
 	b = append(b, m.digest...)
 	b = append(b, `","prediction_id":"`...)
 	b = hex.AppendEncode(b, a.prediction[:])
 	b = append(b, `","variant":`...)
-	b = appendText(b, m.model.Variant)
+	b = jsontext.Append(b, m.model.Variant)
 	b = append(b, `,"answer":`...)
-	b = appendText(b, a.source())
+	b = jsontext.Append(b, a.source())
 	if a.hasOtherReasons() {
 		b = append(b, `,"reasons":"shared"`...)
 	}
 	if a.warnings != "" {
 		b = append(b, `,"warnings":`...)
-		b = appendText(b, a.warnings)
+		b = jsontext.Append(b, a.warnings)
 	}
 	b = append(b, `},"outputs":[`...)
 	for i := range a.outputs {
@@ -106,19 +106,6 @@ func (a *inferReply) append(b []byte) (body []byte, text int) {
 		}
 	}
 	return b, text
-}
-
-// appendText appends a JSON string.
-func appendText(b []byte, text string) []byte {
-	for i := range len(text) {
-		if c := text[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
-			quoted, _ := json.Marshal(text) // a string always encodes
-			return append(b, quoted...)
-		}
-	}
-	b = append(b, '"')
-	b = append(b, text...)
-	return append(b, '"')
 }
 
 func (s *Server) infer(w http.ResponseWriter, r *http.Request, m *release) {

@@ -12,8 +12,8 @@ import (
 )
 
 // encoded returns rows as a release reads them: a copy with vectors in place of the texts, if its
-// schema has an encoder. The rows themselves keep their texts, for feedback. cut counts the texts of
-// which the encoder read only the beginning.
+// schema has an encoder. The rows themselves keep their texts, for feedback. cut counts the texts
+// of which the encoder read only the beginning.
 func (r *release) encoded(rows []data.Row) (_ []data.Row, cut int, err error) {
 	if !vectors.Needed(r.model.Schema) {
 		return rows, 0, nil

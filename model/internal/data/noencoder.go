@@ -9,7 +9,8 @@ func NoEncoder(c *Column, place string) error {
 		"and take small/student.safetensors", c.Name, c.Encoder, place)
 }
 
-// WithoutEncoder returns NoEncoder for the first column that names an encoder. The schema may be nil.
+// WithoutEncoder returns NoEncoder for the first column that names an encoder. The schema may be
+// nil.
 func WithoutEncoder(s *Schema, place string) error {
 	for i := 0; s != nil && i < len(s.Columns); i++ {
 		if c := &s.Columns[i]; c.Encoder != "" {

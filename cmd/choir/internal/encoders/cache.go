@@ -15,8 +15,8 @@ import (
 )
 
 // cache is a directory of converted files, named by their digests. Beside them, a note for each
-// folder has its stamp and its digest. The cache only saves time: what it lacks, or cannot store, is
-// converted again. It is empty if the user has no directory for caches.
+// folder has its stamp and its digest. The cache only saves time: what it lacks, or cannot store,
+// is converted again. It is empty if the user has no directory for caches.
 type cache string
 
 func userCache() cache {

@@ -10,7 +10,8 @@ import (
 )
 
 // Hashed returns a copy of the schema with hashed n-grams in place of its encoders. They are those
-// that a draft gives to the texts of the rows. With keep, rows have the same values in both schemas.
+// that a draft gives to the texts of the rows. With keep, rows have the same values in both
+// schemas.
 func Hashed(s *data.Schema, rows []data.Row, keep bool) *data.Schema {
 	const perLetter, step = 3, 32
 	hashed := *s

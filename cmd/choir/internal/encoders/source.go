@@ -120,8 +120,8 @@ func hinted(err error) error {
 		", and folders of sentence-transformers that are built like them")
 }
 
-// SeenFrom returns the key encoder for a schema in the directory to, given the key as seen from dir.
-// Only a folder's name changes.
+// SeenFrom returns the key encoder for a schema in the directory to, given the key as seen from
+// dir. Only a folder's name changes.
 func SeenFrom(to, name, dir string) string {
 	folder := locate(name, dir).folder
 	if name == "" || folder == "" {

@@ -1,0 +1,16 @@
+package jsontext
+
+import (
+	"encoding/json"
+	"testing"
+)
+
+func TestTextsComeBack(t *testing.T) {
+	for _, text := range []string{"", "a<b", `"`, `\`, "\n", "退款"} {
+		var got string
+		b := Append([]byte("x"), text)
+		if err := json.Unmarshal(b[1:], &got); err != nil || got != text || b[0] != 'x' {
+			t.Errorf("%q became %s (%v)", text, b, err)
+		}
+	}
+}
