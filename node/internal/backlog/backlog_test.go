@@ -102,6 +102,14 @@ func TestStatusCountsHashedRows(t *testing.T) {
 	table := texttest.Table(t, tables)
 	wantLines(t, table, "table texts has only hashes of text in 40 rows, which jobs with an encoder "+
 		"leave out; import their files again, which gives them their texts")
+	e := texttest.NewEncoders(t)
+	err := New(tables, e, slog.Default()).Finish(t.Context(), table, e.Schema, time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := Statuses([]*store.Store{table})[0].Encoded[0].Rows; got != 0 {
+		t.Errorf("%d hashed rows count as encoded", got)
+	}
 	storetest.Import(t, table, store.Train, texttest.CSV(0, 40))
-	wantLines(t, table, "")
+	wantLines(t, table, "column text of table texts: 0 of 40 rows encoded with tiny")
 }

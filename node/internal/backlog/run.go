@@ -97,7 +97,12 @@ func Statuses(tables []*store.Store) (all []Status) {
 			s.HashedRows, s.HashedColumns = n, columns
 		}
 		for _, e := range table.Encodings() {
-			s.Encoded = append(s.Encoded, Encoded{e, progress(table, e)})
+			p := progress(table, e)
+			if slices.Contains(s.HashedColumns, e.Column) { // those rows have nothing to encode
+				p.Rows = max(p.Rows-s.HashedRows, 0)
+				p.Left = min(p.Left, p.Rows)
+			}
+			s.Encoded = append(s.Encoded, Encoded{e, p})
 		}
 		if s.HashedRows > 0 || len(s.Encoded) > 0 {
 			all = append(all, s)
