@@ -2364,7 +2364,10 @@ type Decline struct {
 	Reason string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"` // for the operator, at most 200 bytes; it reveals nothing about any row
 	Used   bool                   `protobuf:"varint,3,opt,name=used,proto3" json:"used,omitempty"`    // the node has helped to unmask this round before, and never will again
 	// the member of its group, from 1, whose sealed shares the node cannot use; 0: none
-	BadBox        uint32 `protobuf:"varint,4,opt,name=bad_box,json=badBox,proto3" json:"bad_box,omitempty"`
+	BadBox uint32 `protobuf:"varint,4,opt,name=bad_box,json=badBox,proto3" json:"bad_box,omitempty"`
+	// what a failed trainer wrote last, if the node's owner shares that. It may hold rows, so a
+	// coordinator keeps it only in memory.
+	TrainerLines  []string `protobuf:"bytes,170,rep,name=trainer_lines,json=trainerLines,proto3" json:"trainer_lines,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2427,6 +2430,82 @@ func (x *Decline) GetBadBox() uint32 {
 	return 0
 }
 
+func (x *Decline) GetTrainerLines() []string {
+	if x != nil {
+		return x.TrainerLines
+	}
+	return nil
+}
+
+// TrainerFailure is the latest Decline with trainer_lines of one node in a job.
+type TrainerFailure struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Round         uint64                 `protobuf:"varint,2,opt,name=round,proto3" json:"round,omitempty"`
+	HeardMs       int64                  `protobuf:"varint,3,opt,name=heard_ms,json=heardMs,proto3" json:"heard_ms,omitempty"` // Unix time
+	Lines         []string               `protobuf:"bytes,4,rep,name=lines,proto3" json:"lines,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrainerFailure) Reset() {
+	*x = TrainerFailure{}
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrainerFailure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrainerFailure) ProtoMessage() {}
+
+func (x *TrainerFailure) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrainerFailure.ProtoReflect.Descriptor instead.
+func (*TrainerFailure) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *TrainerFailure) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *TrainerFailure) GetRound() uint64 {
+	if x != nil {
+		return x.Round
+	}
+	return 0
+}
+
+func (x *TrainerFailure) GetHeardMs() int64 {
+	if x != nil {
+		return x.HeardMs
+	}
+	return 0
+}
+
+func (x *TrainerFailure) GetLines() []string {
+	if x != nil {
+		return x.Lines
+	}
+	return nil
+}
+
 type PollReply struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Task       *Task                  `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`                                  // absent if there is nothing to do
@@ -2460,7 +2539,7 @@ type PollReply struct {
 
 func (x *PollReply) Reset() {
 	*x = PollReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2472,7 +2551,7 @@ func (x *PollReply) String() string {
 func (*PollReply) ProtoMessage() {}
 
 func (x *PollReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2485,7 +2564,7 @@ func (x *PollReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollReply.ProtoReflect.Descriptor instead.
 func (*PollReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *PollReply) GetTask() *Task {
@@ -2618,7 +2697,7 @@ type ProveHeadRequest struct {
 
 func (x *ProveHeadRequest) Reset() {
 	*x = ProveHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2630,7 +2709,7 @@ func (x *ProveHeadRequest) String() string {
 func (*ProveHeadRequest) ProtoMessage() {}
 
 func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2643,7 +2722,7 @@ func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadRequest.ProtoReflect.Descriptor instead.
 func (*ProveHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ProveHeadRequest) GetSizes() []uint64 {
@@ -2680,7 +2759,7 @@ type ProveHeadReply struct {
 
 func (x *ProveHeadReply) Reset() {
 	*x = ProveHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2692,7 +2771,7 @@ func (x *ProveHeadReply) String() string {
 func (*ProveHeadReply) ProtoMessage() {}
 
 func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2705,7 +2784,7 @@ func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadReply.ProtoReflect.Descriptor instead.
 func (*ProveHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ProveHeadReply) GetHead() []byte {
@@ -2748,7 +2827,7 @@ type LogPrefix struct {
 
 func (x *LogPrefix) Reset() {
 	*x = LogPrefix{}
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2760,7 +2839,7 @@ func (x *LogPrefix) String() string {
 func (*LogPrefix) ProtoMessage() {}
 
 func (x *LogPrefix) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2773,7 +2852,7 @@ func (x *LogPrefix) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPrefix.ProtoReflect.Descriptor instead.
 func (*LogPrefix) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *LogPrefix) GetSize() uint64 {
@@ -2809,7 +2888,7 @@ type RoundEnd struct {
 
 func (x *RoundEnd) Reset() {
 	*x = RoundEnd{}
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2821,7 +2900,7 @@ func (x *RoundEnd) String() string {
 func (*RoundEnd) ProtoMessage() {}
 
 func (x *RoundEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2834,7 +2913,7 @@ func (x *RoundEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundEnd.ProtoReflect.Descriptor instead.
 func (*RoundEnd) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RoundEnd) GetKey() *RoundKey {
@@ -2861,7 +2940,7 @@ type UploadAddress struct {
 
 func (x *UploadAddress) Reset() {
 	*x = UploadAddress{}
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2873,7 +2952,7 @@ func (x *UploadAddress) String() string {
 func (*UploadAddress) ProtoMessage() {}
 
 func (x *UploadAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2886,7 +2965,7 @@ func (x *UploadAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAddress.ProtoReflect.Descriptor instead.
 func (*UploadAddress) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *UploadAddress) GetName() string {
@@ -2913,7 +2992,7 @@ type ReleaseRef struct {
 
 func (x *ReleaseRef) Reset() {
 	*x = ReleaseRef{}
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2925,7 +3004,7 @@ func (x *ReleaseRef) String() string {
 func (*ReleaseRef) ProtoMessage() {}
 
 func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2938,7 +3017,7 @@ func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRef.ProtoReflect.Descriptor instead.
 func (*ReleaseRef) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReleaseRef) GetModel() string {
@@ -3003,7 +3082,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3015,7 +3094,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3028,7 +3107,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Task) GetKey() *RoundKey {
@@ -3235,7 +3314,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3247,7 +3326,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3260,7 +3339,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ExchangeRequest) GetKey() *RoundKey {
@@ -3321,7 +3400,7 @@ type ExchangeReply struct {
 
 func (x *ExchangeReply) Reset() {
 	*x = ExchangeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3333,7 +3412,7 @@ func (x *ExchangeReply) String() string {
 func (*ExchangeReply) ProtoMessage() {}
 
 func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3346,7 +3425,7 @@ func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReply.ProtoReflect.Descriptor instead.
 func (*ExchangeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ExchangeReply) GetStep() Step {
@@ -3401,7 +3480,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3413,7 +3492,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3426,7 +3505,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RelayRequest) GetNode() string {
@@ -3451,7 +3530,7 @@ type RelayReply struct {
 
 func (x *RelayReply) Reset() {
 	*x = RelayReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3463,7 +3542,7 @@ func (x *RelayReply) String() string {
 func (*RelayReply) ProtoMessage() {}
 
 func (x *RelayReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3476,7 +3555,7 @@ func (x *RelayReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayReply.ProtoReflect.Descriptor instead.
 func (*RelayReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
 }
 
 // JobSpec says what to train and how. A field must not be zero unless its comment says what zero
@@ -3579,7 +3658,7 @@ type JobSpec struct {
 
 func (x *JobSpec) Reset() {
 	*x = JobSpec{}
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3591,7 +3670,7 @@ func (x *JobSpec) String() string {
 func (*JobSpec) ProtoMessage() {}
 
 func (x *JobSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3604,7 +3683,7 @@ func (x *JobSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSpec.ProtoReflect.Descriptor instead.
 func (*JobSpec) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *JobSpec) GetName() string {
@@ -4039,7 +4118,7 @@ type Examples struct {
 
 func (x *Examples) Reset() {
 	*x = Examples{}
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4051,7 +4130,7 @@ func (x *Examples) String() string {
 func (*Examples) ProtoMessage() {}
 
 func (x *Examples) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4064,7 +4143,7 @@ func (x *Examples) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Examples.ProtoReflect.Descriptor instead.
 func (*Examples) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Examples) GetInput() []uint32 {
@@ -4099,7 +4178,7 @@ type LabelMatch struct {
 
 func (x *LabelMatch) Reset() {
 	*x = LabelMatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4111,7 +4190,7 @@ func (x *LabelMatch) String() string {
 func (*LabelMatch) ProtoMessage() {}
 
 func (x *LabelMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4124,7 +4203,7 @@ func (x *LabelMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelMatch.ProtoReflect.Descriptor instead.
 func (*LabelMatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *LabelMatch) GetLabel() string {
@@ -4154,7 +4233,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4166,7 +4245,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4179,7 +4258,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *UploadRequest) GetBody() isUploadRequest_Body {
@@ -4236,7 +4315,7 @@ type UploadHeader struct {
 
 func (x *UploadHeader) Reset() {
 	*x = UploadHeader{}
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4248,7 +4327,7 @@ func (x *UploadHeader) String() string {
 func (*UploadHeader) ProtoMessage() {}
 
 func (x *UploadHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4261,7 +4340,7 @@ func (x *UploadHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadHeader.ProtoReflect.Descriptor instead.
 func (*UploadHeader) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *UploadHeader) GetKey() *RoundKey {
@@ -4314,7 +4393,7 @@ type UploadReply struct {
 
 func (x *UploadReply) Reset() {
 	*x = UploadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4326,7 +4405,7 @@ func (x *UploadReply) String() string {
 func (*UploadReply) ProtoMessage() {}
 
 func (x *UploadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4339,7 +4418,7 @@ func (x *UploadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadReply.ProtoReflect.Descriptor instead.
 func (*UploadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *UploadReply) GetBody() isUploadReply_Body {
@@ -4423,7 +4502,7 @@ type OutcomeRequest struct {
 
 func (x *OutcomeRequest) Reset() {
 	*x = OutcomeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4435,7 +4514,7 @@ func (x *OutcomeRequest) String() string {
 func (*OutcomeRequest) ProtoMessage() {}
 
 func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4448,7 +4527,7 @@ func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeRequest.ProtoReflect.Descriptor instead.
 func (*OutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *OutcomeRequest) GetKey() *RoundKey {
@@ -4480,7 +4559,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4492,7 +4571,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4505,7 +4584,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Outcome) GetBody() isOutcome_Body {
@@ -4576,7 +4655,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4588,7 +4667,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4601,7 +4680,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Receipt) GetBody() []byte {
@@ -4637,7 +4716,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4649,7 +4728,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4662,7 +4741,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Refusal) GetBody() []byte {
@@ -4701,7 +4780,7 @@ type BlobRequest struct {
 
 func (x *BlobRequest) Reset() {
 	*x = BlobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4713,7 +4792,7 @@ func (x *BlobRequest) String() string {
 func (*BlobRequest) ProtoMessage() {}
 
 func (x *BlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4726,7 +4805,7 @@ func (x *BlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobRequest.ProtoReflect.Descriptor instead.
 func (*BlobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *BlobRequest) GetId() []byte {
@@ -4769,7 +4848,7 @@ type BlobChunk struct {
 
 func (x *BlobChunk) Reset() {
 	*x = BlobChunk{}
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4781,7 +4860,7 @@ func (x *BlobChunk) String() string {
 func (*BlobChunk) ProtoMessage() {}
 
 func (x *BlobChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4794,7 +4873,7 @@ func (x *BlobChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobChunk.ProtoReflect.Descriptor instead.
 func (*BlobChunk) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *BlobChunk) GetData() []byte {
@@ -4833,7 +4912,7 @@ type PutBlobReply struct {
 
 func (x *PutBlobReply) Reset() {
 	*x = PutBlobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4845,7 +4924,7 @@ func (x *PutBlobReply) String() string {
 func (*PutBlobReply) ProtoMessage() {}
 
 func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4858,7 +4937,7 @@ func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBlobReply.ProtoReflect.Descriptor instead.
 func (*PutBlobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
 }
 
 type ReleaseRequest struct {
@@ -4875,7 +4954,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4887,7 +4966,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4900,7 +4979,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ReleaseRequest) GetModel() string {
@@ -4971,7 +5050,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4983,7 +5062,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4996,7 +5075,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Release) GetHead() *ProveHeadReply {
@@ -5154,7 +5233,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5166,7 +5245,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5179,7 +5258,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Canary) GetPercent() uint32 {
@@ -5235,7 +5314,7 @@ type ServingSum struct {
 
 func (x *ServingSum) Reset() {
 	*x = ServingSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5247,7 +5326,7 @@ func (x *ServingSum) String() string {
 func (*ServingSum) ProtoMessage() {}
 
 func (x *ServingSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5260,7 +5339,7 @@ func (x *ServingSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSum.ProtoReflect.Descriptor instead.
 func (*ServingSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ServingSum) GetNodes() uint32 {
@@ -5328,7 +5407,7 @@ type Variant struct {
 
 func (x *Variant) Reset() {
 	*x = Variant{}
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5340,7 +5419,7 @@ func (x *Variant) String() string {
 func (*Variant) ProtoMessage() {}
 
 func (x *Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5353,7 +5432,7 @@ func (x *Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variant.ProtoReflect.Descriptor instead.
 func (*Variant) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Variant) GetName() string {
@@ -5435,7 +5514,7 @@ type EvaluationSum struct {
 
 func (x *EvaluationSum) Reset() {
 	*x = EvaluationSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5447,7 +5526,7 @@ func (x *EvaluationSum) String() string {
 func (*EvaluationSum) ProtoMessage() {}
 
 func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5460,7 +5539,7 @@ func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluationSum.ProtoReflect.Descriptor instead.
 func (*EvaluationSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *EvaluationSum) GetNodes() uint64 {
@@ -5567,7 +5646,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5579,7 +5658,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5592,7 +5671,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Figure) GetKey() string {
@@ -5636,7 +5715,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5648,7 +5727,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5661,7 +5740,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CreateTokenRequest) GetLifetimeMs() uint64 {
@@ -5710,7 +5789,7 @@ type CreateTokenReply struct {
 
 func (x *CreateTokenReply) Reset() {
 	*x = CreateTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5722,7 +5801,7 @@ func (x *CreateTokenReply) String() string {
 func (*CreateTokenReply) ProtoMessage() {}
 
 func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5735,7 +5814,7 @@ func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenReply.ProtoReflect.Descriptor instead.
 func (*CreateTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *CreateTokenReply) GetToken() string {
@@ -5771,7 +5850,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5783,7 +5862,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5796,7 +5875,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ListTokensRequest) GetPageSize() uint32 {
@@ -5823,7 +5902,7 @@ type ListTokensReply struct {
 
 func (x *ListTokensReply) Reset() {
 	*x = ListTokensReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5835,7 +5914,7 @@ func (x *ListTokensReply) String() string {
 func (*ListTokensReply) ProtoMessage() {}
 
 func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5848,7 +5927,7 @@ func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensReply.ProtoReflect.Descriptor instead.
 func (*ListTokensReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ListTokensReply) GetTokens() []*TokenStatus {
@@ -5882,7 +5961,7 @@ type TokenStatus struct {
 
 func (x *TokenStatus) Reset() {
 	*x = TokenStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5894,7 +5973,7 @@ func (x *TokenStatus) String() string {
 func (*TokenStatus) ProtoMessage() {}
 
 func (x *TokenStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5907,7 +5986,7 @@ func (x *TokenStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenStatus.ProtoReflect.Descriptor instead.
 func (*TokenStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *TokenStatus) GetId() string {
@@ -5982,7 +6061,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5994,7 +6073,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6007,7 +6086,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -6025,7 +6104,7 @@ type RevokeTokenReply struct {
 
 func (x *RevokeTokenReply) Reset() {
 	*x = RevokeTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6037,7 +6116,7 @@ func (x *RevokeTokenReply) String() string {
 func (*RevokeTokenReply) ProtoMessage() {}
 
 func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6050,7 +6129,7 @@ func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenReply.ProtoReflect.Descriptor instead.
 func (*RevokeTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
 }
 
 type ListNodesRequest struct {
@@ -6063,7 +6142,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6075,7 +6154,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6088,7 +6167,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -6115,7 +6194,7 @@ type ListNodesReply struct {
 
 func (x *ListNodesReply) Reset() {
 	*x = ListNodesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6127,7 +6206,7 @@ func (x *ListNodesReply) String() string {
 func (*ListNodesReply) ProtoMessage() {}
 
 func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6140,7 +6219,7 @@ func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesReply.ProtoReflect.Descriptor instead.
 func (*ListNodesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListNodesReply) GetNodes() []*NodeStatus {
@@ -6188,7 +6267,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6200,7 +6279,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6213,7 +6292,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -6368,7 +6447,7 @@ type SpentPeriod struct {
 
 func (x *SpentPeriod) Reset() {
 	*x = SpentPeriod{}
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6380,7 +6459,7 @@ func (x *SpentPeriod) String() string {
 func (*SpentPeriod) ProtoMessage() {}
 
 func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6393,7 +6472,7 @@ func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpentPeriod.ProtoReflect.Descriptor instead.
 func (*SpentPeriod) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SpentPeriod) GetFromDay() int32 {
@@ -6435,7 +6514,7 @@ type Uptake struct {
 
 func (x *Uptake) Reset() {
 	*x = Uptake{}
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6447,7 +6526,7 @@ func (x *Uptake) String() string {
 func (*Uptake) ProtoMessage() {}
 
 func (x *Uptake) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6460,7 +6539,7 @@ func (x *Uptake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Uptake.ProtoReflect.Descriptor instead.
 func (*Uptake) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Uptake) GetModel() string {
@@ -6525,7 +6604,7 @@ type UptakeGroup struct {
 
 func (x *UptakeGroup) Reset() {
 	*x = UptakeGroup{}
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6537,7 +6616,7 @@ func (x *UptakeGroup) String() string {
 func (*UptakeGroup) ProtoMessage() {}
 
 func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6550,7 +6629,7 @@ func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UptakeGroup.ProtoReflect.Descriptor instead.
 func (*UptakeGroup) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *UptakeGroup) GetUptake() *Uptake {
@@ -6591,7 +6670,7 @@ type JobDecline struct {
 
 func (x *JobDecline) Reset() {
 	*x = JobDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6603,7 +6682,7 @@ func (x *JobDecline) String() string {
 func (*JobDecline) ProtoMessage() {}
 
 func (x *JobDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6616,7 +6695,7 @@ func (x *JobDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDecline.ProtoReflect.Descriptor instead.
 func (*JobDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *JobDecline) GetJob() string {
@@ -6642,7 +6721,7 @@ type RevokeNodeRequest struct {
 
 func (x *RevokeNodeRequest) Reset() {
 	*x = RevokeNodeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6654,7 +6733,7 @@ func (x *RevokeNodeRequest) String() string {
 func (*RevokeNodeRequest) ProtoMessage() {}
 
 func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6667,7 +6746,7 @@ func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RevokeNodeRequest) GetName() string {
@@ -6685,7 +6764,7 @@ type RevokeNodeReply struct {
 
 func (x *RevokeNodeReply) Reset() {
 	*x = RevokeNodeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6697,7 +6776,7 @@ func (x *RevokeNodeReply) String() string {
 func (*RevokeNodeReply) ProtoMessage() {}
 
 func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6710,7 +6789,7 @@ func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeReply.ProtoReflect.Descriptor instead.
 func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
 }
 
 type RevokePersonRequest struct {
@@ -6723,7 +6802,7 @@ type RevokePersonRequest struct {
 
 func (x *RevokePersonRequest) Reset() {
 	*x = RevokePersonRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6735,7 +6814,7 @@ func (x *RevokePersonRequest) String() string {
 func (*RevokePersonRequest) ProtoMessage() {}
 
 func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6748,7 +6827,7 @@ func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonRequest.ProtoReflect.Descriptor instead.
 func (*RevokePersonRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RevokePersonRequest) GetFingerprint() string {
@@ -6773,7 +6852,7 @@ type RevokePersonReply struct {
 
 func (x *RevokePersonReply) Reset() {
 	*x = RevokePersonReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6785,7 +6864,7 @@ func (x *RevokePersonReply) String() string {
 func (*RevokePersonReply) ProtoMessage() {}
 
 func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6798,7 +6877,7 @@ func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonReply.ProtoReflect.Descriptor instead.
 func (*RevokePersonReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
 }
 
 type ListJoinsRequest struct {
@@ -6809,7 +6888,7 @@ type ListJoinsRequest struct {
 
 func (x *ListJoinsRequest) Reset() {
 	*x = ListJoinsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6821,7 +6900,7 @@ func (x *ListJoinsRequest) String() string {
 func (*ListJoinsRequest) ProtoMessage() {}
 
 func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6834,7 +6913,7 @@ func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
 }
 
 type ListJoinsReply struct {
@@ -6846,7 +6925,7 @@ type ListJoinsReply struct {
 
 func (x *ListJoinsReply) Reset() {
 	*x = ListJoinsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6858,7 +6937,7 @@ func (x *ListJoinsReply) String() string {
 func (*ListJoinsReply) ProtoMessage() {}
 
 func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6871,7 +6950,7 @@ func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsReply.ProtoReflect.Descriptor instead.
 func (*ListJoinsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ListJoinsReply) GetJoins() []*JoinStatus {
@@ -6894,7 +6973,7 @@ type JoinStatus struct {
 
 func (x *JoinStatus) Reset() {
 	*x = JoinStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6906,7 +6985,7 @@ func (x *JoinStatus) String() string {
 func (*JoinStatus) ProtoMessage() {}
 
 func (x *JoinStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6919,7 +6998,7 @@ func (x *JoinStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStatus.ProtoReflect.Descriptor instead.
 func (*JoinStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *JoinStatus) GetName() string {
@@ -6968,7 +7047,7 @@ type ApproveCoordinatorRequest struct {
 
 func (x *ApproveCoordinatorRequest) Reset() {
 	*x = ApproveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6980,7 +7059,7 @@ func (x *ApproveCoordinatorRequest) String() string {
 func (*ApproveCoordinatorRequest) ProtoMessage() {}
 
 func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6993,7 +7072,7 @@ func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ApproveCoordinatorRequest) GetName() string {
@@ -7025,7 +7104,7 @@ type ApproveCoordinatorReply struct {
 
 func (x *ApproveCoordinatorReply) Reset() {
 	*x = ApproveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7037,7 +7116,7 @@ func (x *ApproveCoordinatorReply) String() string {
 func (*ApproveCoordinatorReply) ProtoMessage() {}
 
 func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7050,7 +7129,7 @@ func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
 }
 
 type RemoveCoordinatorRequest struct {
@@ -7062,7 +7141,7 @@ type RemoveCoordinatorRequest struct {
 
 func (x *RemoveCoordinatorRequest) Reset() {
 	*x = RemoveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7074,7 +7153,7 @@ func (x *RemoveCoordinatorRequest) String() string {
 func (*RemoveCoordinatorRequest) ProtoMessage() {}
 
 func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7087,7 +7166,7 @@ func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RemoveCoordinatorRequest) GetName() string {
@@ -7105,7 +7184,7 @@ type RemoveCoordinatorReply struct {
 
 func (x *RemoveCoordinatorReply) Reset() {
 	*x = RemoveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7117,7 +7196,7 @@ func (x *RemoveCoordinatorReply) String() string {
 func (*RemoveCoordinatorReply) ProtoMessage() {}
 
 func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7130,7 +7209,7 @@ func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
 }
 
 type ListCertificatesRequest struct {
@@ -7141,7 +7220,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7153,7 +7232,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7166,7 +7245,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
 }
 
 type ListCertificatesReply struct {
@@ -7183,7 +7262,7 @@ type ListCertificatesReply struct {
 
 func (x *ListCertificatesReply) Reset() {
 	*x = ListCertificatesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7195,7 +7274,7 @@ func (x *ListCertificatesReply) String() string {
 func (*ListCertificatesReply) ProtoMessage() {}
 
 func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7208,7 +7287,7 @@ func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesReply.ProtoReflect.Descriptor instead.
 func (*ListCertificatesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ListCertificatesReply) GetRoots() []*RootStatus {
@@ -7251,7 +7330,7 @@ type RootStatus struct {
 
 func (x *RootStatus) Reset() {
 	*x = RootStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7263,7 +7342,7 @@ func (x *RootStatus) String() string {
 func (*RootStatus) ProtoMessage() {}
 
 func (x *RootStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7276,7 +7355,7 @@ func (x *RootStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootStatus.ProtoReflect.Descriptor instead.
 func (*RootStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RootStatus) GetCertificate() []byte {
@@ -7311,7 +7390,7 @@ type OfficerStatus struct {
 
 func (x *OfficerStatus) Reset() {
 	*x = OfficerStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7323,7 +7402,7 @@ func (x *OfficerStatus) String() string {
 func (*OfficerStatus) ProtoMessage() {}
 
 func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7336,7 +7415,7 @@ func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfficerStatus.ProtoReflect.Descriptor instead.
 func (*OfficerStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *OfficerStatus) GetKey() []byte {
@@ -7373,7 +7452,7 @@ type RotateRootRequest struct {
 
 func (x *RotateRootRequest) Reset() {
 	*x = RotateRootRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7385,7 +7464,7 @@ func (x *RotateRootRequest) String() string {
 func (*RotateRootRequest) ProtoMessage() {}
 
 func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7398,7 +7477,7 @@ func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
 func (*RotateRootRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *RotateRootRequest) GetOld() []byte {
@@ -7444,7 +7523,7 @@ type RotateRootReply struct {
 
 func (x *RotateRootReply) Reset() {
 	*x = RotateRootReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7456,7 +7535,7 @@ func (x *RotateRootReply) String() string {
 func (*RotateRootReply) ProtoMessage() {}
 
 func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7469,7 +7548,7 @@ func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootReply.ProtoReflect.Descriptor instead.
 func (*RotateRootReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
 }
 
 type RenewCoordinatorRequest struct {
@@ -7481,7 +7560,7 @@ type RenewCoordinatorRequest struct {
 
 func (x *RenewCoordinatorRequest) Reset() {
 	*x = RenewCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7493,7 +7572,7 @@ func (x *RenewCoordinatorRequest) String() string {
 func (*RenewCoordinatorRequest) ProtoMessage() {}
 
 func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7506,7 +7585,7 @@ func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *RenewCoordinatorRequest) GetCoordinator() *CertifiedCoordinator {
@@ -7524,7 +7603,7 @@ type RenewCoordinatorReply struct {
 
 func (x *RenewCoordinatorReply) Reset() {
 	*x = RenewCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7536,7 +7615,7 @@ func (x *RenewCoordinatorReply) String() string {
 func (*RenewCoordinatorReply) ProtoMessage() {}
 
 func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7549,7 +7628,7 @@ func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 type AdmitOfficerRequest struct {
@@ -7564,7 +7643,7 @@ type AdmitOfficerRequest struct {
 
 func (x *AdmitOfficerRequest) Reset() {
 	*x = AdmitOfficerRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7576,7 +7655,7 @@ func (x *AdmitOfficerRequest) String() string {
 func (*AdmitOfficerRequest) ProtoMessage() {}
 
 func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7589,7 +7668,7 @@ func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerRequest.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *AdmitOfficerRequest) GetKey() []byte {
@@ -7628,7 +7707,7 @@ type AdmitOfficerReply struct {
 
 func (x *AdmitOfficerReply) Reset() {
 	*x = AdmitOfficerReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7640,7 +7719,7 @@ func (x *AdmitOfficerReply) String() string {
 func (*AdmitOfficerReply) ProtoMessage() {}
 
 func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7653,7 +7732,7 @@ func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerReply.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 type ListJobsRequest struct {
@@ -7666,7 +7745,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7678,7 +7757,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7691,7 +7770,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ListJobsRequest) GetPageSize() uint32 {
@@ -7718,7 +7797,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7730,7 +7809,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7743,7 +7822,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ListJobsReply) GetJobs() []*JobStatus {
@@ -7772,7 +7851,7 @@ type ControlJobRequest struct {
 
 func (x *ControlJobRequest) Reset() {
 	*x = ControlJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7784,7 +7863,7 @@ func (x *ControlJobRequest) String() string {
 func (*ControlJobRequest) ProtoMessage() {}
 
 func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7797,7 +7876,7 @@ func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobRequest.ProtoReflect.Descriptor instead.
 func (*ControlJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ControlJobRequest) GetName() string {
@@ -7838,7 +7917,7 @@ type ControlJobReply struct {
 
 func (x *ControlJobReply) Reset() {
 	*x = ControlJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7850,7 +7929,7 @@ func (x *ControlJobReply) String() string {
 func (*ControlJobReply) ProtoMessage() {}
 
 func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7863,7 +7942,7 @@ func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobReply.ProtoReflect.Descriptor instead.
 func (*ControlJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ControlJobReply) GetRounds() uint64 {
@@ -7889,7 +7968,7 @@ type DeleteJobRequest struct {
 
 func (x *DeleteJobRequest) Reset() {
 	*x = DeleteJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7901,7 +7980,7 @@ func (x *DeleteJobRequest) String() string {
 func (*DeleteJobRequest) ProtoMessage() {}
 
 func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7914,7 +7993,7 @@ func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *DeleteJobRequest) GetName() string {
@@ -7932,7 +8011,7 @@ type DeleteJobReply struct {
 
 func (x *DeleteJobReply) Reset() {
 	*x = DeleteJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7944,7 +8023,7 @@ func (x *DeleteJobReply) String() string {
 func (*DeleteJobReply) ProtoMessage() {}
 
 func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7957,7 +8036,7 @@ func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobReply.ProtoReflect.Descriptor instead.
 func (*DeleteJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 type DeleteReleaseRequest struct {
@@ -7970,7 +8049,7 @@ type DeleteReleaseRequest struct {
 
 func (x *DeleteReleaseRequest) Reset() {
 	*x = DeleteReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7982,7 +8061,7 @@ func (x *DeleteReleaseRequest) String() string {
 func (*DeleteReleaseRequest) ProtoMessage() {}
 
 func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7995,7 +8074,7 @@ func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *DeleteReleaseRequest) GetModel() string {
@@ -8020,7 +8099,7 @@ type DeleteReleaseReply struct {
 
 func (x *DeleteReleaseReply) Reset() {
 	*x = DeleteReleaseReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8032,7 +8111,7 @@ func (x *DeleteReleaseReply) String() string {
 func (*DeleteReleaseReply) ProtoMessage() {}
 
 func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8045,7 +8124,7 @@ func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseReply.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 type PushRequest struct {
@@ -8063,7 +8142,7 @@ type PushRequest struct {
 
 func (x *PushRequest) Reset() {
 	*x = PushRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8075,7 +8154,7 @@ func (x *PushRequest) String() string {
 func (*PushRequest) ProtoMessage() {}
 
 func (x *PushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8088,7 +8167,7 @@ func (x *PushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushRequest.ProtoReflect.Descriptor instead.
 func (*PushRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *PushRequest) GetBody() isPushRequest_Body {
@@ -8173,7 +8252,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8185,7 +8264,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8198,7 +8277,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *PromoteRequest) GetModel() string {
@@ -8226,7 +8305,7 @@ type RollBackRequest struct {
 
 func (x *RollBackRequest) Reset() {
 	*x = RollBackRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8238,7 +8317,7 @@ func (x *RollBackRequest) String() string {
 func (*RollBackRequest) ProtoMessage() {}
 
 func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8251,7 +8330,7 @@ func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RollBackRequest) GetModel() string {
@@ -8285,7 +8364,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8297,7 +8376,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8310,7 +8389,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ListReleasesRequest) GetPageSize() uint32 {
@@ -8337,7 +8416,7 @@ type ListReleasesReply struct {
 
 func (x *ListReleasesReply) Reset() {
 	*x = ListReleasesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8349,7 +8428,7 @@ func (x *ListReleasesReply) String() string {
 func (*ListReleasesReply) ProtoMessage() {}
 
 func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8362,7 +8441,7 @@ func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesReply.ProtoReflect.Descriptor instead.
 func (*ListReleasesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ListReleasesReply) GetReleases() []*Release {
@@ -8398,7 +8477,7 @@ type SubmitJobRequest struct {
 
 func (x *SubmitJobRequest) Reset() {
 	*x = SubmitJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8410,7 +8489,7 @@ func (x *SubmitJobRequest) String() string {
 func (*SubmitJobRequest) ProtoMessage() {}
 
 func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8423,7 +8502,7 @@ func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobRequest.ProtoReflect.Descriptor instead.
 func (*SubmitJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *SubmitJobRequest) GetSpec() *JobSpec {
@@ -8485,7 +8564,7 @@ type SubmitJobReply struct {
 
 func (x *SubmitJobReply) Reset() {
 	*x = SubmitJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8497,7 +8576,7 @@ func (x *SubmitJobReply) String() string {
 func (*SubmitJobReply) ProtoMessage() {}
 
 func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8510,7 +8589,7 @@ func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobReply.ProtoReflect.Descriptor instead.
 func (*SubmitJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *SubmitJobReply) GetName() string {
@@ -8542,7 +8621,7 @@ type JobUpdate struct {
 
 func (x *JobUpdate) Reset() {
 	*x = JobUpdate{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8554,7 +8633,7 @@ func (x *JobUpdate) String() string {
 func (*JobUpdate) ProtoMessage() {}
 
 func (x *JobUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8567,7 +8646,7 @@ func (x *JobUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobUpdate.ProtoReflect.Descriptor instead.
 func (*JobUpdate) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *JobUpdate) GetChanges() []*JobChange {
@@ -8622,7 +8701,7 @@ type JobChange struct {
 
 func (x *JobChange) Reset() {
 	*x = JobChange{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8634,7 +8713,7 @@ func (x *JobChange) String() string {
 func (*JobChange) ProtoMessage() {}
 
 func (x *JobChange) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8647,7 +8726,7 @@ func (x *JobChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobChange.ProtoReflect.Descriptor instead.
 func (*JobChange) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *JobChange) GetKey() string {
@@ -8677,7 +8756,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8689,7 +8768,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8702,7 +8781,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -8769,21 +8848,22 @@ type JobStatus struct {
 	Plan        *RunPlan `protobuf:"bytes,80,opt,name=plan,proto3" json:"plan,omitempty"`     // of its present or last run
 	Review      *Review  `protobuf:"bytes,81,opt,name=review,proto3" json:"review,omitempty"` // of its last evaluation round
 	// nodes whose rows are far from the job's statistics; only in jobs that are neither masked nor private
-	OddNodes        []*OddNode `protobuf:"bytes,82,rep,name=odd_nodes,json=oddNodes,proto3" json:"odd_nodes,omitempty"`
-	NextRunMs       int64      `protobuf:"varint,83,opt,name=next_run_ms,json=nextRunMs,proto3" json:"next_run_ms,omitempty"`                 // when a resting job trains again, in Unix time
-	FailedRuns      uint32     `protobuf:"varint,84,opt,name=failed_runs,json=failedRuns,proto3" json:"failed_runs,omitempty"`                // in a row
-	UpdatePending   bool       `protobuf:"varint,85,opt,name=update_pending,json=updatePending,proto3" json:"update_pending,omitempty"`       // an update takes effect with its next run
-	ReleaseRecalled bool       `protobuf:"varint,86,opt,name=release_recalled,json=releaseRecalled,proto3" json:"release_recalled,omitempty"` // release has been recalled since
-	Spec            *JobSpec   `protobuf:"bytes,90,opt,name=spec,proto3" json:"spec,omitempty"`                                               // only GetJob sets it and the next, for a recurring job
-	Update          *JobUpdate `protobuf:"bytes,91,opt,name=update,proto3" json:"update,omitempty"`                                           // the pending one
-	Personalise     bool       `protobuf:"varint,100,opt,name=personalise,proto3" json:"personalise,omitempty"`                               // as in JobSpec; not set in a list of several jobs
+	OddNodes        []*OddNode        `protobuf:"bytes,82,rep,name=odd_nodes,json=oddNodes,proto3" json:"odd_nodes,omitempty"`
+	NextRunMs       int64             `protobuf:"varint,83,opt,name=next_run_ms,json=nextRunMs,proto3" json:"next_run_ms,omitempty"`                 // when a resting job trains again, in Unix time
+	FailedRuns      uint32            `protobuf:"varint,84,opt,name=failed_runs,json=failedRuns,proto3" json:"failed_runs,omitempty"`                // in a row
+	UpdatePending   bool              `protobuf:"varint,85,opt,name=update_pending,json=updatePending,proto3" json:"update_pending,omitempty"`       // an update takes effect with its next run
+	ReleaseRecalled bool              `protobuf:"varint,86,opt,name=release_recalled,json=releaseRecalled,proto3" json:"release_recalled,omitempty"` // release has been recalled since
+	Spec            *JobSpec          `protobuf:"bytes,90,opt,name=spec,proto3" json:"spec,omitempty"`                                               // only GetJob sets it and the next, for a recurring job
+	Update          *JobUpdate        `protobuf:"bytes,91,opt,name=update,proto3" json:"update,omitempty"`                                           // the pending one
+	Personalise     bool              `protobuf:"varint,100,opt,name=personalise,proto3" json:"personalise,omitempty"`                               // as in JobSpec; not set in a list of several jobs
+	TrainerFailures []*TrainerFailure `protobuf:"bytes,170,rep,name=trainer_failures,json=trainerFailures,proto3" json:"trainer_failures,omitempty"` // only GetJob sets them, and only for operators
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8795,7 +8875,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8808,7 +8888,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *JobStatus) GetName() string {
@@ -9063,6 +9143,13 @@ func (x *JobStatus) GetPersonalise() bool {
 	return false
 }
 
+func (x *JobStatus) GetTrainerFailures() []*TrainerFailure {
+	if x != nil {
+		return x.TrainerFailures
+	}
+	return nil
+}
+
 type SlowNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -9075,7 +9162,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9087,7 +9174,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9100,7 +9187,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -9159,7 +9246,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9171,7 +9258,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9184,7 +9271,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -9320,7 +9407,7 @@ type MaskingStatus struct {
 
 func (x *MaskingStatus) Reset() {
 	*x = MaskingStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9332,7 +9419,7 @@ func (x *MaskingStatus) String() string {
 func (*MaskingStatus) ProtoMessage() {}
 
 func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9345,7 +9432,7 @@ func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingStatus.ProtoReflect.Descriptor instead.
 func (*MaskingStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *MaskingStatus) GetStep() Step {
@@ -9400,7 +9487,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9412,7 +9499,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9425,7 +9512,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *GroupStatus) GetThreshold() uint32 {
@@ -9502,7 +9589,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9514,7 +9601,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9527,7 +9614,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -9576,7 +9663,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9588,7 +9675,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9601,7 +9688,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -9721,7 +9808,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9733,7 +9820,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9746,7 +9833,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -9827,7 +9914,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9839,7 +9926,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9852,7 +9939,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 type PolicyRequest struct {
@@ -9863,7 +9950,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9875,7 +9962,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9888,7 +9975,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 type Policy struct {
@@ -9906,7 +9993,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9918,7 +10005,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9931,7 +10018,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -9992,7 +10079,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10004,7 +10091,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10017,7 +10104,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -10035,7 +10122,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10047,7 +10134,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10060,7 +10147,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 type ProposeRequest struct {
@@ -10072,7 +10159,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10084,7 +10171,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10097,7 +10184,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -10119,7 +10206,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10131,7 +10218,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10144,7 +10231,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -10176,22 +10263,23 @@ func (x *ProposeReply) GetStale() bool {
 }
 
 type PresenceRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Declined      *RoundKey              `protobuf:"bytes,1,opt,name=declined,proto3" json:"declined,omitempty"`            // also return why nodes declined this attempt
-	Job           string                 `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`                      // also return which nodes cannot take part in this job
-	SeenMs        uint64                 `protobuf:"varint,3,opt,name=seen_ms,json=seenMs,proto3" json:"seen_ms,omitempty"` // list all nodes heard from within this time, not only those present
-	Reports       bool                   `protobuf:"varint,4,opt,name=reports,proto3" json:"reports,omitempty"`             // sightings come with report and certificate_expires_ms
-	Resign        bool                   `protobuf:"varint,15,opt,name=resign,proto3" json:"resign,omitempty"`              // the called coordinator is about to be removed
-	Canary        *ReleaseRef            `protobuf:"bytes,20,opt,name=canary,proto3" json:"canary,omitempty"`               // also return what nodes reported since this release went to some of them
-	Masking       string                 `protobuf:"bytes,21,opt,name=masking,proto3" json:"masking,omitempty"`             // return only the report on this job's masked rounds
-	Conditions    []string               `protobuf:"bytes,120,rep,name=conditions,proto3" json:"conditions,omitempty"`      // return only the conditions of these nodes, or of the first ones
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Declined        *RoundKey              `protobuf:"bytes,1,opt,name=declined,proto3" json:"declined,omitempty"`                                         // also return why nodes declined this attempt
+	Job             string                 `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`                                                   // also return which nodes cannot take part in this job
+	SeenMs          uint64                 `protobuf:"varint,3,opt,name=seen_ms,json=seenMs,proto3" json:"seen_ms,omitempty"`                              // list all nodes heard from within this time, not only those present
+	Reports         bool                   `protobuf:"varint,4,opt,name=reports,proto3" json:"reports,omitempty"`                                          // sightings come with report and certificate_expires_ms
+	Resign          bool                   `protobuf:"varint,15,opt,name=resign,proto3" json:"resign,omitempty"`                                           // the called coordinator is about to be removed
+	Canary          *ReleaseRef            `protobuf:"bytes,20,opt,name=canary,proto3" json:"canary,omitempty"`                                            // also return what nodes reported since this release went to some of them
+	Masking         string                 `protobuf:"bytes,21,opt,name=masking,proto3" json:"masking,omitempty"`                                          // return only the report on this job's masked rounds
+	Conditions      []string               `protobuf:"bytes,120,rep,name=conditions,proto3" json:"conditions,omitempty"`                                   // return only the conditions of these nodes, or of the first ones
+	TrainerFailures bool                   `protobuf:"varint,170,opt,name=trainer_failures,json=trainerFailures,proto3" json:"trainer_failures,omitempty"` // return only those of job
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10203,7 +10291,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10216,7 +10304,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -10275,6 +10363,13 @@ func (x *PresenceRequest) GetConditions() []string {
 	return nil
 }
 
+func (x *PresenceRequest) GetTrainerFailures() bool {
+	if x != nil {
+		return x.TrainerFailures
+	}
+	return false
+}
+
 // MaskingReport is what only the leader knows of a job's masked rounds.
 type MaskingReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -10291,7 +10386,7 @@ type MaskingReport struct {
 
 func (x *MaskingReport) Reset() {
 	*x = MaskingReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10303,7 +10398,7 @@ func (x *MaskingReport) String() string {
 func (*MaskingReport) ProtoMessage() {}
 
 func (x *MaskingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10316,7 +10411,7 @@ func (x *MaskingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingReport.ProtoReflect.Descriptor instead.
 func (*MaskingReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *MaskingReport) GetTerm() uint64 {
@@ -10383,19 +10478,20 @@ type PresenceReply struct {
 	DiskBytes       uint64                 `protobuf:"varint,12,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`                 // size of this coordinator's directory
 	// why it is not ready, or what was wrong with its disk; only if the request names no job and no
 	// attempt
-	Trouble       string           `protobuf:"bytes,14,opt,name=trouble,proto3" json:"trouble,omitempty"`
-	Resignation   []byte           `protobuf:"bytes,19,opt,name=resignation,proto3" json:"resignation,omitempty"` // after resign, as in RemoveCoordinator
-	Serving       []*NodeServing   `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"`         // what nodes reported for the requested canary
-	Used          []string         `protobuf:"bytes,21,rep,name=used,proto3" json:"used,omitempty"`               // those of declining that have unmasked the round before
-	Masking       *MaskingReport   `protobuf:"bytes,22,opt,name=masking,proto3" json:"masking,omitempty"`
-	Conditions    []*NodeCondition `protobuf:"bytes,120,rep,name=conditions,proto3" json:"conditions,omitempty"` // in the order of the request, about 1 MiB at most
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Trouble         string            `protobuf:"bytes,14,opt,name=trouble,proto3" json:"trouble,omitempty"`
+	Resignation     []byte            `protobuf:"bytes,19,opt,name=resignation,proto3" json:"resignation,omitempty"` // after resign, as in RemoveCoordinator
+	Serving         []*NodeServing    `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"`         // what nodes reported for the requested canary
+	Used            []string          `protobuf:"bytes,21,rep,name=used,proto3" json:"used,omitempty"`               // those of declining that have unmasked the round before
+	Masking         *MaskingReport    `protobuf:"bytes,22,opt,name=masking,proto3" json:"masking,omitempty"`
+	Conditions      []*NodeCondition  `protobuf:"bytes,120,rep,name=conditions,proto3" json:"conditions,omitempty"` // in the order of the request, about 1 MiB at most
+	TrainerFailures []*TrainerFailure `protobuf:"bytes,170,rep,name=trainer_failures,json=trainerFailures,proto3" json:"trainer_failures,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10407,7 +10503,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10420,7 +10516,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -10542,6 +10638,13 @@ func (x *PresenceReply) GetConditions() []*NodeCondition {
 	return nil
 }
 
+func (x *PresenceReply) GetTrainerFailures() []*TrainerFailure {
+	if x != nil {
+		return x.TrainerFailures
+	}
+	return nil
+}
+
 type NodeServing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -10553,7 +10656,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10565,7 +10668,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10578,7 +10681,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -10629,7 +10732,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10641,7 +10744,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10654,7 +10757,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *Sighting) GetNode() string {
@@ -10786,7 +10889,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10798,7 +10901,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10811,7 +10914,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -10838,7 +10941,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10850,7 +10953,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10863,7 +10966,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -10890,7 +10993,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10902,7 +11005,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10915,7 +11018,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -10940,7 +11043,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10952,7 +11055,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10965,7 +11068,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 type CommittedReply struct {
@@ -10977,7 +11080,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10989,7 +11092,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11002,7 +11105,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -11067,7 +11170,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11079,7 +11182,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11092,7 +11195,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -11752,7 +11855,7 @@ type Weights struct {
 
 func (x *Weights) Reset() {
 	*x = Weights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11764,7 +11867,7 @@ func (x *Weights) String() string {
 func (*Weights) ProtoMessage() {}
 
 func (x *Weights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11777,7 +11880,7 @@ func (x *Weights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Weights.ProtoReflect.Descriptor instead.
 func (*Weights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *Weights) GetFiles() []*FileWeights {
@@ -11797,7 +11900,7 @@ type FileWeights struct {
 
 func (x *FileWeights) Reset() {
 	*x = FileWeights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11809,7 +11912,7 @@ func (x *FileWeights) String() string {
 func (*FileWeights) ProtoMessage() {}
 
 func (x *FileWeights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11822,7 +11925,7 @@ func (x *FileWeights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileWeights.ProtoReflect.Descriptor instead.
 func (*FileWeights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *FileWeights) GetBlob() []byte {
@@ -11853,7 +11956,7 @@ type Act struct {
 
 func (x *Act) Reset() {
 	*x = Act{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11865,7 +11968,7 @@ func (x *Act) String() string {
 func (*Act) ProtoMessage() {}
 
 func (x *Act) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11878,7 +11981,7 @@ func (x *Act) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Act.ProtoReflect.Descriptor instead.
 func (*Act) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *Act) GetName() string {
@@ -11926,7 +12029,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11938,7 +12041,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11951,7 +12054,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -11974,7 +12077,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11986,7 +12089,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11999,7 +12102,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -12048,7 +12151,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12060,7 +12163,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12073,7 +12176,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -12106,7 +12209,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12118,7 +12221,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12131,7 +12234,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -12155,7 +12258,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12167,7 +12270,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12180,7 +12283,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *CreateToken) GetId() string {
@@ -12238,7 +12341,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12250,7 +12353,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12263,7 +12366,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -12319,7 +12422,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12331,7 +12434,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12344,7 +12447,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -12431,7 +12534,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12443,7 +12546,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12456,7 +12559,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *Reads) GetTable() string {
@@ -12506,7 +12609,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12518,7 +12621,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12531,7 +12634,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -12579,7 +12682,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12591,7 +12694,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12604,7 +12707,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -12721,7 +12824,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12733,7 +12836,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12746,7 +12849,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -12802,7 +12905,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12814,7 +12917,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12827,7 +12930,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *Share) GetNode() string {
@@ -12857,7 +12960,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12869,7 +12972,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12882,7 +12985,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -12933,7 +13036,7 @@ type SetEvaluation struct {
 
 func (x *SetEvaluation) Reset() {
 	*x = SetEvaluation{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12945,7 +13048,7 @@ func (x *SetEvaluation) String() string {
 func (*SetEvaluation) ProtoMessage() {}
 
 func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12958,7 +13061,7 @@ func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
 func (*SetEvaluation) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *SetEvaluation) GetGroup() uint32 {
@@ -13003,7 +13106,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13015,7 +13118,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13028,7 +13131,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -13074,7 +13177,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13086,7 +13189,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13099,7 +13202,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -13162,7 +13265,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13174,7 +13277,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13187,7 +13290,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *Accepted) GetNode() string {
@@ -13223,7 +13326,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13235,7 +13338,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13248,7 +13351,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -13292,7 +13395,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13304,7 +13407,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13317,7 +13420,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -13382,7 +13485,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13394,7 +13497,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13407,7 +13510,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -13521,7 +13624,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13533,7 +13636,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13546,7 +13649,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -13596,7 +13699,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13608,7 +13711,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13621,7 +13724,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -13699,7 +13802,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13711,7 +13814,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13724,7 +13827,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -13803,7 +13906,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13815,7 +13918,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13828,7 +13931,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -13875,7 +13978,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13887,7 +13990,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13900,7 +14003,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -13919,7 +14022,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13931,7 +14034,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13944,7 +14047,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -13964,7 +14067,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13976,7 +14079,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13989,7 +14092,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -14015,7 +14118,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14027,7 +14130,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14040,7 +14143,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -14059,7 +14162,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14071,7 +14174,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14084,7 +14187,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -14104,7 +14207,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14116,7 +14219,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14129,7 +14232,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -14161,7 +14264,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14173,7 +14276,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14186,7 +14289,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -14250,7 +14353,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14262,7 +14365,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14275,7 +14378,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -14316,7 +14419,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14328,7 +14431,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14341,7 +14444,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -14370,7 +14473,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14382,7 +14485,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14395,7 +14498,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -14435,7 +14538,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14447,7 +14550,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14460,7 +14563,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -14532,7 +14635,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14544,7 +14647,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14557,7 +14660,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *EndJob) GetJob() string {
@@ -14614,7 +14717,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14626,7 +14729,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14639,7 +14742,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -14696,7 +14799,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14708,7 +14811,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14721,7 +14824,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -14756,7 +14859,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14768,7 +14871,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14781,7 +14884,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -14810,7 +14913,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14822,7 +14925,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14835,7 +14938,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -14872,7 +14975,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14884,7 +14987,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14897,7 +15000,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -14939,7 +15042,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14951,7 +15054,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14964,7 +15067,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -14993,7 +15096,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15005,7 +15108,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15018,7 +15121,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -15055,7 +15158,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15067,7 +15170,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15080,7 +15183,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *RollBack) GetModel() string {
@@ -15124,7 +15227,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15136,7 +15239,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15149,7 +15252,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -15191,7 +15294,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15203,7 +15306,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15216,7 +15319,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -15243,7 +15346,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15255,7 +15358,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15268,7 +15371,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -15291,7 +15394,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15303,7 +15406,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15316,7 +15419,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -15346,7 +15449,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15358,7 +15461,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15371,7 +15474,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -15406,7 +15509,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15418,7 +15521,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15431,7 +15534,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -15458,7 +15561,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15470,7 +15573,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15483,7 +15586,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -15508,7 +15611,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15520,7 +15623,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15533,7 +15636,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 type ListOrdersRequest struct {
@@ -15546,7 +15649,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15558,7 +15661,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15571,7 +15674,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -15598,7 +15701,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15610,7 +15713,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15623,7 +15726,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -15652,7 +15755,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15664,7 +15767,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15677,7 +15780,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -15720,7 +15823,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15732,7 +15835,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15745,7 +15848,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -15789,7 +15892,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15801,7 +15904,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15814,7 +15917,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -15856,7 +15959,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15868,7 +15971,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15881,7 +15984,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -15915,7 +16018,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15927,7 +16030,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15940,7 +16043,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -15967,7 +16070,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15979,7 +16082,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15992,7 +16095,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -16018,7 +16121,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16030,7 +16133,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16043,7 +16146,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -16064,7 +16167,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16076,7 +16179,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16089,7 +16192,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -16109,7 +16212,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16121,7 +16224,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16134,7 +16237,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -16157,7 +16260,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16169,7 +16272,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16182,7 +16285,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -16225,7 +16328,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16237,7 +16340,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16250,7 +16353,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -16282,7 +16385,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16294,7 +16397,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16307,7 +16410,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -16372,7 +16475,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16384,7 +16487,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16397,7 +16500,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -16476,7 +16579,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16488,7 +16591,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16501,7 +16604,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -16551,7 +16654,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16563,7 +16666,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16576,7 +16679,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -16612,7 +16715,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16624,7 +16727,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16637,7 +16740,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -16681,7 +16784,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16693,7 +16796,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16706,7 +16809,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -16747,7 +16850,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16759,7 +16862,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16772,7 +16875,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *OddNode) GetNode() string {
@@ -16806,7 +16909,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16818,7 +16921,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16831,7 +16934,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -16888,7 +16991,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16900,7 +17003,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16913,7 +17016,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -16954,7 +17057,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16966,7 +17069,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16979,7 +17082,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -17050,7 +17153,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17062,7 +17165,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17075,7 +17178,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -17149,7 +17252,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17161,7 +17264,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17174,7 +17277,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -17220,7 +17323,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17232,7 +17335,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17245,7 +17348,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 type Overview struct {
@@ -17264,7 +17367,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17276,7 +17379,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17289,7 +17392,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *Overview) GetCluster() string {
@@ -17375,7 +17478,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17387,7 +17490,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17400,7 +17503,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -17541,7 +17644,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17553,7 +17656,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17566,7 +17669,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -17608,7 +17711,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17620,7 +17723,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17633,7 +17736,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -17674,7 +17777,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17686,7 +17789,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17699,7 +17802,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *Concern) GetKind() string {
@@ -17931,12 +18034,18 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05spent\x18\x03 \x01(\bR\x05spent\x12\x14\n" +
 	"\x05terms\x18\x04 \x01(\fR\x05terms\x12\x1c\n" +
-	"\tpreparing\x18\x05 \x01(\bR\tpreparing\"t\n" +
+	"\tpreparing\x18\x05 \x01(\bR\tpreparing\"\x9a\x01\n" +
 	"\aDecline\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04used\x18\x03 \x01(\bR\x04used\x12\x17\n" +
-	"\abad_box\x18\x04 \x01(\rR\x06badBox\"\xca\x04\n" +
+	"\abad_box\x18\x04 \x01(\rR\x06badBox\x12$\n" +
+	"\rtrainer_lines\x18\xaa\x01 \x03(\tR\ftrainerLines\"k\n" +
+	"\x0eTrainerFailure\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x19\n" +
+	"\bheard_ms\x18\x03 \x01(\x03R\aheardMs\x12\x14\n" +
+	"\x05lines\x18\x04 \x03(\tR\x05lines\"\xca\x04\n" +
 	"\tPollReply\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.choir.v1.TaskR\x04task\x125\n" +
 	"\taddresses\x18\x02 \x03(\v2\x17.choir.v1.UploadAddressR\taddresses\x12 \n" +
@@ -18467,7 +18576,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
-	"\achanges\x18\x04 \x01(\bR\achanges\"\xd5\t\n" +
+	"\achanges\x18\x04 \x01(\bR\achanges\"\x9b\n" +
+	"\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -18512,7 +18622,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x10release_recalled\x18V \x01(\bR\x0freleaseRecalled\x12%\n" +
 	"\x04spec\x18Z \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12+\n" +
 	"\x06update\x18[ \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12 \n" +
-	"\vpersonalise\x18d \x01(\bR\vpersonalise\"\x81\x01\n" +
+	"\vpersonalise\x18d \x01(\bR\vpersonalise\x12D\n" +
+	"\x10trainer_failures\x18\xaa\x01 \x03(\v2\x18.choir.v1.TrainerFailureR\x0ftrainerFailures\"\x81\x01\n" +
 	"\bSlowNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12.\n" +
 	"\bprogress\x18\x02 \x01(\v2\x12.choir.v1.ProgressR\bprogress\x12\x1d\n" +
@@ -18618,7 +18729,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"duplicates\x18\x03 \x03(\tR\n" +
 	"duplicates\x12\x14\n" +
-	"\x05stale\x18\x04 \x01(\bR\x05stale\"\x86\x02\n" +
+	"\x05stale\x18\x04 \x01(\bR\x05stale\"\xb2\x02\n" +
 	"\x0fPresenceRequest\x12.\n" +
 	"\bdeclined\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\bdeclined\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x17\n" +
@@ -18629,7 +18740,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\amasking\x18\x15 \x01(\tR\amasking\x12\x1e\n" +
 	"\n" +
 	"conditions\x18x \x03(\tR\n" +
-	"conditions\"\xf4\x01\n" +
+	"conditions\x12*\n" +
+	"\x10trainer_failures\x18\xaa\x01 \x01(\bR\x0ftrainerFailures\"\xf4\x01\n" +
 	"\rMaskingReport\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12$\n" +
 	"\x03key\x18\x02 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\"\n" +
@@ -18637,7 +18749,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\astep_ms\x18\x04 \x01(\x04R\x06stepMs\x12\x18\n" +
 	"\amissing\x18\x05 \x03(\tR\amissing\x120\n" +
 	"\bleft_out\x18\x06 \x03(\v2\x15.choir.v1.NodeDeclineR\aleftOut\x12 \n" +
-	"\vevaluations\x18\a \x01(\tR\vevaluations\"\xdf\x04\n" +
+	"\vevaluations\x18\a \x01(\tR\vevaluations\"\xa5\x05\n" +
 	"\rPresenceReply\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x18\n" +
 	"\aapplied\x18\x02 \x01(\x04R\aapplied\x12\x16\n" +
@@ -18659,7 +18771,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\amasking\x18\x16 \x01(\v2\x17.choir.v1.MaskingReportR\amasking\x127\n" +
 	"\n" +
 	"conditions\x18x \x03(\v2\x17.choir.v1.NodeConditionR\n" +
-	"conditions\"e\n" +
+	"conditions\x12D\n" +
+	"\x10trainer_failures\x18\xaa\x01 \x03(\v2\x18.choir.v1.TrainerFailureR\x0ftrainerFailures\"e\n" +
 	"\vNodeServing\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
 	"\x06ago_ms\x18\x02 \x01(\x04R\x05agoMs\x12+\n" +
@@ -19372,7 +19485,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 235)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 236)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -19410,221 +19523,222 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*Serving)(nil),                   // 33: choir.v1.Serving
 	(*Unfit)(nil),                     // 34: choir.v1.Unfit
 	(*Decline)(nil),                   // 35: choir.v1.Decline
-	(*PollReply)(nil),                 // 36: choir.v1.PollReply
-	(*ProveHeadRequest)(nil),          // 37: choir.v1.ProveHeadRequest
-	(*ProveHeadReply)(nil),            // 38: choir.v1.ProveHeadReply
-	(*LogPrefix)(nil),                 // 39: choir.v1.LogPrefix
-	(*RoundEnd)(nil),                  // 40: choir.v1.RoundEnd
-	(*UploadAddress)(nil),             // 41: choir.v1.UploadAddress
-	(*ReleaseRef)(nil),                // 42: choir.v1.ReleaseRef
-	(*Task)(nil),                      // 43: choir.v1.Task
-	(*ExchangeRequest)(nil),           // 44: choir.v1.ExchangeRequest
-	(*ExchangeReply)(nil),             // 45: choir.v1.ExchangeReply
-	(*RelayRequest)(nil),              // 46: choir.v1.RelayRequest
-	(*RelayReply)(nil),                // 47: choir.v1.RelayReply
-	(*JobSpec)(nil),                   // 48: choir.v1.JobSpec
-	(*Examples)(nil),                  // 49: choir.v1.Examples
-	(*LabelMatch)(nil),                // 50: choir.v1.LabelMatch
-	(*UploadRequest)(nil),             // 51: choir.v1.UploadRequest
-	(*UploadHeader)(nil),              // 52: choir.v1.UploadHeader
-	(*UploadReply)(nil),               // 53: choir.v1.UploadReply
-	(*OutcomeRequest)(nil),            // 54: choir.v1.OutcomeRequest
-	(*Outcome)(nil),                   // 55: choir.v1.Outcome
-	(*Receipt)(nil),                   // 56: choir.v1.Receipt
-	(*Refusal)(nil),                   // 57: choir.v1.Refusal
-	(*BlobRequest)(nil),               // 58: choir.v1.BlobRequest
-	(*BlobChunk)(nil),                 // 59: choir.v1.BlobChunk
-	(*PutBlobReply)(nil),              // 60: choir.v1.PutBlobReply
-	(*ReleaseRequest)(nil),            // 61: choir.v1.ReleaseRequest
-	(*Release)(nil),                   // 62: choir.v1.Release
-	(*Canary)(nil),                    // 63: choir.v1.Canary
-	(*ServingSum)(nil),                // 64: choir.v1.ServingSum
-	(*Variant)(nil),                   // 65: choir.v1.Variant
-	(*EvaluationSum)(nil),             // 66: choir.v1.EvaluationSum
-	(*Figure)(nil),                    // 67: choir.v1.Figure
-	(*CreateTokenRequest)(nil),        // 68: choir.v1.CreateTokenRequest
-	(*CreateTokenReply)(nil),          // 69: choir.v1.CreateTokenReply
-	(*ListTokensRequest)(nil),         // 70: choir.v1.ListTokensRequest
-	(*ListTokensReply)(nil),           // 71: choir.v1.ListTokensReply
-	(*TokenStatus)(nil),               // 72: choir.v1.TokenStatus
-	(*RevokeTokenRequest)(nil),        // 73: choir.v1.RevokeTokenRequest
-	(*RevokeTokenReply)(nil),          // 74: choir.v1.RevokeTokenReply
-	(*ListNodesRequest)(nil),          // 75: choir.v1.ListNodesRequest
-	(*ListNodesReply)(nil),            // 76: choir.v1.ListNodesReply
-	(*NodeStatus)(nil),                // 77: choir.v1.NodeStatus
-	(*SpentPeriod)(nil),               // 78: choir.v1.SpentPeriod
-	(*Uptake)(nil),                    // 79: choir.v1.Uptake
-	(*UptakeGroup)(nil),               // 80: choir.v1.UptakeGroup
-	(*JobDecline)(nil),                // 81: choir.v1.JobDecline
-	(*RevokeNodeRequest)(nil),         // 82: choir.v1.RevokeNodeRequest
-	(*RevokeNodeReply)(nil),           // 83: choir.v1.RevokeNodeReply
-	(*RevokePersonRequest)(nil),       // 84: choir.v1.RevokePersonRequest
-	(*RevokePersonReply)(nil),         // 85: choir.v1.RevokePersonReply
-	(*ListJoinsRequest)(nil),          // 86: choir.v1.ListJoinsRequest
-	(*ListJoinsReply)(nil),            // 87: choir.v1.ListJoinsReply
-	(*JoinStatus)(nil),                // 88: choir.v1.JoinStatus
-	(*ApproveCoordinatorRequest)(nil), // 89: choir.v1.ApproveCoordinatorRequest
-	(*ApproveCoordinatorReply)(nil),   // 90: choir.v1.ApproveCoordinatorReply
-	(*RemoveCoordinatorRequest)(nil),  // 91: choir.v1.RemoveCoordinatorRequest
-	(*RemoveCoordinatorReply)(nil),    // 92: choir.v1.RemoveCoordinatorReply
-	(*ListCertificatesRequest)(nil),   // 93: choir.v1.ListCertificatesRequest
-	(*ListCertificatesReply)(nil),     // 94: choir.v1.ListCertificatesReply
-	(*RootStatus)(nil),                // 95: choir.v1.RootStatus
-	(*OfficerStatus)(nil),             // 96: choir.v1.OfficerStatus
-	(*RotateRootRequest)(nil),         // 97: choir.v1.RotateRootRequest
-	(*RotateRootReply)(nil),           // 98: choir.v1.RotateRootReply
-	(*RenewCoordinatorRequest)(nil),   // 99: choir.v1.RenewCoordinatorRequest
-	(*RenewCoordinatorReply)(nil),     // 100: choir.v1.RenewCoordinatorReply
-	(*AdmitOfficerRequest)(nil),       // 101: choir.v1.AdmitOfficerRequest
-	(*AdmitOfficerReply)(nil),         // 102: choir.v1.AdmitOfficerReply
-	(*ListJobsRequest)(nil),           // 103: choir.v1.ListJobsRequest
-	(*ListJobsReply)(nil),             // 104: choir.v1.ListJobsReply
-	(*ControlJobRequest)(nil),         // 105: choir.v1.ControlJobRequest
-	(*ControlJobReply)(nil),           // 106: choir.v1.ControlJobReply
-	(*DeleteJobRequest)(nil),          // 107: choir.v1.DeleteJobRequest
-	(*DeleteJobReply)(nil),            // 108: choir.v1.DeleteJobReply
-	(*DeleteReleaseRequest)(nil),      // 109: choir.v1.DeleteReleaseRequest
-	(*DeleteReleaseReply)(nil),        // 110: choir.v1.DeleteReleaseReply
-	(*PushRequest)(nil),               // 111: choir.v1.PushRequest
-	(*PromoteRequest)(nil),            // 112: choir.v1.PromoteRequest
-	(*RollBackRequest)(nil),           // 113: choir.v1.RollBackRequest
-	(*ListReleasesRequest)(nil),       // 114: choir.v1.ListReleasesRequest
-	(*ListReleasesReply)(nil),         // 115: choir.v1.ListReleasesReply
-	(*SubmitJobRequest)(nil),          // 116: choir.v1.SubmitJobRequest
-	(*SubmitJobReply)(nil),            // 117: choir.v1.SubmitJobReply
-	(*JobUpdate)(nil),                 // 118: choir.v1.JobUpdate
-	(*JobChange)(nil),                 // 119: choir.v1.JobChange
-	(*GetJobRequest)(nil),             // 120: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 121: choir.v1.JobStatus
-	(*SlowNode)(nil),                  // 122: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 123: choir.v1.RoundStatus
-	(*MaskingStatus)(nil),             // 124: choir.v1.MaskingStatus
-	(*GroupStatus)(nil),               // 125: choir.v1.GroupStatus
-	(*StatusRequest)(nil),             // 126: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 127: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 128: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 129: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 130: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 131: choir.v1.Policy
-	(*DecideRequest)(nil),             // 132: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 133: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 134: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 135: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 136: choir.v1.PresenceRequest
-	(*MaskingReport)(nil),             // 137: choir.v1.MaskingReport
-	(*PresenceReply)(nil),             // 138: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 139: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 140: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 141: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 142: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 143: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 144: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 145: choir.v1.CommittedReply
-	(*Command)(nil),                   // 146: choir.v1.Command
-	(*Weights)(nil),                   // 147: choir.v1.Weights
-	(*FileWeights)(nil),               // 148: choir.v1.FileWeights
-	(*Act)(nil),                       // 149: choir.v1.Act
-	(*RestoreCluster)(nil),            // 150: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 151: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 152: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 153: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 154: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 155: choir.v1.Enrol
-	(*SubmitJob)(nil),                 // 156: choir.v1.SubmitJob
-	(*Reads)(nil),                     // 157: choir.v1.Reads
-	(*Prices)(nil),                    // 158: choir.v1.Prices
-	(*OpenRound)(nil),                 // 159: choir.v1.OpenRound
-	(*FixGroups)(nil),                 // 160: choir.v1.FixGroups
-	(*Share)(nil),                     // 161: choir.v1.Share
-	(*GroupTerms)(nil),                // 162: choir.v1.GroupTerms
-	(*SetEvaluation)(nil),             // 163: choir.v1.SetEvaluation
-	(*FixSharers)(nil),                // 164: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 165: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 166: choir.v1.Accepted
-	(*CutRound)(nil),                  // 167: choir.v1.CutRound
-	(*Charge)(nil),                    // 168: choir.v1.Charge
-	(*CloseRound)(nil),                // 169: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 170: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 171: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 172: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 173: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 174: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 175: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 176: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 177: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 178: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 179: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 180: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 181: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 182: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 183: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 184: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 185: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 186: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 187: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 188: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 189: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 190: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 191: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 192: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 193: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 194: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 195: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 196: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 197: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 198: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 199: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 200: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 201: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 202: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 203: choir.v1.ListOrdersReply
-	(*OrderStatus)(nil),               // 204: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 205: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 206: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 207: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 208: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 209: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 210: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 211: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 212: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 213: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 214: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 215: choir.v1.RunPlan
-	(*Review)(nil),                    // 216: choir.v1.Review
-	(*ModelReview)(nil),               // 217: choir.v1.ModelReview
-	(*Moments)(nil),                   // 218: choir.v1.Moments
-	(*ColumnReview)(nil),              // 219: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 220: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 221: choir.v1.OddNode
-	(*Condition)(nil),                 // 222: choir.v1.Condition
-	(*NodeCondition)(nil),             // 223: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 224: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 225: choir.v1.ModelCondition
-	(*DriftedColumn)(nil),             // 226: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 227: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 228: choir.v1.Overview
-	(*ModelOverview)(nil),             // 229: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 230: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 231: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 232: choir.v1.Concern
-	nil,                               // 233: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 234: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 235: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 236: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 237: choir.v1.CreateToken.LabelsEntry
+	(*TrainerFailure)(nil),            // 36: choir.v1.TrainerFailure
+	(*PollReply)(nil),                 // 37: choir.v1.PollReply
+	(*ProveHeadRequest)(nil),          // 38: choir.v1.ProveHeadRequest
+	(*ProveHeadReply)(nil),            // 39: choir.v1.ProveHeadReply
+	(*LogPrefix)(nil),                 // 40: choir.v1.LogPrefix
+	(*RoundEnd)(nil),                  // 41: choir.v1.RoundEnd
+	(*UploadAddress)(nil),             // 42: choir.v1.UploadAddress
+	(*ReleaseRef)(nil),                // 43: choir.v1.ReleaseRef
+	(*Task)(nil),                      // 44: choir.v1.Task
+	(*ExchangeRequest)(nil),           // 45: choir.v1.ExchangeRequest
+	(*ExchangeReply)(nil),             // 46: choir.v1.ExchangeReply
+	(*RelayRequest)(nil),              // 47: choir.v1.RelayRequest
+	(*RelayReply)(nil),                // 48: choir.v1.RelayReply
+	(*JobSpec)(nil),                   // 49: choir.v1.JobSpec
+	(*Examples)(nil),                  // 50: choir.v1.Examples
+	(*LabelMatch)(nil),                // 51: choir.v1.LabelMatch
+	(*UploadRequest)(nil),             // 52: choir.v1.UploadRequest
+	(*UploadHeader)(nil),              // 53: choir.v1.UploadHeader
+	(*UploadReply)(nil),               // 54: choir.v1.UploadReply
+	(*OutcomeRequest)(nil),            // 55: choir.v1.OutcomeRequest
+	(*Outcome)(nil),                   // 56: choir.v1.Outcome
+	(*Receipt)(nil),                   // 57: choir.v1.Receipt
+	(*Refusal)(nil),                   // 58: choir.v1.Refusal
+	(*BlobRequest)(nil),               // 59: choir.v1.BlobRequest
+	(*BlobChunk)(nil),                 // 60: choir.v1.BlobChunk
+	(*PutBlobReply)(nil),              // 61: choir.v1.PutBlobReply
+	(*ReleaseRequest)(nil),            // 62: choir.v1.ReleaseRequest
+	(*Release)(nil),                   // 63: choir.v1.Release
+	(*Canary)(nil),                    // 64: choir.v1.Canary
+	(*ServingSum)(nil),                // 65: choir.v1.ServingSum
+	(*Variant)(nil),                   // 66: choir.v1.Variant
+	(*EvaluationSum)(nil),             // 67: choir.v1.EvaluationSum
+	(*Figure)(nil),                    // 68: choir.v1.Figure
+	(*CreateTokenRequest)(nil),        // 69: choir.v1.CreateTokenRequest
+	(*CreateTokenReply)(nil),          // 70: choir.v1.CreateTokenReply
+	(*ListTokensRequest)(nil),         // 71: choir.v1.ListTokensRequest
+	(*ListTokensReply)(nil),           // 72: choir.v1.ListTokensReply
+	(*TokenStatus)(nil),               // 73: choir.v1.TokenStatus
+	(*RevokeTokenRequest)(nil),        // 74: choir.v1.RevokeTokenRequest
+	(*RevokeTokenReply)(nil),          // 75: choir.v1.RevokeTokenReply
+	(*ListNodesRequest)(nil),          // 76: choir.v1.ListNodesRequest
+	(*ListNodesReply)(nil),            // 77: choir.v1.ListNodesReply
+	(*NodeStatus)(nil),                // 78: choir.v1.NodeStatus
+	(*SpentPeriod)(nil),               // 79: choir.v1.SpentPeriod
+	(*Uptake)(nil),                    // 80: choir.v1.Uptake
+	(*UptakeGroup)(nil),               // 81: choir.v1.UptakeGroup
+	(*JobDecline)(nil),                // 82: choir.v1.JobDecline
+	(*RevokeNodeRequest)(nil),         // 83: choir.v1.RevokeNodeRequest
+	(*RevokeNodeReply)(nil),           // 84: choir.v1.RevokeNodeReply
+	(*RevokePersonRequest)(nil),       // 85: choir.v1.RevokePersonRequest
+	(*RevokePersonReply)(nil),         // 86: choir.v1.RevokePersonReply
+	(*ListJoinsRequest)(nil),          // 87: choir.v1.ListJoinsRequest
+	(*ListJoinsReply)(nil),            // 88: choir.v1.ListJoinsReply
+	(*JoinStatus)(nil),                // 89: choir.v1.JoinStatus
+	(*ApproveCoordinatorRequest)(nil), // 90: choir.v1.ApproveCoordinatorRequest
+	(*ApproveCoordinatorReply)(nil),   // 91: choir.v1.ApproveCoordinatorReply
+	(*RemoveCoordinatorRequest)(nil),  // 92: choir.v1.RemoveCoordinatorRequest
+	(*RemoveCoordinatorReply)(nil),    // 93: choir.v1.RemoveCoordinatorReply
+	(*ListCertificatesRequest)(nil),   // 94: choir.v1.ListCertificatesRequest
+	(*ListCertificatesReply)(nil),     // 95: choir.v1.ListCertificatesReply
+	(*RootStatus)(nil),                // 96: choir.v1.RootStatus
+	(*OfficerStatus)(nil),             // 97: choir.v1.OfficerStatus
+	(*RotateRootRequest)(nil),         // 98: choir.v1.RotateRootRequest
+	(*RotateRootReply)(nil),           // 99: choir.v1.RotateRootReply
+	(*RenewCoordinatorRequest)(nil),   // 100: choir.v1.RenewCoordinatorRequest
+	(*RenewCoordinatorReply)(nil),     // 101: choir.v1.RenewCoordinatorReply
+	(*AdmitOfficerRequest)(nil),       // 102: choir.v1.AdmitOfficerRequest
+	(*AdmitOfficerReply)(nil),         // 103: choir.v1.AdmitOfficerReply
+	(*ListJobsRequest)(nil),           // 104: choir.v1.ListJobsRequest
+	(*ListJobsReply)(nil),             // 105: choir.v1.ListJobsReply
+	(*ControlJobRequest)(nil),         // 106: choir.v1.ControlJobRequest
+	(*ControlJobReply)(nil),           // 107: choir.v1.ControlJobReply
+	(*DeleteJobRequest)(nil),          // 108: choir.v1.DeleteJobRequest
+	(*DeleteJobReply)(nil),            // 109: choir.v1.DeleteJobReply
+	(*DeleteReleaseRequest)(nil),      // 110: choir.v1.DeleteReleaseRequest
+	(*DeleteReleaseReply)(nil),        // 111: choir.v1.DeleteReleaseReply
+	(*PushRequest)(nil),               // 112: choir.v1.PushRequest
+	(*PromoteRequest)(nil),            // 113: choir.v1.PromoteRequest
+	(*RollBackRequest)(nil),           // 114: choir.v1.RollBackRequest
+	(*ListReleasesRequest)(nil),       // 115: choir.v1.ListReleasesRequest
+	(*ListReleasesReply)(nil),         // 116: choir.v1.ListReleasesReply
+	(*SubmitJobRequest)(nil),          // 117: choir.v1.SubmitJobRequest
+	(*SubmitJobReply)(nil),            // 118: choir.v1.SubmitJobReply
+	(*JobUpdate)(nil),                 // 119: choir.v1.JobUpdate
+	(*JobChange)(nil),                 // 120: choir.v1.JobChange
+	(*GetJobRequest)(nil),             // 121: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 122: choir.v1.JobStatus
+	(*SlowNode)(nil),                  // 123: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 124: choir.v1.RoundStatus
+	(*MaskingStatus)(nil),             // 125: choir.v1.MaskingStatus
+	(*GroupStatus)(nil),               // 126: choir.v1.GroupStatus
+	(*StatusRequest)(nil),             // 127: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 128: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 129: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 130: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 131: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 132: choir.v1.Policy
+	(*DecideRequest)(nil),             // 133: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 134: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 135: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 136: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 137: choir.v1.PresenceRequest
+	(*MaskingReport)(nil),             // 138: choir.v1.MaskingReport
+	(*PresenceReply)(nil),             // 139: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 140: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 141: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 142: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 143: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 144: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 145: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 146: choir.v1.CommittedReply
+	(*Command)(nil),                   // 147: choir.v1.Command
+	(*Weights)(nil),                   // 148: choir.v1.Weights
+	(*FileWeights)(nil),               // 149: choir.v1.FileWeights
+	(*Act)(nil),                       // 150: choir.v1.Act
+	(*RestoreCluster)(nil),            // 151: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 152: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 153: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 154: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 155: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 156: choir.v1.Enrol
+	(*SubmitJob)(nil),                 // 157: choir.v1.SubmitJob
+	(*Reads)(nil),                     // 158: choir.v1.Reads
+	(*Prices)(nil),                    // 159: choir.v1.Prices
+	(*OpenRound)(nil),                 // 160: choir.v1.OpenRound
+	(*FixGroups)(nil),                 // 161: choir.v1.FixGroups
+	(*Share)(nil),                     // 162: choir.v1.Share
+	(*GroupTerms)(nil),                // 163: choir.v1.GroupTerms
+	(*SetEvaluation)(nil),             // 164: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 165: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 166: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 167: choir.v1.Accepted
+	(*CutRound)(nil),                  // 168: choir.v1.CutRound
+	(*Charge)(nil),                    // 169: choir.v1.Charge
+	(*CloseRound)(nil),                // 170: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 171: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 172: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 173: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 174: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 175: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 176: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 177: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 178: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 179: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 180: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 181: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 182: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 183: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 184: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 185: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 186: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 187: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 188: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 189: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 190: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 191: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 192: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 193: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 194: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 195: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 196: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 197: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 198: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 199: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 200: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 201: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 202: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 203: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 204: choir.v1.ListOrdersReply
+	(*OrderStatus)(nil),               // 205: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 206: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 207: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 208: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 209: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 210: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 211: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 212: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 213: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 214: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 215: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 216: choir.v1.RunPlan
+	(*Review)(nil),                    // 217: choir.v1.Review
+	(*ModelReview)(nil),               // 218: choir.v1.ModelReview
+	(*Moments)(nil),                   // 219: choir.v1.Moments
+	(*ColumnReview)(nil),              // 220: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 221: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 222: choir.v1.OddNode
+	(*Condition)(nil),                 // 223: choir.v1.Condition
+	(*NodeCondition)(nil),             // 224: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 225: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 226: choir.v1.ModelCondition
+	(*DriftedColumn)(nil),             // 227: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 228: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 229: choir.v1.Overview
+	(*ModelOverview)(nil),             // 230: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 231: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 232: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 233: choir.v1.Concern
+	nil,                               // 234: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 235: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 236: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 237: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 238: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
-	48,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
-	48,  // 1: choir.v1.GetAnswerReply.spec:type_name -> choir.v1.JobSpec
+	49,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
+	49,  // 1: choir.v1.GetAnswerReply.spec:type_name -> choir.v1.JobSpec
 	11,  // 2: choir.v1.LearntReply.releases:type_name -> choir.v1.LearntRelease
 	11,  // 3: choir.v1.LearntReply.doubtful:type_name -> choir.v1.LearntRelease
 	10,  // 4: choir.v1.LearntReply.jobs:type_name -> choir.v1.LearntJob
 	12,  // 5: choir.v1.LearntJob.lessons:type_name -> choir.v1.Lesson
 	12,  // 6: choir.v1.LearntRelease.lessons:type_name -> choir.v1.Lesson
 	23,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	152, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	153, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	28,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	233, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	234, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	28,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	35,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	28,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -19632,336 +19746,338 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	30,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	31,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	33,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	222, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	223, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	28,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	32,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	220, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	221, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	28,  // 23: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
-	43,  // 24: choir.v1.PollReply.task:type_name -> choir.v1.Task
-	41,  // 25: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
-	42,  // 26: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
-	40,  // 27: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
-	42,  // 28: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	206, // 29: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	39,  // 30: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
+	44,  // 24: choir.v1.PollReply.task:type_name -> choir.v1.Task
+	42,  // 25: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
+	43,  // 26: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
+	41,  // 27: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
+	43,  // 28: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
+	207, // 29: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	40,  // 30: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
 	28,  // 31: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
 	28,  // 32: choir.v1.Task.key:type_name -> choir.v1.RoundKey
 	0,   // 33: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
-	48,  // 34: choir.v1.Task.job:type_name -> choir.v1.JobSpec
+	49,  // 34: choir.v1.Task.job:type_name -> choir.v1.JobSpec
 	27,  // 35: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
 	26,  // 36: choir.v1.Task.signatures:type_name -> choir.v1.Signature
 	28,  // 37: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	214, // 38: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	214, // 39: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	215, // 38: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	215, // 39: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
 	28,  // 40: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
 	2,   // 41: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
 	2,   // 42: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
-	44,  // 43: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
-	50,  // 44: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	49,  // 45: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	42,  // 46: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	52,  // 47: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	45,  // 43: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
+	51,  // 44: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	50,  // 45: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	43,  // 46: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	53,  // 47: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
 	28,  // 48: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	55,  // 49: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	56,  // 49: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
 	28,  // 50: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	56,  // 51: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	57,  // 52: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	57,  // 51: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	58,  // 52: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
 	26,  // 53: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
 	26,  // 54: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	37,  // 55: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
-	38,  // 56: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
-	65,  // 57: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	38,  // 55: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
+	39,  // 56: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
+	66,  // 57: choir.v1.Release.variants:type_name -> choir.v1.Variant
 	26,  // 58: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	63,  // 59: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	80,  // 60: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	214, // 61: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	214, // 62: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
-	64,  // 63: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	64,  // 64: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	66,  // 65: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	67,  // 66: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	67,  // 67: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	234, // 68: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	72,  // 69: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	235, // 70: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	77,  // 71: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	236, // 72: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	81,  // 73: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	64,  // 59: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	81,  // 60: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	215, // 61: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	215, // 62: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	65,  // 63: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	65,  // 64: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	67,  // 65: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	68,  // 66: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	68,  // 67: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
+	235, // 68: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	73,  // 69: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	236, // 70: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	78,  // 71: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	237, // 72: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	82,  // 73: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
 	31,  // 74: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	79,  // 75: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	78,  // 76: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	79,  // 77: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	88,  // 78: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	95,  // 79: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	187, // 80: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	96,  // 81: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	187, // 82: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	187, // 83: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	121, // 84: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	116, // 85: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	59,  // 86: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	62,  // 87: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	48,  // 88: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	48,  // 89: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
-	118, // 90: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
-	119, // 91: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
-	123, // 92: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	141, // 93: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	65,  // 94: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	122, // 95: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	215, // 96: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	216, // 97: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	221, // 98: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
-	48,  // 99: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
-	118, // 100: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
-	30,  // 101: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 102: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	66,  // 103: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	124, // 104: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	2,   // 105: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	125, // 106: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	161, // 107: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	128, // 108: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	28,  // 109: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	42,  // 110: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	28,  // 111: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 112: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	141, // 113: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	141, // 114: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	140, // 115: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	139, // 116: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	137, // 117: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	223, // 118: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	33,  // 119: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	30,  // 120: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	31,  // 121: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	26,  // 122: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	151, // 123: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	153, // 124: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	154, // 125: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	155, // 126: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	156, // 127: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	159, // 128: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	165, // 129: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	167, // 130: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	168, // 131: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	169, // 132: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	171, // 133: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	172, // 134: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	173, // 135: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	185, // 136: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	174, // 137: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	175, // 138: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	179, // 139: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	180, // 140: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	181, // 141: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	182, // 142: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	184, // 143: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	186, // 144: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	188, // 145: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	190, // 146: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	197, // 147: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	191, // 148: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	192, // 149: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	150, // 150: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	193, // 151: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	194, // 152: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	195, // 153: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	196, // 154: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	15,  // 155: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	183, // 156: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	160, // 157: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	164, // 158: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	198, // 159: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	199, // 160: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	176, // 161: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	189, // 162: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	147, // 163: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	149, // 164: choir.v1.Command.act:type_name -> choir.v1.Act
-	147, // 165: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	148, // 166: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	152, // 167: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	27,  // 168: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	237, // 169: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	48,  // 170: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	158, // 171: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	213, // 172: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	157, // 173: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	28,  // 174: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 175: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	160, // 176: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	28,  // 177: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	162, // 178: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	161, // 179: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	28,  // 180: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	28,  // 181: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	166, // 182: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	28,  // 183: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	28,  // 184: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	28,  // 185: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	66,  // 186: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	170, // 187: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	163, // 188: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	216, // 189: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	28,  // 190: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	28,  // 191: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	65,  // 192: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	66,  // 193: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	28,  // 194: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	213, // 195: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	215, // 196: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	187, // 197: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	187, // 198: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	204, // 199: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	205, // 200: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	19,  // 201: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	209, // 202: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	206, // 203: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	214, // 204: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	214, // 205: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	217, // 206: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	219, // 207: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	218, // 208: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	218, // 209: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	220, // 210: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	224, // 211: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	225, // 212: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	226, // 213: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	229, // 214: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	232, // 215: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	67,  // 216: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	67,  // 217: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	230, // 218: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	231, // 219: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	67,  // 220: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	16,  // 221: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	18,  // 222: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	24,  // 223: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	19,  // 224: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	29,  // 225: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	51,  // 226: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	54,  // 227: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	58,  // 228: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	61,  // 229: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	44,  // 230: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	68,  // 231: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	70,  // 232: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	73,  // 233: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	75,  // 234: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	82,  // 235: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	84,  // 236: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	86,  // 237: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	89,  // 238: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	93,  // 239: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	97,  // 240: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	99,  // 241: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	101, // 242: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	91,  // 243: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	103, // 244: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	105, // 245: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	114, // 246: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	116, // 247: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	120, // 248: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	120, // 249: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	61,  // 250: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	58,  // 251: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	126, // 252: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	129, // 253: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	107, // 254: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	109, // 255: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	210, // 256: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	113, // 257: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	112, // 258: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	111, // 259: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	59,  // 260: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	130, // 261: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	132, // 262: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	200, // 263: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	202, // 264: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	207, // 265: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 266: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 267: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 268: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	177, // 269: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	211, // 270: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	21,  // 271: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	13,  // 272: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	37,  // 273: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	134, // 274: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	59,  // 275: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	58,  // 276: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	136, // 277: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	142, // 278: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	144, // 279: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	46,  // 280: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	227, // 281: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	17,  // 282: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	17,  // 283: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	25,  // 284: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	20,  // 285: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	36,  // 286: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	53,  // 287: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	55,  // 288: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	59,  // 289: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	62,  // 290: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	45,  // 291: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	69,  // 292: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	71,  // 293: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	74,  // 294: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	76,  // 295: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	83,  // 296: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	85,  // 297: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	87,  // 298: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	90,  // 299: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	94,  // 300: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	98,  // 301: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	100, // 302: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	102, // 303: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	92,  // 304: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	104, // 305: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	106, // 306: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	115, // 307: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	117, // 308: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	121, // 309: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	121, // 310: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	62,  // 311: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	59,  // 312: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	127, // 313: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	59,  // 314: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	108, // 315: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	110, // 316: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	59,  // 317: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	62,  // 318: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	62,  // 319: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	117, // 320: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 321: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	131, // 322: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	133, // 323: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	201, // 324: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	203, // 325: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	208, // 326: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 327: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 328: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 329: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	178, // 330: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	212, // 331: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	22,  // 332: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	14,  // 333: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	38,  // 334: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	135, // 335: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	60,  // 336: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	59,  // 337: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	138, // 338: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	143, // 339: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	145, // 340: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	47,  // 341: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	228, // 342: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	282, // [282:343] is the sub-list for method output_type
-	221, // [221:282] is the sub-list for method input_type
-	221, // [221:221] is the sub-list for extension type_name
-	221, // [221:221] is the sub-list for extension extendee
-	0,   // [0:221] is the sub-list for field type_name
+	80,  // 75: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	79,  // 76: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	80,  // 77: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	89,  // 78: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	96,  // 79: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	188, // 80: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	97,  // 81: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	188, // 82: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	188, // 83: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	122, // 84: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	117, // 85: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	60,  // 86: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	63,  // 87: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	49,  // 88: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	49,  // 89: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
+	119, // 90: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
+	120, // 91: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
+	124, // 92: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	142, // 93: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	66,  // 94: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	123, // 95: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	216, // 96: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	217, // 97: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	222, // 98: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	49,  // 99: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
+	119, // 100: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	36,  // 101: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
+	30,  // 102: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 103: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	67,  // 104: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	125, // 105: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	2,   // 106: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	126, // 107: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	162, // 108: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	129, // 109: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	28,  // 110: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	43,  // 111: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	28,  // 112: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 113: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	142, // 114: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	142, // 115: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	141, // 116: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	140, // 117: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	138, // 118: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	224, // 119: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	36,  // 120: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	33,  // 121: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	30,  // 122: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	31,  // 123: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	26,  // 124: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	152, // 125: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	154, // 126: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	155, // 127: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	156, // 128: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	157, // 129: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	160, // 130: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	166, // 131: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	168, // 132: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	169, // 133: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	170, // 134: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	172, // 135: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	173, // 136: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	174, // 137: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	186, // 138: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	175, // 139: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	176, // 140: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	180, // 141: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	181, // 142: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	182, // 143: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	183, // 144: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	185, // 145: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	187, // 146: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	189, // 147: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	191, // 148: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	198, // 149: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	192, // 150: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	193, // 151: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	151, // 152: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	194, // 153: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	195, // 154: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	196, // 155: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	197, // 156: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	15,  // 157: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	184, // 158: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	161, // 159: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	165, // 160: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	199, // 161: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	200, // 162: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	177, // 163: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	190, // 164: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	148, // 165: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	150, // 166: choir.v1.Command.act:type_name -> choir.v1.Act
+	148, // 167: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	149, // 168: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	153, // 169: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	27,  // 170: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	238, // 171: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	49,  // 172: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	159, // 173: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	214, // 174: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	158, // 175: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	28,  // 176: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 177: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	161, // 178: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	28,  // 179: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	163, // 180: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	162, // 181: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	28,  // 182: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	28,  // 183: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	167, // 184: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	28,  // 185: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	28,  // 186: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	28,  // 187: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	67,  // 188: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	171, // 189: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	164, // 190: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	217, // 191: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	28,  // 192: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	28,  // 193: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	66,  // 194: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	67,  // 195: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	28,  // 196: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	214, // 197: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	216, // 198: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	188, // 199: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	188, // 200: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	205, // 201: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	206, // 202: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	19,  // 203: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	210, // 204: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	207, // 205: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	215, // 206: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	215, // 207: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	218, // 208: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	220, // 209: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	219, // 210: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	219, // 211: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	221, // 212: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	225, // 213: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	226, // 214: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	227, // 215: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	230, // 216: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	233, // 217: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	68,  // 218: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	68,  // 219: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	231, // 220: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	232, // 221: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	68,  // 222: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	16,  // 223: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	18,  // 224: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	24,  // 225: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	19,  // 226: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	29,  // 227: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	52,  // 228: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	55,  // 229: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	59,  // 230: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	62,  // 231: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	45,  // 232: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	69,  // 233: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	71,  // 234: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	74,  // 235: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	76,  // 236: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	83,  // 237: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	85,  // 238: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	87,  // 239: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	90,  // 240: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	94,  // 241: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	98,  // 242: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	100, // 243: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	102, // 244: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	92,  // 245: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	104, // 246: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	106, // 247: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	115, // 248: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	117, // 249: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	121, // 250: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	121, // 251: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	62,  // 252: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	59,  // 253: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	127, // 254: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	130, // 255: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	108, // 256: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	110, // 257: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	211, // 258: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	114, // 259: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	113, // 260: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	112, // 261: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	60,  // 262: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	131, // 263: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	133, // 264: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	201, // 265: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	203, // 266: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	208, // 267: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 268: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 269: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 270: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	178, // 271: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	212, // 272: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	21,  // 273: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	13,  // 274: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	38,  // 275: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	135, // 276: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	60,  // 277: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	59,  // 278: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	137, // 279: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	143, // 280: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	145, // 281: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	47,  // 282: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	228, // 283: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	17,  // 284: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	17,  // 285: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	25,  // 286: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	20,  // 287: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	37,  // 288: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	54,  // 289: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	56,  // 290: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	60,  // 291: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	63,  // 292: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	46,  // 293: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	70,  // 294: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	72,  // 295: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	75,  // 296: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	77,  // 297: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	84,  // 298: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	86,  // 299: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	88,  // 300: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	91,  // 301: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	95,  // 302: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	99,  // 303: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	101, // 304: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	103, // 305: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	93,  // 306: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	105, // 307: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	107, // 308: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	116, // 309: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	118, // 310: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	122, // 311: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	122, // 312: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	63,  // 313: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	60,  // 314: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	128, // 315: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	60,  // 316: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	109, // 317: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	111, // 318: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	60,  // 319: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	63,  // 320: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	63,  // 321: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	118, // 322: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 323: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	132, // 324: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	134, // 325: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	202, // 326: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	204, // 327: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	209, // 328: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 329: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 330: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 331: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	179, // 332: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	213, // 333: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	22,  // 334: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	14,  // 335: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	39,  // 336: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	136, // 337: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	61,  // 338: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	60,  // 339: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	139, // 340: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	144, // 341: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	146, // 342: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	48,  // 343: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	229, // 344: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	284, // [284:345] is the sub-list for method output_type
+	223, // [223:284] is the sub-list for method input_type
+	223, // [223:223] is the sub-list for extension type_name
+	223, // [223:223] is the sub-list for extension extendee
+	0,   // [0:223] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -19969,28 +20085,28 @@ func file_choir_v1_choir_proto_init() {
 	if File_choir_v1_choir_proto != nil {
 		return
 	}
-	file_choir_v1_choir_proto_msgTypes[48].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[49].OneofWrappers = []any{
 		(*UploadRequest_Header)(nil),
 		(*UploadRequest_Chunk)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[50].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[51].OneofWrappers = []any{
 		(*UploadReply_Acknowledged)(nil),
 		(*UploadReply_Outcome)(nil),
 		(*UploadReply_Offset)(nil),
 		(*UploadReply_Wait)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[52].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[53].OneofWrappers = []any{
 		(*Outcome_Receipt)(nil),
 		(*Outcome_Refusal)(nil),
 		(*Outcome_Pending)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[108].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[109].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 		(*PushRequest_Validation)(nil),
 		(*PushRequest_Public)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[143].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[144].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -20039,7 +20155,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   235,
+			NumMessages:   236,
 			NumExtensions: 0,
 			NumServices:   19,
 		},
