@@ -14,6 +14,7 @@ import (
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
+	"choir.example/internal/sorting"
 )
 
 const (
@@ -235,7 +236,7 @@ func (u *upkeep) lackOf(lost []state.Digest) error {
 			}
 		}
 	}
-	slices.SortFunc(lost, func(a, b state.Digest) int {
+	sorting.Sort(lost, func(a, b state.Digest) int {
 		return cmp.Or(cmp.Compare(rank[a], rank[b]), bytes.Compare(a[:], b[:]))
 	})
 	first := lost[0]

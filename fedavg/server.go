@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/sorting"
 	"choir.example/model/kernel"
 )
 
@@ -35,7 +36,7 @@ func (a *Algorithm) step(
 	if err := a.checkRound(global, state, &c); err != nil {
 		return nil, fmt.Errorf("combine: %w", err)
 	}
-	each := slices.SortedFunc(slices.Values(c.Each),
+	each := sorting.Sorted(slices.Values(c.Each),
 		func(x, y Named) int { return strings.Compare(x.Node, y.Node) })
 	r := &Round{
 		Network: a.trained(), Global: global, Next: append([]float32(nil), global...),

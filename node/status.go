@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"choir.example/internal/mend"
+	"choir.example/internal/sorting"
 	"choir.example/node/inference"
 	"choir.example/node/internal/adapt"
 	"choir.example/node/internal/backlog"
@@ -189,7 +190,7 @@ func jobParts(sent []Sent) []JobPart {
 			p.Uncounted++
 		}
 	}
-	slices.SortStableFunc(out, func(a, b JobPart) int { return cmp.Compare(a.Job, b.Job) })
+	sorting.SortStable(out, func(a, b JobPart) int { return cmp.Compare(a.Job, b.Job) })
 	return out
 }
 

@@ -18,6 +18,7 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/sorting"
 	"choir.example/simulate"
 	"choir.example/simulate/partition"
 )
@@ -61,7 +62,7 @@ func New(runs []Run) *Report {
 	}
 	r := &Report{}
 	for _, s := range bySetup {
-		slices.SortStableFunc(s.Runs,
+		sorting.SortStable(s.Runs,
 			func(a, b Run) int { return cmp.Compare(a.Result.Seed, b.Result.Seed) })
 		r.Setups = append(r.Setups, s)
 	}

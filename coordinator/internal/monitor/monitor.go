@@ -15,6 +15,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/sorting"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -86,7 +87,7 @@ func Assess(facts Facts) *Report {
 	for _, name := range a.State.ListedJobs() {
 		a.checkJob(a.State.Jobs[name])
 	}
-	slices.SortStableFunc(a.findings,
+	sorting.SortStable(a.findings,
 		func(x, y finding) int { return overview.Compare(x.Concern, y.Concern) })
 	for _, f := range a.findings {
 		out.Concerns = append(out.Concerns, f.Concern)

@@ -3,7 +3,6 @@ package rounds
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"choir.example/coordinator/internal/attempt"
@@ -11,6 +10,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/sorting"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -149,7 +149,7 @@ func (rs *Rounds) merge(
 		return nil, &abandonError{err.Error()}
 	}
 	all.sum = encoding.PlainSum(sum)
-	slices.SortFunc(all.each, func(a, b fedavg.Named) int { return strings.Compare(a.Node, b.Node) })
+	sorting.Sort(all.each, func(a, b fedavg.Named) int { return strings.Compare(a.Node, b.Node) })
 	return all, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/doubt"
+	"choir.example/internal/sorting"
 	"choir.example/model/data"
 )
 
@@ -52,7 +53,7 @@ func (r *Review) readColumns(s *data.Schema, sums []int64) {
 			r.Columns = append(r.Columns, c)
 		}
 	}
-	slices.SortStableFunc(r.Columns, func(a, b Column) int {
+	sorting.SortStable(r.Columns, func(a, b Column) int {
 		return cmp.Or(cmp.Compare(b.LeftOutRows, a.LeftOutRows),
 			cmp.Compare(b.LeftOutValues+b.Beyond, a.LeftOutValues+a.Beyond))
 	})

@@ -2,7 +2,8 @@ package review
 
 import (
 	"cmp"
-	"slices"
+
+	"choir.example/internal/sorting"
 )
 
 // HideNodes takes out of a masked job's review what may tell of one node, before the log and the
@@ -27,7 +28,7 @@ func (r *Review) HideNodes() {
 			named = append(named, c)
 		}
 	}
-	slices.SortFunc(named, func(a, b Column) int {
+	sorting.Sort(named, func(a, b Column) int {
 		return cmp.Or(cmp.Compare(b.LeftOutRows, a.LeftOutRows),
 			cmp.Compare(b.LeftOutValues, a.LeftOutValues), cmp.Compare(a.Name, b.Name))
 	})

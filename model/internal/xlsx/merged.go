@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 
+	"choir.example/internal/sorting"
 	"choir.example/model/internal/grid"
 )
 
@@ -61,7 +62,7 @@ func (r *Reader) readMerged(name string) error {
 	if !errors.Is(err, io.EOF) {
 		return damaged(err)
 	}
-	slices.SortFunc(r.merged.ahead, func(a, b span) int { return cmp.Compare(a.top, b.top) })
+	sorting.Sort(r.merged.ahead, func(a, b span) int { return cmp.Compare(a.top, b.top) })
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/internal/format"
 	"choir.example/internal/quality"
+	"choir.example/internal/sorting"
 	"choir.example/node/internal/drift"
 )
 
@@ -50,7 +51,7 @@ func (w *Watch) Qualities() (all []Quality) {
 }
 
 func (h history) days() (all []Day) {
-	periods := slices.SortedStableFunc(slices.Values(h.all()),
+	periods := sorting.SortedStable(slices.Values(h.all()),
 		func(a, b Period) int { return a.Day.Compare(b.Day) })
 	var sum Period
 	for i, p := range periods {

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"choir.example/internal/plot"
+	"choir.example/internal/sorting"
 	"choir.example/simulate"
 )
 
@@ -48,7 +49,7 @@ func (r *Result) gainsChart() plot.Intervals {
 	}
 	nodes := slices.DeleteFunc(slices.Clone(r.best.Nodes),
 		func(n Node) bool { return n.Gain == nil })
-	slices.SortStableFunc(nodes, func(a, b Node) int {
+	sorting.SortStable(nodes, func(a, b Node) int {
 		return cmp.Compare(b.Gain.Value, a.Gain.Value)
 	})
 	if r.Gain != nil {

@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/coordinator"
+	"choir.example/internal/sorting"
 	"choir.example/privacy/seal"
 )
 
@@ -70,7 +71,7 @@ func (c *runCommand) officers(t *cli.Terminal, root *seal.Root) (prints [][]byte
 			print)
 		prints = append(prints, print[:])
 	}
-	slices.SortFunc(prints, bytes.Compare)
+	sorting.Sort(prints, bytes.Compare)
 	return slices.CompactFunc(prints, bytes.Equal), nil
 }
 
