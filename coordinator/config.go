@@ -48,7 +48,7 @@ type Config struct {
 	OfficerRequired bool
 
 	Heartbeat    time.Duration // raft heartbeat and election timeout, in [50 ms, 10 s]; default 500 ms
-	BatchUpdates int           // a batch is cut at this many updates, in [1, 64]; default 8
+	BatchUpdates int           // a batch is cut at this many updates, in [1, 64]; default 16
 	// or when its first update has waited this long, in [1 ms, 10 s]; default 500 ms
 	BatchDelay time.Duration
 	Uploads    int // updates verified at once; more wait, in [1, 1024]; default 16
@@ -65,7 +65,7 @@ type Voter = cluster.Voter
 // DefaultConfig is a coordinator for one site.
 func DefaultConfig() Config {
 	return Config{
-		Heartbeat: 500 * time.Millisecond, BatchUpdates: 8, BatchDelay: 500 * time.Millisecond,
+		Heartbeat: 500 * time.Millisecond, BatchUpdates: 16, BatchDelay: 500 * time.Millisecond,
 		Uploads: 16, EpochLife: 24 * time.Hour, MaxUpdate: 1 << 30,
 	}
 }

@@ -1,13 +1,14 @@
 package coordinator
 
 import (
-	"context"
 	"errors"
 	"slices"
 
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/state"
+	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -52,23 +53,29 @@ func public(s *state.State, id state.Digest) bool {
 
 // streamPublic sends a public blob or a live encoder in chunks.
 func (c *Coordinator) streamPublic(
-	ctx context.Context, req *choirv1.BlobRequest, send func(*choirv1.BlobChunk) error,
+	req *choirv1.BlobRequest, stream grpc.ServerStreamingServer[choirv1.BlobChunk],
 ) error {
+	ctx, send := stream.Context(), stream.Send
 	if len(req.Id) != 32 {
 		return status.Errorf(codes.InvalidArgument, "blob id of %d bytes, want 32", len(req.Id))
 	}
 	if o := c.replica.State().RecallOf([32]byte(req.Id)); o != nil {
 		return status.Errorf(codes.NotFound, "%s, which has this model", state.WhyRecalled(o))
 	}
-	serve := c.blobs.Serve
+	shared := c.blobs.IsShared([32]byte(req.Id))
 	if s, id := c.replica.State(), state.Digest(req.Id); !public(s, id) {
 		if !slices.Contains(liveEncoders(s), id) {
 			return status.Errorf(codes.NotFound, "blob %x is not public", req.Id)
 		}
-		serve = c.blobs.ServeFromDisk // it would push the models of rounds out of memory
+		shared = false // it would push the models of rounds out of memory
 	}
 	if len(req.Base) > 0 {
 		return c.streamChain(ctx, req, send)
+	}
+	serve := c.blobs.Serve
+	if !shared {
+		serve = c.blobs.ServeFromDisk
+		send = func(m *choirv1.BlobChunk) error { return stream.SendMsg(rpc.Copied{BlobChunk: m}) }
 	}
 	var sending error
 	var total, sent uint64
@@ -96,6 +103,6 @@ func (c *Coordinator) streamPublic(
 // errEnough ends a stream whose receiver has the rest.
 var errEnough = errors.New("the receiver has the rest")
 
-// publicChunk is the size of a chunk for nodes, in bytes. A cut connection loses the chunk under
-// way; at 64 kbit/s this is two seconds.
+// publicChunk is the least size of a chunk for nodes, in bytes. A cut connection loses the chunk
+// under way; at 64 kbit/s this is two seconds.
 const publicChunk = 16 << 10

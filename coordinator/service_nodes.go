@@ -65,7 +65,7 @@ func (c nodesService) GetOutcome(
 
 // GetBlob streams what nodes may read: models, statistics and the published variants of releases.
 func (c nodesService) GetBlob(req *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
-	return c.streamPublic(stream.Context(), req, stream.Send)
+	return c.streamPublic(req, stream)
 }
 
 // GetRelease describes a release and proves that it was committed. If a majority does not sign in

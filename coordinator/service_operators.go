@@ -93,7 +93,7 @@ func variantStatuses(rel state.Release) (out []*choirv1.Variant) {
 func (c operatorsService) GetBlob(
 	req *choirv1.BlobRequest, stream choirv1.Operators_GetBlobServer,
 ) error {
-	return c.streamPublic(stream.Context(), req, stream.Send)
+	return c.streamPublic(req, stream)
 }
 
 // GetStatus describes the cluster as this coordinator sees it. If no leader confirms that, it

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,6 +38,7 @@ type streamed struct {
 	tasks     []*choirv1.Task
 	shape     fedavg.Shape
 	collector *rounds.Collector
+	verified  atomic.Pointer[func(node string)] // is called before an update is added up
 }
 
 func startStreamed(t *testing.T, nodes int, s fedavg.Settings) *streamed {
@@ -44,6 +46,11 @@ func startStreamed(t *testing.T, nodes int, s fedavg.Settings) *streamed {
 		c.BatchUpdates, c.BatchDelay = 64, 10*time.Second
 	})}
 	m := f.member("c1")
+	m.rounds.Config.Spooled = func(_ string, _ *state.Round, node string) {
+		if call := f.verified.Load(); call != nil {
+			(*call)(node)
+		}
+	}
 	m.rounds.SetMemory(1)
 	f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 	var names []string
@@ -184,10 +191,16 @@ func TestFailureAtTheLastByte(t *testing.T) {
 					}
 				}, good[0])
 				for _, cut := range []bool{false, true} {
-					for _, err := range f.together(func() { f.damage(good[3].envelope, cut) }, good[2:4]...) {
+					f.verified.Store(new(func(node string) {
+						if node == "n03" {
+							f.damage(good[3].envelope, cut)
+						}
+					}))
+					for _, err := range f.together(func() {}, good[2:4]...) {
 						f.refused(t, err, codes.Unavailable, "send again")
 					}
 				}
+				f.verified.Store(nil)
 				if r := f.round("c1", 1, state.PhaseOpen); r.Count != 1 {
 					t.Errorf("%d updates count, want the first alone", r.Count)
 				}

@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/canon"
 	"choir.example/internal/intcodec/head"
 	"choir.example/internal/metrics/reported"
+	"choir.example/internal/platform/memory"
 	"choir.example/model"
 	"choir.example/model/codec"
 )
@@ -176,7 +177,7 @@ func writeVectors[T codec.Int](w *canon.Writer, vs [][]T) {
 		widths[i] = codec.Width(v)
 		size += widths[i]*len(v) + 32
 	}
-	w.Buf = slices.Grow(w.Buf, size)
+	w.Buf = append(memory.Buffer(len(w.Buf)+size), w.Buf...)
 	for i, v := range vs {
 		w.Uint(uint64(len(v)))
 		if len(v) > 0 {

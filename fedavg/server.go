@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/platform/memory"
 	"choir.example/internal/sorting"
 	"choir.example/model/kernel"
 )
@@ -39,8 +40,8 @@ func (a *Algorithm) step(
 	each := sorting.Sorted(slices.Values(c.Each),
 		func(x, y Named) int { return strings.Compare(x.Node, y.Node) })
 	r := &Round{
-		Network: a.trained(), Global: global, Next: append([]float32(nil), global...),
-		State: state[:needs.State],
+		Network: a.trained(), Global: global, State: state[:needs.State],
+		Next:  append(memory.Make[float32](len(global))[:0], global...),
 		Count: int(s.Count), Fleet: c.Fleet, Public: a.Public, params: params, selection: selected,
 	}
 	for i := range needs.Scalars {

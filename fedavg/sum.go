@@ -11,6 +11,7 @@ import (
 
 	"choir.example/internal/canon"
 	"choir.example/internal/metrics/reported"
+	"choir.example/internal/platform/memory"
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/kernel"
@@ -49,7 +50,7 @@ func NewSum(s Shape) *Sum {
 		summed: s.Summed, reviewed: s.Review != nil,
 	}
 	for _, n := range s.Vectors {
-		sum.Vectors = append(sum.Vectors, make([]int64, n))
+		sum.Vectors = append(sum.Vectors, memory.Make[int64](n))
 	}
 	return sum
 }

@@ -17,10 +17,11 @@ type sizedBuffers struct {
 }
 
 // newBuffers makes a pool with sizes for small messages, for frames, for read and write buffers,
-// and for a chunk with the few bytes around it.
+// and for half a chunk and a whole one, with the few bytes around them.
 func newBuffers() buffers {
 	var b buffers
-	for _, size := range []int{1 << 10, 4 << 10, 16 << 10, 32 << 10, ChunkBytes + 4<<10} {
+	for _, size := range []int{1 << 10, 4 << 10, 16 << 10, 32 << 10, ChunkBytes/2 + 4<<10,
+		ChunkBytes + 4<<10} {
 		b = append(b, &sizedBuffers{size: size})
 	}
 	return b

@@ -17,15 +17,25 @@ import (
 // codec is gRPC's codec for protobuf messages with fewer copies of the chunks of models and
 // updates. The bytes on the wire are the same. It sends a chunk out of the slice in which it is, so
 // the sender must not change that slice afterwards, and copies it only once when it arrives.
-type codec struct{ encoding.CodecV2 }
+type codec struct {
+	encoding.CodecV2
+	copies buffers
+}
 
-func newCodec() codec { return codec{encoding.GetCodecV2("proto")} }
+func newCodec() codec { return codec{encoding.GetCodecV2("proto"), newBuffers()} }
+
+// Copied is a message whose sender reuses the chunk's memory. The copy makes no garbage.
+type Copied struct{ *choirv1.BlobChunk }
 
 // Marshal writes the chunk first, and the message's other fields after it.
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	var field protowire.Number
 	var chunk, rest []byte
 	var err error
+	borrowed, copied := v.(Copied)
+	if copied {
+		v = borrowed.BlobChunk
+	}
 	switch m := v.(type) {
 	case *choirv1.UploadRequest:
 		field, chunk = 2, m.GetChunk()
@@ -42,12 +52,16 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	}
 	head := protowire.AppendVarint(protowire.AppendTag(nil, field, protowire.BytesType),
 		uint64(len(chunk)))
-	return mem.BufferSlice{mem.SliceBuffer(head), mem.SliceBuffer(chunk), mem.SliceBuffer(rest)}, nil
+	var body mem.Buffer = mem.SliceBuffer(chunk)
+	if copied {
+		body = mem.Copy(chunk, c.copies)
+	}
+	return mem.BufferSlice{mem.SliceBuffer(head), body, mem.SliceBuffer(rest)}, nil
 }
 
 // Unmarshal copies a chunk out of the buffers in which it arrived, if it is the first field of its
-// message. gRPC's codec reads all other messages, also malformed ones. An upload's chunk goes into
-// the memory of the chunk that v has.
+// message. gRPC's codec reads all other messages, also malformed ones. The chunk goes into the
+// memory of the chunk that v has.
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	switch m := v.(type) {
 	case *choirv1.UploadRequest:
@@ -56,7 +70,7 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 			return merge(m, rest)
 		}
 	case *choirv1.BlobChunk:
-		if chunk, rest := firstBytes(data, 1, nil); chunk != nil {
+		if chunk, rest := firstBytes(data, 1, m.Data); chunk != nil {
 			m.Reset()
 			m.Data = chunk
 			return merge(m, rest)

@@ -134,3 +134,20 @@ func TestBuffers(t *testing.T) {
 		}
 	}
 }
+
+func TestCopiedChunkMayBeOverwritten(t *testing.T) {
+	window := bytes.Repeat([]byte{5}, 20_000)
+	want := &choirv1.BlobChunk{Data: bytes.Clone(window), Total: 1 << 20}
+	out, err := newCodec().Marshal(Copied{&choirv1.BlobChunk{Data: window, Total: want.Total}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	clear(window)
+	got := &choirv1.BlobChunk{Data: window[:0]}
+	if err := newCodec().Unmarshal(out, got); err != nil || !proto.Equal(got, want) {
+		t.Fatalf("another chunk has arrived (%v)", err)
+	}
+	if &got.Data[0] != &window[0] {
+		t.Error("the chunk is not in the room that the receiver gave")
+	}
+}

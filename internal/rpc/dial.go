@@ -62,9 +62,13 @@ type handshakes struct {
 // ClientHandshake does the TLS handshake.
 func (h handshakes) ClientHandshake(ctx context.Context, authority string,
 	raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	conn, info, err := h.TransportCredentials.ClientHandshake(ctx, authority, raw)
+	records := &Records{Conn: raw}
+	conn, info, err := h.TransportCredentials.ClientHandshake(ctx, authority, records)
 	h.connector.note(err)
-	return conn, info, err
+	if err != nil {
+		return nil, nil, err
+	}
+	return records.Over(conn), info, nil
 }
 
 // Clone returns a copy for another connection of the same client.

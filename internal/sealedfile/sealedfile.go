@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"choir.example/internal/platform/memory"
 	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/seal"
 )
@@ -65,7 +66,9 @@ func (f File) ReadJSON(v any) error {
 
 // Write replaces the contents durably. The file gets mode 0600.
 func (f File) Write(plain []byte) error {
-	return seal.WriteFile(f.Path, f.Box.Seal([]byte(f.Label), plain))
+	sealed := f.Box.AppendSeal(memory.Buffer(len(plain)+seal.Overhead), []byte(f.Label), plain)
+	defer memory.Reuse(sealed)
+	return seal.WriteFile(f.Path, sealed)
 }
 
 // WriteJSON is Write for the JSON encoding of v.

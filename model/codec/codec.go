@@ -157,11 +157,23 @@ func PackWidth[T Int](dst []byte, v []T, width int) []byte {
 func packBody[T Int](out []byte, v []T, width int) {
 	done := 0
 	switch width {
-	case 3: // two at a time
-		done = len(v) / 2
-		for i := range done {
-			two := v[2*i : 2*i+2]
-			binary.LittleEndian.PutUint64(out[6*i:], uint64(two[0])&0xffffff|uint64(two[1])<<24)
+	case 2: // four at a time
+		done = len(v) / 4 * 2
+		for i := range done / 2 {
+			q := v[4*i : 4*i+4 : 4*i+4]
+			binary.LittleEndian.PutUint64(out[8*i:], uint64(uint16(q[0]))|uint64(uint16(q[1]))<<16|
+				uint64(uint16(q[2]))<<32|uint64(q[3])<<48)
+		}
+	case 3: // eight in three words
+		done = len(v) / 8 * 4
+		const low = 1<<24 - 1
+		for i := range done / 4 {
+			q, to := v[8*i:8*i+8:8*i+8], out[24*i:24*i+24:24*i+24]
+			binary.LittleEndian.PutUint64(to, uint64(q[0])&low|uint64(q[1])&low<<24|uint64(q[2])<<48)
+			binary.LittleEndian.PutUint64(to[8:], uint64(q[2])&low>>16|uint64(q[3])&low<<8|
+				uint64(q[4])&low<<32|uint64(q[5])<<56)
+			binary.LittleEndian.PutUint64(to[16:], uint64(q[5])&low>>8|uint64(q[6])&low<<16|
+				uint64(q[7])<<40)
 		}
 	case 4:
 		done = len(v) / 2

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"choir.example/internal/platform/memory"
+
 	"filippo.io/age"
 )
 
@@ -34,7 +36,7 @@ func sealTo(recipients []string, parts ...[]byte) ([]byte, error) {
 	for _, p := range parts {
 		size += len(p) + len(p)/4096 + 64
 	}
-	out := bytes.NewBuffer(make([]byte, 0, size))
+	out := bytes.NewBuffer(memory.Buffer(size))
 	w, err := age.Encrypt(out, to...)
 	if err != nil {
 		return nil, fmt.Errorf("seal: %w", err)

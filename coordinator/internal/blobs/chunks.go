@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
@@ -19,19 +20,25 @@ var ErrOffset = errors.New("the offset is behind the blob's end")
 
 // Send streams a blob in chunks. The first chunk carries the id and the length.
 func Send(id, body []byte, send func(*choirv1.BlobChunk) error) error {
-	c := chunks{&choirv1.BlobChunk{Id: id, Total: uint64(len(body))}, rpc.ChunkBytes, send}
+	c := newChunks(&choirv1.BlobChunk{Id: id, Total: uint64(len(body))}, rpc.ChunkBytes, send)
 	return c.write(body)
 }
 
-// Serve streams a blob from an offset on, in chunks of a size. Callers share a blob that fits into
-// the store's memory, and read a larger one from its file.
+// IsShared reports whether a blob is on this disk, and fits into the store's memory.
+func (s *Store) IsShared(id [32]byte) bool {
+	file := s.Size(id)
+	return file > 0 && file <= memoryBytes
+}
+
+// Serve streams a blob from an offset on, in chunks of at least a size. Callers share a blob that
+// fits into the store's memory, and read a larger one from its file.
 func (s *Store) Serve(
 	ctx context.Context, id [32]byte, offset uint64, size int, send func(*choirv1.BlobChunk) error,
 ) error {
-	if file := s.Size(id); file == 0 || file > memoryBytes {
-		return s.ServeFromDisk(ctx, id, offset, size, send)
+	if !s.IsShared(id) {
+		return s.ServeFromDisk(ctx, id, offset, size, keeping(send))
 	}
-	c := chunks{&choirv1.BlobChunk{Id: id[:], Offset: offset}, size, send}
+	c := newChunks(&choirv1.BlobChunk{Id: id[:], Offset: offset}, size, send)
 	body, err := s.Get(ctx, id)
 	if err != nil {
 		return err
@@ -44,8 +51,15 @@ func (s *Store) Serve(
 
 // sendAll is Send for a reader.
 func sendAll(id []byte, r *Reader, send func(*choirv1.BlobChunk) error) error {
-	c := chunks{&choirv1.BlobChunk{Id: id}, rpc.ChunkBytes, send}
-	return c.copy(r)
+	return newChunks(&choirv1.BlobChunk{Id: id}, rpc.ChunkBytes, keeping(send)).copy(r)
+}
+
+// keeping gives a sender chunks that it may keep.
+func keeping(send func(*choirv1.BlobChunk) error) func(*choirv1.BlobChunk) error {
+	return func(m *choirv1.BlobChunk) error {
+		m.Data = slices.Clone(m.Data)
+		return send(m)
+	}
 }
 
 // chunks cuts a blob into messages.
@@ -53,12 +67,36 @@ type chunks struct {
 	next *choirv1.BlobChunk
 	size int
 	send func(*choirv1.BlobChunk) error
+
+	began time.Time
+	sent  int // bytes
+}
+
+func newChunks(first *choirv1.BlobChunk, size int, send func(*choirv1.BlobChunk) error) *chunks {
+	return &chunks{next: first, size: size, send: send, began: time.Now()}
+}
+
+const (
+	// paceKnown is how many bytes show a line's pace. Buffers on the way take the first at once.
+	paceKnown = 256 << 10
+	// chunkTime is what a larger chunk may take at that pace.
+	chunkTime = 20 * time.Millisecond
+)
+
+// nextSize lets chunks grow on a fast line, where each message costs more than its bytes.
+func (c *chunks) nextSize() int {
+	if c.sent < paceKnown {
+		return c.size
+	}
+	chunkTimes := max(time.Since(c.began)/chunkTime, 2)
+	return max(c.size, min(c.sent/int(chunkTimes), windowBytes))
 }
 
 // write sends at least one chunk. gRPC reads b later, so it must not change.
 func (c *chunks) write(b []byte) error {
 	for {
-		n := min(len(b), c.size)
+		n := min(len(b), c.nextSize())
+		c.sent += n
 		m := c.next
 		m.Data, b, c.next = b[:n], b[n:], &choirv1.BlobChunk{}
 		if err := c.send(m); err != nil || len(b) == 0 {
@@ -67,13 +105,14 @@ func (c *chunks) write(b []byte) error {
 	}
 }
 
-// copy sends r from the first chunk's offset on.
+// copy sends r from the first chunk's offset on. A chunk's data are valid until its send returns.
 func (c *chunks) copy(r *Reader) error {
 	if c.next.Total = uint64(r.Size()); c.next.Offset > c.next.Total {
 		return ErrOffset
 	}
+	room := make([]byte, min(r.Size(), int64(max(c.size, windowBytes))))
 	for at := int64(c.next.Offset); ; {
-		window := make([]byte, min(r.Size()-at, int64(max(c.size, windowBytes))))
+		window := room[:min(r.Size()-at, int64(len(room)))]
 		if n, err := r.ReadAt(window, at); n < len(window) {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"choir.example/internal/canon/blob"
+	"choir.example/internal/platform/memory"
 	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/seal"
 )
@@ -62,7 +63,7 @@ type draft struct {
 // spill gives the draft its file. The id is not known yet, so the leaves are sealed for a random
 // one.
 func (d *draft) spill() {
-	d.file = &sealedFile{store: d.store}
+	d.file = &sealedFile{store: d.store, provisional: true}
 	rand.Read(d.file.id[:])
 }
 
@@ -142,8 +143,12 @@ type sealedFile struct {
 	id    [32]byte // for which the leaves are sealed
 	f     *os.File // nil before the first write
 	size  int64    // of the blob so far
-	buf   []byte
+
+	provisional bool // id is random, so all leaves will be written again
 }
+
+// syncLeaves is how many leaves are written before the disk begins with them.
+const syncLeaves = 4
 
 // write calls f, after it has created the file if there is none.
 func (w *sealedFile) write(f func() error) error {
@@ -174,10 +179,13 @@ func (w *sealedFile) add(leaves []byte) error {
 
 // put seals a blob's i-th leaf into its place.
 func (w *sealedFile) put(id [32]byte, i int, leaf []byte) error {
-	w.buf = w.store.Box.AppendSeal(slices.Grow(w.buf[:0], len(leaf)+seal.Overhead),
-		leafPlace(id, i), leaf)
+	sealed := w.store.Box.AppendSeal(memory.Buffer(len(leaf)+seal.Overhead), leafPlace(id, i), leaf)
+	defer memory.Reuse(sealed)
 	return w.write(func() error {
-		_, err := w.f.WriteAt(w.buf, int64(i)*sealedLeaf)
+		_, err := w.f.WriteAt(sealed, int64(i)*sealedLeaf)
+		if i%syncLeaves == syncLeaves-1 && !(w.provisional && id == w.id) {
+			osfile.StartSync(w.f)
+		}
 		return err
 	})
 }

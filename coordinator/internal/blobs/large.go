@@ -53,7 +53,7 @@ func (s *Store) ReadOnce(ctx context.Context, id [32]byte) ([]byte, error) {
 	return body, err
 }
 
-// ServeFromDisk is Serve, and reads the blob from its file.
+// ServeFromDisk is Serve, and reads the blob from its file. send must not keep a chunk's data.
 func (s *Store) ServeFromDisk(
 	ctx context.Context, id [32]byte, offset uint64, size int, send func(*choirv1.BlobChunk) error,
 ) error {
@@ -62,6 +62,5 @@ func (s *Store) ServeFromDisk(
 		return err
 	}
 	defer r.Close()
-	c := chunks{&choirv1.BlobChunk{Id: id[:], Offset: offset}, size, send}
-	return c.copy(r)
+	return newChunks(&choirv1.BlobChunk{Id: id[:], Offset: offset}, size, send).copy(r)
 }

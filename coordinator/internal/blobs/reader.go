@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"choir.example/internal/canon/blob"
+	"choir.example/internal/platform/memory"
 	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/seal"
 )
@@ -108,7 +109,7 @@ func (s *Store) Local(id [32]byte) ([]byte, error) {
 		return nil, err
 	}
 	defer f.close()
-	body := make([]byte, 0, f.size)
+	body := memory.Make[byte](int(f.size))[:0]
 	if err := f.verify(func(leaf []byte) { body = append(body, leaf...) }); err != nil {
 		return nil, err
 	}

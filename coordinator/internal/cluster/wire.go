@@ -141,7 +141,7 @@ func (w *Wire) handshake(conn *trackedConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
 	turns := &turnConn{Conn: conn, turns: w.turns}
-	tc := tls.Server(turns, w.ServerTLS)
+	tc := tls.Server(&rpc.Records{Conn: turns}, w.ServerTLS)
 	err := tc.HandshakeContext(ctx)
 	turns.end()
 	w.endHandshake(conn)
@@ -338,6 +338,9 @@ func (handshaken) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo
 	tc, ok := conn.(*tls.Conn)
 	if !ok {
 		return nil, nil, fmt.Errorf("connection of type %T has no TLS", conn)
+	}
+	if records, ok := tc.NetConn().(*rpc.Records); ok {
+		conn = records.Over(tc)
 	}
 	return conn, credentials.TLSInfo{
 		State:          tc.ConnectionState(),

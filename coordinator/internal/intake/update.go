@@ -8,6 +8,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/platform/memory"
 	"choir.example/privacy/seal"
 )
 
@@ -75,7 +76,7 @@ func (u *Update) keeping(read PayloadReader) PayloadReader {
 		if !u.budget.take(size) {
 			return read(r, size)
 		}
-		u.Plain = make([]byte, size)
+		u.Plain = memory.Buffer(int(size))[:size]
 		if _, err := io.ReadFull(r, u.Plain); err != nil {
 			return nil, err
 		}
@@ -83,15 +84,19 @@ func (u *Update) keeping(read PayloadReader) PayloadReader {
 	}
 }
 
-func (u *Update) forgetPlain() {
-	u.budget.giveBack(len(u.Plain))
-	u.Plain = nil
+// ForgetPlain frees the payload in memory, if the update came through Receive.
+func (u *Update) ForgetPlain() {
+	if u.budget != nil {
+		u.budget.giveBack(len(u.Plain))
+		memory.Reuse(u.Plain)
+		u.Plain = nil
+	}
 }
 
 // Release frees the update's memory, its hold on the envelope and its slot. Call it once.
 func (u *Update) Release() {
 	if u.envelope != nil {
-		u.forgetPlain()
+		u.ForgetPlain()
 		u.envelope.release()
 		<-u.queue
 	}

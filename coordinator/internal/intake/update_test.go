@@ -28,7 +28,7 @@ func TestPayloadsInMemoryAreBounded(t *testing.T) {
 	for range 1000 {
 		kept += len(verify(10).Plain)
 	}
-	first.forgetPlain()
+	first.ForgetPlain()
 	if kept != 80 || verify(10).Plain == nil {
 		t.Errorf("%d bytes are kept, or their room is not given back", kept)
 	}

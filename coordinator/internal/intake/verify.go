@@ -94,7 +94,7 @@ func (in *Intake) verify(
 		err = opened.answers(r.State, r.Job, r.Round, node, h)
 	}
 	if err != nil {
-		u.forgetPlain()
+		u.ForgetPlain()
 		return nil, err
 	}
 	u.Weight, u.Digest = opened.payload.Weight, opened.signed.Digest

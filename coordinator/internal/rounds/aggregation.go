@@ -114,8 +114,9 @@ func (p plain) combine(ctx context.Context) (*roundUpdates, error) {
 
 // roundUpdates are the updates of a round after its cut.
 type roundUpdates struct {
-	sum  *fedavg.Sum
-	each []fedavg.Named // by name, if the algorithm needs each update
+	sum    *fedavg.Sum
+	digest [32]byte       // of the sum; store sets it
+	each   []fedavg.Named // by name, if the algorithm needs each update
 	// by group of a masked round: whether it is in the sum
 	counted []bool
 	steps   []int32 // of the adaptive codec, that follow from a masked round's sums

@@ -25,7 +25,8 @@ type Collector struct {
 	adder  encoding.Adder
 	each   bool          // batches keep each update, not their sum
 	queue  intake.Slots  // for verified updates; more wait in the spool
-	busy   chan struct{} // is full while batches are committed
+	busy   chan struct{} // is full while it holds a sum
+	usual  int           // number of updates, see usualUpdates
 
 	mu        sync.Mutex // guards the fields below
 	receiving int        // uploads that are not verified yet
@@ -47,6 +48,7 @@ func (rs *Rounds) Collector(key attempt.ID, adder encoding.Adder, each bool) *Co
 		busy:  make(chan struct{}, 1),
 		taken: map[string]*intake.Update{},
 		wake:  make(chan struct{}, 1)}
+	k.usual = k.usualUpdates()
 	rs.collectors[key] = k
 	rs.tasks.Spawn(func(ctx context.Context) {
 		k.run(ctx)
@@ -128,8 +130,13 @@ func (k *Collector) InMemory() (n int) {
 // run commits batches until the attempt is over.
 func (k *Collector) run(ctx context.Context) {
 	for {
-		batch, ok := k.next(ctx)
+		var ahead headStart
+		batch, ok := k.next(ctx, &ahead)
+		if ahead.sum == nil {
+			k.busy <- struct{}{}
+		}
 		if !ok {
+			<-k.busy
 			return
 		}
 		groups := map[int][]*intake.Update{}
@@ -137,12 +144,11 @@ func (k *Collector) run(ctx context.Context) {
 			group := k.adder.Group(u.Node)
 			groups[group] = append(groups[group], u)
 		}
-		k.busy <- struct{}{}
 		var g errgroup.Group
 		g.SetLimit(k.rounds.PartialSums.fit(k.adder))
 		for _, batch := range groups { // masks cancel only within a group
 			g.Go(func() error {
-				k.settle(ctx, batch, k.commit(ctx, batch))
+				k.settle(ctx, batch, k.commit(ctx, batch, ahead))
 				return nil
 			})
 		}
@@ -191,34 +197,39 @@ func (k *Collector) settle(ctx context.Context, batch []*intake.Update, err erro
 // batchQuiet is how long a batch waits for another upload to begin when none is under way here.
 const batchQuiet = 20 * time.Millisecond
 
-// next waits for the next batch. A batch is ready when it has BatchUpdates updates, when it
-// completes the round, when its first update has waited for BatchDelay, or when no upload is under
-// way here for batchQuiet. ok is false when the attempt no longer collects.
-func (k *Collector) next(ctx context.Context) (batch []*intake.Update, ok bool) {
+// next waits for the next batch, and meanwhile adds it up. A batch is ready when it has
+// BatchUpdates updates, when it completes the round or this coordinator's usual part of it, when
+// its first update has waited for BatchDelay, or when no upload is under way here for batchQuiet.
+// Large updates wait longer. ok is false when the attempt no longer collects.
+func (k *Collector) next(ctx context.Context, ahead *headStart) (batch []*intake.Update, ok bool) {
 	var late <-chan time.Time
 	for {
 		changed := k.rounds.Replica.Changed()
 		open := k.open()
 		k.mu.Lock()
-		n, busy := len(k.pending), k.receiving > 0
-		if n >= k.rounds.Config.BatchUpdates || n > 0 && !busy && k.completes(n) {
-			batch = k.take(k.rounds.Config.BatchUpdates)
+		n, busy, longer := len(k.pending), k.receiving > 0, time.Duration(0)
+		if n > 0 {
+			longer = k.longer()
 		}
+		complete := n > 0 && (!open || !busy && (k.completes(n) || len(k.taken) == k.usual))
 		k.mu.Unlock()
-		if len(batch) > 0 {
-			return batch, true
+		if complete || n >= k.rounds.Config.BatchUpdates {
+			return k.cut(), true
 		}
-		if !open && n == 0 && !busy {
+		if !open && !busy {
 			return nil, false
 		}
 		if n > 0 && late == nil {
-			timer := time.NewTimer(k.rounds.Config.BatchDelay)
+			timer := time.NewTimer(k.rounds.Config.BatchDelay + longer)
 			defer timer.Stop()
 			late = timer.C
 		}
+		if open && k.addAhead(ctx, ahead) {
+			continue
+		}
 		var quiet <-chan time.Time
 		if n > 0 && !busy {
-			quiet = time.After(batchQuiet)
+			quiet = time.After(batchQuiet + longer)
 		}
 		select {
 		case <-ctx.Done():

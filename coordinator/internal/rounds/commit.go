@@ -23,21 +23,27 @@ import (
 //
 // The sum is this batch's alone until the log has accepted it. So an update that fails while it is
 // read again spoils nothing that counts.
-func (k *Collector) commit(ctx context.Context, batch []*intake.Update) error {
-	if !k.open() {
+func (k *Collector) commit(ctx context.Context, batch []*intake.Update, ahead headStart) error {
+	if ahead.sum == nil && !k.open() {
 		return k.stale()
 	}
 	batch = slices.SortedFunc(slices.Values(batch),
 		func(a, b *intake.Update) int { return strings.Compare(a.Node, b.Node) })
 	sums := &k.rounds.PartialSums
-	kept, id := PartialSum{Sum: sums.empty(k.key, k.adder), bytes: k.adder.SumBytes()}, spare
+	if ahead.sum == nil {
+		ahead.sum = sums.empty(k.key, k.adder)
+	}
+	kept, id := PartialSum{Sum: ahead.sum, bytes: k.adder.SumBytes()}, spare
 	defer func() {
 		if k.underWay() { // otherwise nobody would take the sum
 			sums.Add(k.key, id, kept)
 		}
 	}()
 	for len(batch) > 0 {
-		if err := k.addUp(ctx, kept.Sum, batch); err != nil {
+		if !k.open() {
+			return k.stale()
+		}
+		if err := k.addUp(ctx, kept.Sum, ahead.lacks(batch)); err != nil {
 			return err
 		}
 		blob, digest, err := k.propose(ctx, batch, kept.Sum)
@@ -56,6 +62,7 @@ func (k *Collector) commit(ctx context.Context, batch []*intake.Update) error {
 			return counted
 		})
 		kept.Sum.Clear()
+		ahead.added = nil
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/protocol"
+	"choir.example/internal/rpc"
 	"choir.example/model"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -73,7 +74,8 @@ func (l *testLeader) seal(
 	envelope, digest, err := seal.SealUpdate(payload, l.nodes[node],
 		[]string{l.epochs.Newest().Recipient()})
 	l.must(err)
-	return &fixture.Upload{Ctx: l.t.Context(), Chunks: [][]byte{envelope}},
+	chunks := slices.Collect(slices.Chunk(envelope, rpc.ChunkBytes))
+	return &fixture.Upload{Ctx: l.t.Context(), Chunks: chunks},
 		&choirv1.UploadHeader{Key: r.Key(testJob), Update: digest[:], Size: uint64(len(envelope))}
 }
 

@@ -3,6 +3,7 @@ package rounds
 import (
 	"context"
 	"fmt"
+	"sync"
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
@@ -23,6 +24,9 @@ type roundResult struct {
 func (rs *Rounds) store(
 	ctx context.Context, job string, r *state.Round, all *roundUpdates,
 ) (m roundResult, err error) {
+	var beside sync.WaitGroup // all nodes wait now, so a second processor is free
+	beside.Go(func() { all.digest = all.sum.Digest() })
+	defer beside.Wait()
 	j := rs.Replica.State().Jobs[job]
 	p, err := rs.ParsedJob(j)
 	if err != nil {

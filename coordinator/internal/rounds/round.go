@@ -98,12 +98,11 @@ func (rs *Rounds) close(
 ) error {
 	j, sum := rs.Replica.State().Jobs[job], all.sum
 	spec, least := j.MustSpec(), j.Declared().LeastEvaluated
-	digest := sum.Digest()
 	review, err := rs.reviewOf(j, r, sum)
 	if err != nil {
 		return err
 	}
-	cmd := &choirv1.CloseRound{Key: r.Key(job), Sum: digest[:], Term: r.Term, Review: review,
+	cmd := &choirv1.CloseRound{Key: r.Key(job), Sum: all.digest[:], Term: r.Term, Review: review,
 		Counted: state.Bitmap(all.counted), Steps: all.steps, ErasedPpm: all.erased}
 	if !m.model.IsZero() {
 		cmd.Model, cmd.Shadow = m.model[:], m.shadow

@@ -14,6 +14,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
@@ -89,6 +90,8 @@ type Rounds struct {
 	vectors      publicVectors
 	preparations preparations
 	diskFailed   func(error) // logs, at a limited rate, that the disk takes no blob
+
+	lastStored atomic.Pointer[knownWeights] // the model that this coordinator stored last
 
 	mu         sync.Mutex // guards the fields below
 	collectors map[attempt.ID]*Collector

@@ -1,13 +1,16 @@
 package rounds
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/state"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/protocol"
 	"choir.example/model"
 )
 
@@ -40,11 +43,40 @@ func (rs *Rounds) storeUncached(ctx context.Context, body []byte) (id state.Dige
 func (rs *Rounds) storeModel(ctx context.Context, m *model.Model) (state.Digest, error) {
 	memory.Release(4 * len(m.Params)) // what it was made of
 	defer memory.Release(4 * len(m.Params))
-	body, err := m.Encode()
+	body, err := encode(m)
 	if err != nil {
 		return state.Digest{}, &abandonError{err.Error()}
 	}
-	return rs.StoreBlob(ctx, body)
+	if rs.Replica.State().Speaks() < protocol.V4 {
+		return rs.StoreBlob(ctx, body)
+	}
+	var last knownWeights
+	var unread error
+	var beside sync.WaitGroup
+	beside.Go(func() { last.weights, unread = weightsDigest(bytes.NewReader(body), int64(len(body))) })
+	last.blob, err = rs.StoreBlob(ctx, body)
+	beside.Wait()
+	if err == nil && unread == nil {
+		rs.lastStored.Store(&last)
+	}
+	return last.blob, err
+}
+
+// encode is m.Encode, and faster for a large external model.
+func encode(m *model.Model) ([]byte, error) {
+	if m.External == nil {
+		return m.Encode()
+	}
+	parts, err := m.ExternalFile()
+	size := 0
+	for _, part := range parts {
+		size += len(part)
+	}
+	body := memory.Make[byte](size)[:0]
+	for _, part := range parts {
+		body = append(body, part...)
+	}
+	return body, err
 }
 
 // LoadModel fetches and decodes a model, with or without a schema.

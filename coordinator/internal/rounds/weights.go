@@ -45,7 +45,13 @@ func (rs *Rounds) Weights(ctx context.Context, blobs ...[]byte) *choirv1.Weights
 	return &choirv1.Weights{Files: files}
 }
 
+// knownWeights are those of a file, computed while it was in memory.
+type knownWeights struct{ blob, weights state.Digest }
+
 func (rs *Rounds) storedWeights(ctx context.Context, id state.Digest) (state.Digest, error) {
+	if last := rs.lastStored.Load(); last != nil && last.blob == id {
+		return last.weights, nil
+	}
 	file, err := rs.blobs.Open(ctx, id)
 	if err != nil {
 		return state.Digest{}, err

@@ -5,6 +5,7 @@ package blob
 import (
 	"crypto/sha256"
 	"slices"
+	"sync"
 
 	"choir.example/internal/canon"
 )
@@ -14,11 +15,23 @@ const LeafBytes = 1 << 20
 
 // ID is the SHA-256 of the blob's manifest: its length, then the SHA-256 of each leaf.
 func ID(body []byte) [32]byte {
-	var l Leaves
+	var first, second Leaves
+	var beside sync.WaitGroup
+	if half := len(body) / LeafBytes / 2 * LeafBytes; half > 0 {
+		rest := body[half:]
+		beside.Go(func() { second.addAll(rest) })
+		body = body[:half]
+	}
+	first.addAll(body)
+	beside.Wait()
+	whole := Leaves{first.length + second.length, append(first.sums, second.sums...)}
+	return whole.ID()
+}
+
+func (l *Leaves) addAll(body []byte) {
 	for leaf := range slices.Chunk(body, LeafBytes) {
 		l.Add(leaf)
 	}
-	return l.ID()
 }
 
 // Leaves computes the id of a blob that is not in memory at once. The zero value is an empty blob.

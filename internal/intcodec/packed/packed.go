@@ -41,6 +41,9 @@ func Unpack[T Int](v []T, body []byte, width int) (bits uint64) {
 	done := 0
 	switch {
 	case len(body) < 8:
+	case width == 2:
+		done = len(v) / 4 * 2
+		bits = unpack2(v[:2*done], body)
 	case width == 3:
 		done = (len(body) - 8) / 6
 		bits = unpack3(v[:2*done], body)
@@ -63,6 +66,20 @@ func Unpack[T Int](v []T, body []byte, width int) (bits uint64) {
 		v[i] = T(x)
 	}
 	return bits
+}
+
+// unpack2 reads two-byte integers, four at a time.
+func unpack2[T Int](v []T, body []byte) uint64 {
+	var bits uint64
+	for i := range len(v) / 4 {
+		four := binary.LittleEndian.Uint64(body[8*i:])
+		bits |= four ^ four>>15&0x0001_0001_0001_0001*0xffff
+		q := v[4*i : 4*i+4 : 4*i+4]
+		q[0], q[1], q[2], q[3] = T(int16(four)), T(int16(four>>16)), T(int16(four>>32)),
+			T(int16(four>>48))
+	}
+	bits |= bits >> 32
+	return uint64(uint16(bits | bits>>16))
 }
 
 // unpack3 reads an even number of three-byte integers, the usual width of a delta, two at a time.

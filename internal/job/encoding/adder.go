@@ -52,6 +52,12 @@ var errMixed = errors.New("plain and masked updates do not add up")
 // Plain returns the adder of a round without masks. All nodes are in group 0.
 func Plain(shape fedavg.Shape) Adder { return plain{shape} }
 
+// IsPlain reports whether Plain made an adder.
+func IsPlain(a Adder) bool {
+	_, is := a.(plain)
+	return is
+}
+
 type plain struct{ shape fedavg.Shape }
 
 func (a plain) NewSum() Sum    { return &plainSum{fedavg.NewSum(a.shape), a.shape} }

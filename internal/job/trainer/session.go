@@ -9,10 +9,12 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"slices"
 
 	"choir.example/fedavg"
 	"choir.example/internal/family"
 	"choir.example/internal/metrics/reported"
+	"choir.example/internal/platform/memory"
 	"choir.example/internal/raw"
 	"choir.example/model"
 )
@@ -45,6 +47,16 @@ func (p *Program) Open(m *model.Model, who Who) (_ *Session, err error) {
 	return s, err
 }
 
+// pieceBytes returns how much of a part one write takes. Linux caches a write in folios that are as
+// large as it allows. The trainer maps huge ones whole. Of any other, ext4 goes through all blocks
+// for each page that the trainer changes.
+func pieceBytes(part int) int {
+	if part >= memory.Large {
+		return part
+	}
+	return 64 << 10
+}
+
 func (p *Program) write(m *model.Model) (f *os.File, header []byte, err error) {
 	parts, err := m.ExternalFile()
 	if err != nil {
@@ -59,8 +71,10 @@ func (p *Program) write(m *model.Model) (f *os.File, header []byte, err error) {
 	}
 	err = f.Chmod(0o666)
 	for _, part := range parts {
-		if err == nil {
-			_, err = f.Write(part)
+		for piece := range slices.Chunk(part, pieceBytes(len(part))) {
+			if err == nil {
+				_, err = f.Write(piece)
+			}
 		}
 	}
 	if err != nil {

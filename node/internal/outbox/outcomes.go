@@ -8,6 +8,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/mend"
+	"choir.example/internal/platform/memory"
 	"choir.example/node/internal/transport"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -39,6 +40,13 @@ func (o *Outbox) Record(h fedavg.Header, payload []byte, a *Answer) error {
 		return err
 	}
 	return o.Spool.drop(h)
+}
+
+// Reuse gives up the memory of a recorded payload, unless an observer may have kept it.
+func (o *Outbox) Reuse(payload []byte) {
+	if o.deps.Observe.Sending == nil && o.deps.Observe.Receipt == nil {
+		memory.Reuse(payload)
+	}
 }
 
 // Resume asks for the outcomes of updates in the spool. Pending ones stay there, and are sent again

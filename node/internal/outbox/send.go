@@ -35,6 +35,7 @@ func (o *Outbox) Send(ctx context.Context, d Delivery) (*Answer, error) {
 	if err := u.Seal(d.Payload, o.deps.ID.Key); err != nil {
 		return nil, err
 	}
+	defer u.Close()
 	u.Progress(0, uint64(u.Size()))
 	if err := o.Journal.sending(t, u.Update, u.Size(), o.deps.Now(), d.Protection); err != nil {
 		return nil, err

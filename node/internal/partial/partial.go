@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"choir.example/internal/platform/memory"
 	"choir.example/privacy/seal"
 )
 
@@ -52,7 +53,8 @@ func (p Dir) Write(name string, offset int, b []byte) bool {
 		return false
 	}
 	defer f.Close()
-	segment := make([]byte, 4, 4+min(len(b), segmentBytes)+seal.Overhead)
+	segment := memory.Buffer(4 + min(len(b), segmentBytes) + seal.Overhead)
+	defer memory.Reuse(segment)
 	for part := range slices.Chunk(b, segmentBytes) {
 		segment = p.box.AppendSeal(segment[:4], segmentLabel(name, offset), part)
 		binary.BigEndian.PutUint32(segment, uint32(len(segment)-4))

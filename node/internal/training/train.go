@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"sync"
 
 	"choir.example/fedavg"
 	"choir.example/internal/canon/seeds"
@@ -214,6 +215,7 @@ func (w *Trainer) evaluate(
 	}
 	for i := range t.Candidates {
 		w.takeBack() // one model at a time
+		w.file = nil
 		memory.Release(4 * s.Network.Size())
 		e, err := w.candidate(ctx, t, s, i, r)
 		if err != nil {
@@ -270,10 +272,14 @@ func (w *Trainer) model(
 	if err != nil {
 		return nil, err
 	}
-	defer memory.Release(len(body))
 	m, err := model.DecodeAny(body)
 	if err != nil {
 		return nil, fmt.Errorf("model %x: %w", id, err)
+	}
+	if m.External == nil {
+		defer memory.Release(len(body))
+	} else {
+		w.file = body
 	}
 	if m.Schema != nil && (schema == nil || m.Schema.Digest() != schema.Digest() &&
 		!(older && review.Comparable(schema, m.Schema))) {
@@ -283,7 +289,11 @@ func (w *Trainer) model(
 	return m, nil
 }
 
-// fetch returns a blob of the present task.
-func (w *Trainer) fetch(ctx context.Context, id []byte) ([]byte, error) {
-	return w.Fetch(ctx, id, &w.lastJob.Job)
+// fetch returns a blob of the present task. It leaves the thread of low priority, which would have
+// to be woken for each chunk.
+func (w *Trainer) fetch(ctx context.Context, id []byte) (body []byte, err error) {
+	var elsewhere sync.WaitGroup
+	elsewhere.Go(func() { body, err = w.Fetch(ctx, id, &w.lastJob.Job) })
+	elsewhere.Wait()
+	return body, err
 }

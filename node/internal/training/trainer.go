@@ -74,6 +74,7 @@ type Trainer struct {
 	epochTimes epochTimes
 	lastJob    *ParsedJob // job of the last task
 	runner     runner     // has the model of the present task; may be nil
+	file       []byte     // whose memory that model shares, if it is external
 	ownSlot    Slot
 	slot       *Slot            // of the present task
 	cache      fedavg.Cache     // of the slot's examples
@@ -135,7 +136,7 @@ func (w *Trainer) Work(
 	defer func() {
 		w.takeBack()
 		leave()
-		w.source, w.weighed = nil, 0
+		w.source, w.weighed, w.file = nil, 0, nil
 	}()
 	var u *fedavg.Update
 	w.busy.Store(true)
@@ -154,6 +155,9 @@ func (w *Trainer) Work(
 	shape := s.In(t.Task).ShapeOf(t.Kind, t.Key.GetRound(), len(t.Candidates))
 	if err := use(u, encoding.Of(shape).In(t.Protocol)); err != nil {
 		return fmt.Errorf("round %d of job %s: %w", t.Key.GetRound(), t.Job.Name, err)
+	}
+	if w.Host == nil && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && !s.Masks().On {
+		memory.Reuse(w.file) // it has the update, which only a masked round still needs
 	}
 	return nil
 }

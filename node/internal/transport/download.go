@@ -28,7 +28,7 @@ const (
 	stallTimeout = 5 * time.Second
 	FetchTimeout = 5 * time.Minute // without progress at any coordinator
 	maxBlob      = min(2<<30, math.MaxInt)
-	freeEvery    = 64 << 20 // bytes of a download, for programs that do not pace their collector
+	unproven     = 8 << 20 // bytes that are reserved on a coordinator's word alone
 )
 
 // Download is a blob on its way. It resumes at any coordinator.
@@ -70,7 +70,6 @@ func (c *Client) Fetch(ctx context.Context, d *Download) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("fetch blob %x: %w", d.ID, err)
 	}
-	memory.Release(len(d.body))
 	return d.body, nil
 }
 
@@ -119,7 +118,8 @@ func (d *Download) receive(ctx context.Context, w *watchdog) error {
 	}
 	var total uint64
 	for first := true; first || uint64(len(d.body))+omit < total; first = false {
-		m, err := stream.Recv()
+		m := &choirv1.BlobChunk{Data: d.body[len(d.body):]} // so the chunk arrives in its place
+		err := stream.RecvMsg(m)
 		if errors.Is(err, io.EOF) {
 			return fmt.Errorf("stream ended after %d of %d bytes", len(d.body), total)
 		}
@@ -173,13 +173,10 @@ func (d *Download) add(chunk []byte, total uint64) error {
 	case size > total || len(chunk) == 0 && size < total:
 		return fmt.Errorf("chunk of %d bytes after %d of %d", len(chunk), len(d.body), total)
 	case size <= uint64(cap(d.body)):
-	case size <= memory.Large:
-		d.body = append(make([]byte, 0, min(total, memory.Large)), d.body...)
+	case size <= unproven:
+		d.body = append(memory.Buffer(int(min(total, unproven))), d.body...)
 	default: // so much has come that the size is believed
-		d.body = append(make([]byte, 0, total), d.body...)
-	}
-	if len(d.body)%freeEvery+len(chunk) >= freeEvery {
-		memory.Release(freeEvery) // the chunks so far
+		d.body = append(memory.Buffer(int(total)), d.body...)
 	}
 	d.body = append(d.body, chunk...)
 	if time.Since(d.wrote) > keepAfter && size < total {

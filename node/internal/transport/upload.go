@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/platform/memory"
 	"choir.example/node/internal/partial"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -43,6 +44,7 @@ type Upload struct {
 	most     map[string]uint64 // by address: bytes that it has acknowledged
 	saved    string            // the holder on disk; empty: the envelope is not there
 	wentBack bool              // since the last progress
+	lent     bool              // gRPC may still read a chunk that was not acknowledged
 }
 
 // Seal makes the envelope, or takes the one that an earlier process began to send.
@@ -93,6 +95,7 @@ func (u *Upload) send(ctx context.Context, l *link) (out *choirv1.Outcome, err e
 		}
 		s := &uploadStream{Upload: u, stream: stream, watchdog: w, size: uint64(len(u.envelope))}
 		out, err = s.run()
+		u.lent = u.lent || s.arrived < s.next
 		return err
 	})
 	if err != nil {
@@ -190,6 +193,14 @@ func (s *uploadStream) fill() {
 			_ = s.stream.CloseSend()
 		}
 	}
+}
+
+// Close frees the envelope.
+func (u *Upload) Close() {
+	if !u.lent {
+		memory.Reuse(u.envelope)
+	}
+	u.envelope = nil
 }
 
 // Size returns the bytes of the sealed envelope.

@@ -101,7 +101,10 @@ func (w *Worker) perform(ctx context.Context, t training.Task) error {
 	if t.Grouped && !inSession && got.Receipt != nil {
 		w.declineLost(t.Key)
 	}
-	return w.Outbox.Record(h, payload, got)
+	if err = w.Outbox.Record(h, payload, got); err == nil && !t.Grouped {
+		w.Outbox.Reuse(payload)
+	}
+	return err
 }
 
 // send delivers a spooled payload, and returns the answer.
@@ -149,8 +152,6 @@ func (w *Worker) payload(ctx context.Context, t training.Task, h fedavg.Header) 
 	if err != nil {
 		return nil, err
 	}
-	memory.Release(len(payload))
-	defer memory.Release(len(payload))
 	return payload, w.Outbox.Spool.Put(h, payload)
 }
 
