@@ -34,6 +34,7 @@ func (c operatorsService) GetJob(
 	if req.Before == 0 { // later pages need none
 		c.addFit(ctx, s, j, out)
 		c.addUpdate(ctx, s, j, out)
+		out.TrainerFailures = c.trainerFailures(ctx, s, j)
 		for _, r := range s.TermRecords(j.Name) {
 			out.TermRecords = append(out.TermRecords, audit.Encode(r))
 		}

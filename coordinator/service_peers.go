@@ -81,6 +81,10 @@ func (c peersService) Presence(
 		reply.Masking = c.rounds.OwnReport(req.Masking)
 		return reply, nil
 	}
+	if req.TrainerFailures {
+		reply.TrainerFailures = c.presence.OwnTrainerFailures(req.Job)
+		return reply, nil
+	}
 	if len(req.Conditions) > 0 {
 		reply.Conditions = c.presence.OwnConditions(req.Conditions)
 		return reply, nil

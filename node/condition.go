@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -39,6 +40,24 @@ func (n *Node) withholds() bool {
 	return n.whyWithheld() != "" || p != nil && !p.figures
 }
 
+// mayTellOfRows reports whether findings about the rows may leave now.
+func (n *Node) mayTellOfRows() bool { return n.permission.Load().holds() && !n.withholds() }
+
+// trainerStatus says what the trainer can reach, and who reads its last lines.
+func (n *Node) trainerStatus() string {
+	text := n.trainer.Programs.Describe()
+	switch {
+	case !n.deps.Trainer.ShareErrors:
+		return text
+	case n.withholds():
+		return text + "; its last lines stay here despite share_errors, because " +
+			cmp.Or(n.whyWithheld(), policyWithholds)
+	}
+	return text + "; if it fails, operators see its last lines, which may hold rows (share_errors)"
+}
+
+const policyWithholds = "the coordinators' policy allows no figures"
+
 // oddColumns returns the findings that a poll tells.
 func (n *Node) oddColumns() []*choirv1.OddColumn {
 	if !n.permission.Load().holds() {
@@ -71,7 +90,7 @@ func (n *Node) condition() *choirv1.Condition {
 	case !p.holds():
 		return nil
 	case !p.figures:
-		c.Withheld = "the coordinators' policy allows no figures"
+		c.Withheld = policyWithholds
 	}
 	if begin := n.schedule.NextHours(); !begin.IsZero() {
 		c.RestsUntilMs = begin.UnixMilli()

@@ -212,6 +212,7 @@ func (n *Node) connectWorker() {
 		Trainer: n.trainer, Fetcher: fetcher, Outbox: n.outbox, Schedule: n.schedule,
 		Progress: progress, Metrics: n.metrics.tasks, Log: n.deps.Log, Now: n.deps.Now,
 		ReportUnfit: n.env.reportUnfit,
+		LastLines:   worker.LastLines{Share: n.deps.Trainer.ShareErrors, Allowed: n.mayTellOfRows},
 		Observe: worker.Observer{Holding: n.deps.Observe.Holding, Masked: n.deps.Observe.Masked,
 			Done: func(job *training.Spec) { n.evaluator.KeepJob(job.JobSpec, job.Declared) }},
 	}

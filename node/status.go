@@ -15,6 +15,7 @@ import (
 	"choir.example/node/internal/encoders"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/witness"
+	"choir.example/node/internal/worker"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
 )
@@ -71,6 +72,8 @@ type Status struct {
 	OnlyModels []string `json:"only_models,omitempty"`
 	Spent      *Spent   `json:"spent,omitempty"`   // in private jobs
 	Trainer    string   `json:"trainer,omitempty"` // what the trainer can reach; empty without one
+	// the trainer's last lines that have left since the node started, of its latest failures
+	SharedErrors []worker.SharedError `json:"shared_errors,omitempty"`
 	// what the owner demands of secure aggregation; absent if plain updates may leave
 	Masks *MaskPolicy `json:"masks,omitempty"`
 	// masked rounds that the node is in now
@@ -119,11 +122,12 @@ func (n *Node) Status() (*Status, error) {
 		Fingerprint:        masking.Fingerprint(n.id.Public()),
 		Coordinators:       n.client.Addresses(),
 		CertificateExpires: n.client.Leaf().NotAfter,
-		Damaged:            n.damage(), Trainer: n.trainer.Programs.Describe(),
+		Damaged:            n.damage(), Trainer: n.trainerStatus(),
 		Spent:   n.budget.spent(),
 		Resting: n.schedule.Rests(), Sent: n.outbox.Journal.All(),
 		Worth: n.localEvaluations(), Personal: n.adapter.Statuses(),
 	}
+	s.SharedErrors = n.worker.LastLines.Sent()
 	s.Live, s.Told = n.live.Qualities(), n.told()
 	if only, err := n.tables.Find(""); err == nil {
 		s.Schema = only.Schema().Name

@@ -61,6 +61,7 @@ type Config struct {
 type Tracker struct {
 	cfg           Config
 	Declines      Declines
+	failures      trainerFailures
 	responseTimes responseTimes
 	connections   atomic.Int64 // of all nodes
 

@@ -48,6 +48,9 @@ type Config struct {
 	// on a node: decline jobs without a schema, in which trainers read data of their own. Without
 	// it every erasure is partial
 	TablesOnly bool `json:"tables_only,omitempty" yaml:"tables_only"`
+	// on a node: when a trainer fails in a plain job, operators see its last lines for an hour. They
+	// may hold rows. A node that sends no live figures sends none
+	ShareErrors bool `json:"share_errors,omitempty" yaml:"share_errors"`
 	// on a node: trainers for single models, by the model's name
 	Models map[string]Config `json:"models,omitempty" yaml:"models"`
 }
@@ -58,7 +61,7 @@ func (c Config) IsSet() bool { return len(c.Command) > 0 || c.Socket != "" }
 // Check returns an error for keys that do not go together.
 func (c Config) Check() error {
 	if len(c.Command) > 0 && c.Socket != "" || !c.IsSet() && (c.Dir+c.Files != "" ||
-		c.Settings != nil) {
+		c.Settings != nil || c.ShareErrors) {
 		return setting.Errorf("trainer", ": want either a command or a socket")
 	}
 	for name, own := range c.Models {
@@ -66,10 +69,10 @@ func (c Config) Check() error {
 			return err
 		}
 		if !c.IsSet() || !own.IsSet() || own.Check() != nil || own.Models != nil || own.Files != "" ||
-			own.TablesOnly {
+			own.TablesOnly || own.ShareErrors {
 			return setting.Errorf("trainer.models."+name,
-				": want a command or a socket both here and in trainer, and files, tables_only and "+
-					"models only there")
+				": want a command or a socket both here and in trainer, and files, tables_only, "+
+					"share_errors and models only there")
 		}
 	}
 	return setting.CheckFree("trainer.settings", c.Settings)
@@ -172,6 +175,11 @@ type Error struct {
 }
 
 func (e *Error) Unwrap() error { return e.Err }
+
+// LastLines returns Lines and then the cause, without characters that would control a terminal.
+func (e *Error) LastLines() []string {
+	return append(slices.Clone(e.Lines), printable(e.Err.Error()))
+}
 
 func (e *Error) Error() string {
 	text := "trainer"

@@ -31,6 +31,7 @@ func (w *Worker) Decline(ctx context.Context, t training.Task, why error) {
 		!t.Spec.Declared.Masks.On { // the update itself would have told more
 		d.Reason = "its training diverged"
 	}
+	w.describeTrainerFailure(d, t.Spec, why)
 	w.queueDecline(d)
 }
 

@@ -37,6 +37,7 @@ type Worker struct {
 	Now      func() time.Time
 	// ReportUnfit makes polls name the jobs that the node's data do not suit.
 	ReportUnfit bool
+	LastLines   LastLines
 
 	// Masked updates that had no answer at the start. No task comes for one that was accepted, yet
 	// its round waits for the node's shares. So the node declines them after a poll without a task.
@@ -68,6 +69,7 @@ func (w *Worker) AddToPoll(req *choirv1.PollRequest) {
 	if len(w.inDoubt) > 0 {
 		req.WaitMs = 0
 	}
+	w.LastLines.release(w.declined, w.Now())
 	req.Declined = append(req.Declined, w.declined...)
 	state := w.Trainer.StrategyState
 	req.Uncertain = state.UnsettledKeys()

@@ -88,6 +88,9 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		v.slowText()) {
 		fmt.Fprintln(t.Out, line)
 	}
+	for _, f := range v.TrainerFailures {
+		fmt.Fprintln(t.Out, f)
+	}
 	for _, n := range v.LeftOut {
 		fmt.Fprintf(t.Out, "%s is left out: %s\n", n.Node, n.Reason)
 	}

@@ -49,6 +49,8 @@ type jobView struct {
 	Run *runView `json:"run,omitempty"` // of a recurring job
 	Fit *fit.Job `json:"fit,omitempty"` // absent if all rows fit; the notes word it
 
+	TrainerFailures []trainerFailure `json:"trainer_failures,omitempty"` // only for operators
+
 	Share *shareView `json:"largest_share,omitempty"` // of a masked job
 
 	// variants of its last release, published or not
@@ -100,6 +102,7 @@ func newJobView(s *choirv1.JobStatus) jobView {
 	}
 	v.Slow, v.SlowNodes = newSlowNodes(s), s.SlowNodes
 	v.Share, v.Run, v.Fit = newShareView(s), newRunView(s), fit.Of(s.Review, s.OddNodes)
+	v.TrainerFailures = newTrainerFailures(s)
 	v.Variants = view.Variants(s.Variants)
 	return v
 }

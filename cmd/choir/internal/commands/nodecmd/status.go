@@ -119,6 +119,10 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 	if s.Trainer != "" {
 		fmt.Fprintln(t.Out, "the trainer", s.Trainer)
 	}
+	for _, e := range s.SharedErrors {
+		fmt.Fprintf(t.Out, "told operators at %s why the trainer failed in round %d of job %s:\n  %s\n",
+			e.Time.Format(time.RFC3339), e.Round, e.Job, strings.Join(e.Lines, "\n  "))
+	}
 	if len(s.OnlyModels) > 0 {
 		fmt.Fprintln(t.Out, "fetches releases only of", strings.Join(s.OnlyModels, ", "))
 	}
