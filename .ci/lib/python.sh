@@ -2,7 +2,7 @@
 
 # The sections of .ci/requirements.txt. A variable may name a Python that already has a section's
 # libraries. Only the stages python and encoders use it.
-environments=(libraries flower oldest-flower)
+environments=(libraries flower oldest-flower mlflow)
 given_libraries=${CHOIR_PYTHON:-}
 unset CHOIR_PYTHON
 
@@ -11,6 +11,7 @@ given_python() {
   libraries) echo "$given_libraries" ;;
   flower) echo "${CHOIR_FLOWER:-}" ;;
   oldest-flower) echo "${CHOIR_OLDEST_FLOWER:-}" ;;
+  mlflow) echo "${CHOIR_MLFLOW:-}" ;;
   esac
 }
 
@@ -67,6 +68,7 @@ python_tests() {
   local asks='(python[.](With|Trainer|Packaged)|withTrainer)[(]'
   files_with "$asks" '*_test.go' | xargs awk -F '[ (]' -v asks="$asks" -v want="${1:-}" '
     FNR == 1 || /^func / { name = /^func Test/ ? $2 : "" }
-    name && $0 ~ asks && !/"json"/ && (!want || (want ~ /flower/) == ($0 ~ /"flwr"/)) { print name }
+    { needs = /"flwr"/ ? "flower" : /"mlflow"/ ? "mlflow" : "libraries" }
+    name && $0 ~ asks && !/"json"/ && (!want || want ~ needs) { print name }
   ' | sort -u | paste -sd '|' - | grep .
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -35,6 +36,7 @@ type Run struct {
 	// called with the name of each stage before the first round; may be nil
 	Stage    func(what string)
 	Progress func(first int, p simulate.Point) // first is the first round of this process
+	Restored func(p simulate.Point)            // gets the rounds before that one; may be nil
 
 	points  []simulate.Point
 	picture *partition.Picture
@@ -78,6 +80,11 @@ func (o *Run) Do(ctx context.Context, talk io.Writer) (*simulate.Result, error) 
 		if d.again {
 			fmt.Fprintf(talk, "%s: %s\n", o.Experiment.Name,
 				d.describeStart(cfg.Start, experimentfile.Rounds(&o.Experiment)))
+		}
+		if o.Restored != nil {
+			for _, p := range d.points {
+				o.Restored(p)
+			}
 		}
 		cfg.Keep, cfg.Dir = d.keep, d.file(FederationName)
 		if o.Model {
@@ -160,6 +167,33 @@ func (o *Run) PointText(p simulate.Point) string {
 		each[i] += fmt.Sprintf(" %.4f", v)
 	}
 	return strings.Join(each, ", ")
+}
+
+// PointFigures returns the figures of a round by name. Those that were not measured are NaN, or
+// absent.
+func (o *Run) PointFigures(p simulate.Point) map[string]float64 {
+	figures := map[string]float64{"updates": float64(p.Counted)}
+	if !o.classifies() {
+		return figures
+	}
+	figures["accuracy"], figures["loss"] = p.Accuracy, p.Loss
+	if p.AUC != nil {
+		figures["auc"] = *p.AUC
+	} else if p.Accuracy == 0 && o.Experiment.Trainer.IsSet() { // it may count no correct answers
+		delete(figures, "accuracy")
+	}
+	return figures
+}
+
+// Identity tells the run in Dir from all others, also from an earlier one in the same place. It is
+// empty if there is none.
+func (o *Run) Identity() string {
+	path, _ := filepath.Abs(filepath.Join(o.Dir, experimentName)) // Stat then fails
+	begun, err := os.Stat(path)
+	if o.Dir == "" || err != nil {
+		return ""
+	}
+	return fmt.Sprint(path, " ", begun.ModTime().UnixNano())
 }
 
 // classifies reports whether the label's task has an accuracy, which is what rounds measure.

@@ -11,6 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/cmd/choir/internal/mlflow"
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/coordinator/state"
@@ -24,6 +25,7 @@ import (
 type WatchCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
+	mlflow.Flag
 	Name string `arg:"" help:"The job's name."`
 }
 
@@ -45,12 +47,19 @@ Example: choir job watch purchase`
 
 // Run follows a job.
 func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	server, err := c.Server()
+	if err != nil {
+		return err
+	}
 	f, err := c.Open(t)
 	if err != nil {
 		return err
 	}
+	track := tracker{server: server, talk: t.Err, cluster: f.Cluster, root: f.Root}
+	defer track.end()
 	w := watcher{out: t.Out, printed: map[[2]uint64]bool{}}
 	last, err := follow(ctx, f, c.Name, func(s *choirv1.JobStatus) error {
+		track.report(s)
 		if c.JSON() {
 			return cli.PrintJSON(t.Out, newJobView(s))
 		}

@@ -10,6 +10,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
+	"choir.example/cmd/choir/internal/mlflow"
 	"choir.example/cmd/choir/internal/sweep"
 	"choir.example/fedavg"
 	"choir.example/model"
@@ -20,6 +21,7 @@ import (
 type runCommand struct {
 	experimentfile.Flags
 	cli.OutputFlag
+	mlflow.Flag
 	Seed     *uint64 `help:"Random seed. Default: the experiment's first seed, or 0." placeholder:"N"`
 	Fidelity string  `help:"math calls the algorithm directly, system runs real coordinators and nodes: ${enum}." enum:"math,system" default:"math"`
 	Out      string  `help:"Keep all files in DIR, which must be empty or not exist. Default: keep only the page." placeholder:"DIR" type:"path"`
@@ -67,6 +69,10 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Resume && c.Out == "" {
 		return cli.Usage("--resume needs --out, the directory of the run", "")
 	}
+	server, err := c.Server()
+	if err != nil {
+		return err
+	}
 	x, err := c.Read()
 	if err != nil {
 		return err
@@ -87,13 +93,17 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		early.Begin(what)
 		m = cli.NewMeter(t.Err, x.Name) // measure the time of rounds alone
 	}
+	track := tracker{server: server, talk: t.Err, of: &one}
+	one.Restored = track.report
 	one.Progress = func(first int, p simulate.Point) {
 		early.End()
+		track.report(p)
 		m.Rounds(first, p.Round, experimentfile.Rounds(&x), one.PointText(p))
 	}
 	r, err := one.Do(ctx, t.Err)
 	early.End()
 	m.Finish()
+	defer track.end(ctx, r, err) // after the result is printed
 	if r == nil || err != nil && len(r.Series) == 0 && !c.JSON() {
 		return c.explain(ctx, &x, err)
 	}

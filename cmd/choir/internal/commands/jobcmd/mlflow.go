@@ -1,0 +1,94 @@
+package jobcmd
+
+import (
+	"bytes"
+	"encoding/hex"
+	"io"
+	"time"
+
+	"choir.example/cmd/choir/internal/mlflow"
+	"choir.example/cmd/choir/internal/quality"
+	"choir.example/cmd/choir/internal/view"
+	"choir.example/coordinator/state"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// tracker reports a job to MLflow. Without a server it does nothing.
+type tracker struct {
+	server  *mlflow.Server
+	talk    io.Writer
+	cluster string
+	root    string // tells federations of the same name apart
+
+	run    *mlflow.Run // nil before the first status
+	round  uint64      // the last that was reported
+	model  []byte      // that it made
+	status mlflow.Status
+	// the release whose variants were reported, by its first blob
+	released []byte
+}
+
+// report reports what is new in a status.
+func (t *tracker) report(s *choirv1.JobStatus) {
+	if t.server == nil {
+		return
+	}
+	if t.run == nil {
+		t.run = t.server.Start(s.Name, t.root+" "+s.Name, t.talk)
+	}
+	if plan := newPlanView(s); plan != nil {
+		t.run.Settings(plan)
+	}
+	t.reportRounds(s.Rounds)
+	tags := map[string]any{"federation": t.cluster, "job": s.Name, "state": s.State,
+		"model_digest": hex.EncodeToString(t.model)}
+	if s.Epsilon > 0 {
+		tags["epsilon"] = s.Epsilon
+	}
+	variants := view.Variants(s.Variants)
+	if s.Release > 0 && len(variants) > 0 {
+		tags["release"], tags["model_digest"] = s.Release, variants[0].Digest
+	}
+	t.run.Tags(tags)
+	if len(variants) > 0 && !bytes.Equal(t.released, s.Variants[0].Blob) {
+		t.released = s.Variants[0].Blob
+		t.reportVariants(s, variants)
+	}
+	switch {
+	case s.State == state.JobFinished && (len(variants) == 0 || view.AnyPublished(variants)):
+		t.status = mlflow.Finished
+	case s.State == state.JobFinished, s.State == state.JobFailed:
+		t.status = mlflow.Failed
+	default: // it was stopped, or the command ends before it
+		t.status = mlflow.Killed
+	}
+}
+
+func (t *tracker) reportRounds(rounds []*choirv1.RoundStatus) {
+	for _, r := range rounds {
+		if r.Round <= t.round || r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN ||
+			r.State != state.PhaseClosed {
+			continue
+		}
+		t.round, t.model = r.Round, r.Model
+		t.run.Metrics("", int64(r.Round), time.Time{}, quality.Of(r.Evaluation))
+		t.run.Metrics("updates", int64(r.Round), time.Time{}, r.Accepted)
+	}
+}
+
+// reportVariants reports the figures of a release at the round that made its model.
+func (t *tracker) reportVariants(s *choirv1.JobStatus, variants []view.Variant) {
+	for _, v := range variants {
+		prefix := "release."
+		if v.Synthetic {
+			prefix = "made_up."
+		}
+		t.run.Metrics(prefix+v.Name, int64(s.ReleasedRound), time.Time{}, v.Metrics)
+	}
+}
+
+func (t *tracker) end() {
+	if t.run != nil {
+		t.run.End(t.status)
+	}
+}
