@@ -20,24 +20,34 @@ func TestWhenLastLinesLeave(t *testing.T) {
 		Lines: []string{strings.Repeat("x", 300)}})
 	lines := []string{strings.Repeat("x", 197) + "…", "no [2J\ufffdage"}
 	for _, c := range []struct {
-		name                   string
-		share, allowed, masked bool
-		why                    error
-		reason                 string
-		lines                  []string
+		name           string
+		share, allowed bool
+		protection     string
+		why            error
+		reason         string
+		lines          []string
 	}{
-		{"default", false, true, false, failure, trainerReason, nil},
-		{"shared", true, true, false, failure, sharedReason, lines},
-		{"no figures", true, false, false, failure, trainerReason, nil},
-		{"masked", true, true, true, failure, DefaultReason, nil},
-		{"other error", true, true, false, errors.New("row 7"), DefaultReason, nil},
+		{"default", false, true, "", failure, trainerReason, nil},
+		{"shared", true, true, "", failure, sharedReason, lines},
+		{"no figures", true, false, "", failure, trainerReason, nil},
+		{"masked", true, true, "masks", failure, DefaultReason, nil},
+		{"private", true, true, "noise", failure, DefaultReason, nil},
+		{"protected node", true, true, "policy", failure, DefaultReason, nil},
+		{"other error", true, true, "", errors.New("row 7"), DefaultReason, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := newTestFederation(t, "test")
 			w := p.worker(t.TempDir(), outbox.Observer{})
 			w.LastLines.Share, w.LastLines.Allowed = c.share, func() bool { return c.allowed }
 			task := training.NewTask(p.StatisticsTask(p.Certify("coordinator", "c1"), "c1"))
-			task.Spec.Declared.Masks.On = c.masked
+			switch c.protection {
+			case "masks":
+				task.Spec.Declared.Masks.On = true
+			case "noise":
+				task.Spec.Declared.Privacy.Protect = "example"
+			case "policy":
+				w.Trainer.Policy.Protect = "example"
+			}
 			w.Decline(t.Context(), task, c.why)
 			poll := func() *choirv1.Decline {
 				req := &choirv1.PollRequest{}
