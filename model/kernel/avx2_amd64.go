@@ -1144,6 +1144,26 @@ func tileNT2x4AVX2(dst *float32, dstStride int, a *float32, aStride int, b *floa
 //go:noescape
 func tileNT3x4AVX2(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride int, k int, count int)
 
+// panelTile4AVX2 computes 4 rows of a panel.
+//
+//go:noescape
+func panelTile4AVX2(dst *float32, dstStride int, a *float32, aRow int, b *float32, ahead *float32, k int, alpha float32, bias *float32, flags int)
+
+// panelTile5AVX2 computes 5 rows of a panel.
+//
+//go:noescape
+func panelTile5AVX2(dst *float32, dstStride int, a *float32, aRow int, b *float32, ahead *float32, k int, alpha float32, bias *float32, flags int)
+
+// panelTile6AVX2 computes 6 rows of a panel.
+//
+//go:noescape
+func panelTile6AVX2(dst *float32, dstStride int, a *float32, aRow int, b *float32, ahead *float32, k int, alpha float32, bias *float32, flags int)
+
+// lstmGradAVX2 is LSTMGrad.
+//
+//go:noescape
+func lstmGradAVX2(in []float32, out []float32, forget []float32, candidate []float32, tanhC []float32, lastC []float32, dh []float32, dc []float32)
+
 // tilesAVX2 are by rows, from 1, and 1 masked, 1, 2 of which the last is masked, 2, 4, 8.
 var tilesAVX2 = [][6]tile{
 	{tile1x1MaskAVX2, tile1x1AVX2, tile1x2MaskAVX2, tile1x2AVX2, tile1x4AVX2, tile1x8AVX2},
@@ -1191,4 +1211,11 @@ var tilesNTAVX2 = []tileNT{
 	tileNT1x4AVX2,
 	tileNT2x4AVX2,
 	tileNT3x4AVX2,
+}
+
+// panelTilesAVX2 are by rows, from 4.
+var panelTilesAVX2 = [...]panelTile{
+	panelTile4AVX2,
+	panelTile5AVX2,
+	panelTile6AVX2,
 }

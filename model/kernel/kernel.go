@@ -76,6 +76,9 @@ type path struct {
 	depthwise   func(dst, src, weights, bias []float32, t Taps, low, high float32)
 	winograd    func(dst, src Grid, rows, outputs, n int)
 	softmaxRows func(x []float32, width int)
+	lstmGrad    func(in, out, forget, candidate, tanhC, lastC, dh, dc []float32)
+	// a product with one whole panel, of at least panelRows rows; next is the panel that follows
+	panel func(p product, next []float32)
 
 	relu6, hardSigmoid, hardSwish func(dst, x []float32)
 

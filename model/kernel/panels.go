@@ -25,6 +25,9 @@ func panelWidth() int {
 	return max(16, 2*use.width)
 }
 
+// panelRows is the least number of rows that make two stripes of at least four.
+const panelRows = 8
+
 // PanelsOf lays out b of k×n in buffer, which holds k·n floats.
 func PanelsOf(buffer []float32, b Matrix, k, n int) Panels {
 	b.checkLength("b", k, n)
@@ -69,16 +72,21 @@ func (b Panels) Product(dst, a Matrix, m int, alpha float32, e Epilogue) {
 			p.a = a.Data[i*a.Stride:]
 		}
 		for at := 0; at < b.n; at += width {
-			j := at
+			j, next := at, min(at+width, b.n)
 			if b.backward {
 				j = (b.n-1)/width*width - at
+				next = max(j-width, 0)
 			}
 			p.n = min(width, b.n-j)
 			p.dst, p.b, p.bStride = dst.Data[i*dst.Stride+j:], b.data[j*b.k:], p.n
 			if e.Bias != nil {
 				p.bias = e.Bias[j:][:p.n]
 			}
-			use.product(p)
+			if use.panel != nil && p.n == width && p.m >= panelRows && p.k > 0 {
+				use.panel(p, b.data[next*b.k:])
+			} else {
+				use.product(p)
+			}
 		}
 	}
 	dst.activate(m, b.n, e.Activation)

@@ -74,3 +74,32 @@ func TestFewRowsOfLargeWeights(t *testing.T) {
 		half.expect(t, "half", func(i, j int) float32 { return all.x[(m/2+i)*(n+gap)+j] }, 0)
 	})
 }
+
+// TestPanelTiles compares a path's own tiles for panels with its general ones, bit by bit.
+func TestPanelTiles(t *testing.T) {
+	onPaths(t, func(t *testing.T) {
+		own := use.panel
+		if own == nil {
+			t.Skip("the path has none")
+		}
+		defer func() { use.panel = own }()
+		const n = 35
+		rng := rand.New(rand.NewPCG(1, 1))
+		for _, k := range []int{1, 3, 4, 7, 256, 257, 601} {
+			p := PanelsOf(make([]float32, k*n), Matrix{random(rng, k*n), n}, k, n)
+			for _, m := range []int{7, 8, 9, 10, 11, 12, 13, 19, 55} {
+				a, before := Matrix{random(rng, m*(k+1)), k + 1}, random(rng, m*(n+1))
+				for i, e := range []Epilogue{{}, {Beta: 1}, {Bias: random(rng, n), Activation: ReLU}} {
+					got, want, alpha := slices.Clone(before), slices.Clone(before), float32(1+i)
+					p, use.panel = p.Reversed(), own
+					p.Product(Matrix{got, n + 1}, a, m, alpha, e)
+					use.panel = nil
+					p.Product(Matrix{want, n + 1}, a, m, alpha, e)
+					if !slices.Equal(got, want) {
+						t.Fatalf("%d rows, depth %d, epilogue %d: the results differ", m, k, i)
+					}
+				}
+			}
+		}
+	})
+}

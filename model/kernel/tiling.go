@@ -76,6 +76,24 @@ const (
 	flagBias  = 8
 )
 
+// flags returns the flags of the product's tiles.
+func (p *product) flags() int {
+	flags := 0
+	if p.add {
+		flags |= flagAdd
+	}
+	if p.alpha != 1 {
+		flags |= flagScale
+	}
+	if p.relu {
+		flags |= flagReLU
+	}
+	if p.bias != nil {
+		flags |= flagBias
+	}
+	return flags
+}
+
 // whole is the number of whole vectors in the tiles at each index of a table's row. Those at 0 and
 // 2 have an additional vector with a mask.
 var whole = [6]int{0, 1, 1, 2, 4, 8}
@@ -179,20 +197,8 @@ func (p *product) rows(tiles [][6]tile, width int) {
 // stripes computes some stripes of equal height from row first on: with the widest tile as far as
 // possible, and the last columns with a mask.
 func (p *product) stripes(tiles *[6]tile, width, first, height, times int) {
-	flags := 0
-	if p.add {
-		flags |= flagAdd
-	}
-	if p.alpha != 1 {
-		flags |= flagScale
-	}
-	if p.relu {
-		flags |= flagReLU
-	}
+	flags := p.flags()
 	var bias *float32
-	if p.bias != nil {
-		flags |= flagBias
-	}
 	block, blocks := p.blocks()
 	for j, w := 0, len(tiles)-1; j < p.n; {
 		left, lanes := p.n-j, whole[w]*width

@@ -38,29 +38,12 @@ func lstmForward(s step) {
 // that of the last step's c.
 func lstmBackward(s step) {
 	h, all := s.units, s.rows*s.units
-	// through writes x·y times the derivative of the activation whose result is a.
-	through := func(dst, x, y, a []float32, act kernel.Activation) {
-		kernel.Multiply(dst, x, y)
-		kernel.ActivationGrad(dst, a, act)
-	}
 	for i := range s.rows {
-		row := s.sums[i*4*h:][:4*h]
-		in, out, forget, g := row[:h], row[h:2*h], row[2*h:3*h], row[3*h:]
-		tanhC, dh, dc := s.saved[all+i*h:][:h], s.dout[i*h:][:h], s.carried[i*h:][:h]
-		through(s.spare, dh, tanhC, out, kernel.Sigmoid)
-		through(dh, dh, out, tanhC, kernel.Tanh)
-		copy(out, s.spare)
-		kernel.Add(dc, dc, dh)
-		through(s.spare, dc, g, in, kernel.Sigmoid)
-		through(dh, dc, in, g, kernel.Tanh)
-		copy(in, s.spare)
-		copy(g, dh)
-		if s.lastSaved == nil {
-			clear(forget)
-			continue
+		var lastC []float32
+		if s.lastSaved != nil {
+			lastC = s.lastSaved[i*h:]
 		}
-		through(s.spare, dc, s.lastSaved[i*h:][:h], forget, kernel.Sigmoid)
-		kernel.Multiply(dc, dc, forget)
-		copy(forget, s.spare)
+		kernel.LSTMGrad(s.sums[i*4*h:], s.saved[all+i*h:], lastC, s.dout[i*h:], s.carried[i*h:][:h],
+			s.spare)
 	}
 }

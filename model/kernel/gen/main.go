@@ -44,6 +44,8 @@ func main() {
 		g.peak()
 		g.strips()
 		g.tilesNT()
+		g.panelTiles()
+		g.lstmGrad()
 		if err := g.write(os.Args[1]); err != nil {
 			build.LogError(log.Default(), err, 0)
 			log.Fatalf("no assembly of %s", g.name)

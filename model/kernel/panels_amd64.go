@@ -1,0 +1,40 @@
+package kernel
+
+// panelTile computes a few rows of a panel with a depth of k, and prefetches half as many floats
+// from ahead as it reads from b. Strides are in bytes; flags are those of a tile.
+type panelTile func(dst *float32, dstStride int, a *float32, aRow int, b, ahead *float32, k int,
+	alpha float32, bias *float32, flags int)
+
+// panelAVX2 divides the product like tiled, and gives the same bits. A part of the panel comes from
+// far memory for its first stripe, and is near for the others. So the first two stripes each
+// prefetch half of the next part.
+func panelAVX2(p product, next []float32) {
+	const width, lowest, highest = 16, 4, 6
+	parts := (p.k + maxDepth - 1) / maxDepth
+	most := (p.k + parts - 1) / parts
+	stripes := (p.m + highest - 1) / highest
+	low, higher := p.m/stripes, p.m%stripes
+	var bias *float32
+	if p.bias != nil {
+		bias = &p.bias[0]
+	}
+	for l := 0; l < p.k; l += most {
+		depth, flags, ahead := min(most, p.k-l), p.flags(), next
+		if l > 0 {
+			flags |= flagAdd
+		}
+		if l+depth < p.k {
+			flags &^= flagBias | flagReLU
+			ahead = p.b[(l+depth)*width:]
+		}
+		for s, i := 0, 0; s < stripes; s++ {
+			rows, fetch := low+number(s < higher), &p.b[l*width]
+			if at := s * depth * width / 2; s < 2 && at < len(ahead) {
+				fetch = &ahead[at]
+			}
+			panelTilesAVX2[rows-lowest](&p.dst[i*p.dstStride], 4*p.dstStride, &p.a[i*p.aRow+l], 4*p.aRow,
+				&p.b[l*width], fetch, depth, p.alpha, bias, flags)
+			i += rows
+		}
+	}
+}
