@@ -1,7 +1,8 @@
 """Measures jobs without settings on public data, for docs/reference/defaults.md and docs/reference/trees.md.
 
     CHOIR_DATA=DIR python3 bench/defaults.py [--choir ./choir] [--trees] [--masked] [--xgboost]
-                                             [--epsilon E] [--worse] [--seeds N] [TABLE ...]
+                                             [--epsilon E] [--codec none] [--worse] [--seeds N]
+                                             [TABLE ...]
 
 For each table it drafts a schema, simulates the default job with three seeds, and prints the mean
 figure on the test rows, of the shared model and of the nodes' personal models. It exits with 1 if
@@ -199,6 +200,7 @@ def main() -> int:
     parser.add_argument("--trees", action="store_true", help="default trees, not the network")
     parser.add_argument("--masked", action="store_true", help="with secure aggregation")
     parser.add_argument("--epsilon", type=float, help="a private job, with personal models")
+    parser.add_argument("--codec", choices=["adaptive", "none"], default="adaptive")
     parser.add_argument("--worse", action="store_true", help="count the nodes that are worse off")
     parser.add_argument("--seeds", type=int, default=3, help="how many; the bounds are for 3")
     args = parser.parse_args()
@@ -209,6 +211,7 @@ def main() -> int:
         if args.trees or args.masked:
             parser.error("--epsilon goes with neither --trees nor --masked")
         keys = f"privacy: {{protect: example, epsilon: {args.epsilon}}}\npersonalise: true\n"
+    keys += f"compression: {{codec: {args.codec}}}\n"  # a default of jobs, but not of experiments
     known = list(TREES_BOUNDS) if args.trees else list(TABLES)
     if args.worse:  # the others have no column node
         known = [*WORSE_TABLES, "loans"]

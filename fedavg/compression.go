@@ -9,8 +9,8 @@ import (
 
 // Compression says how deltas are rounded to integers.
 type Compression struct {
-	// adaptive: small updates and downloads, with no other setting; see
-	// docs/explanation/compression.md
+	// adaptive (small updates and downloads, with no other setting) or none; most jobs that name no
+	// compression get adaptive. See docs/explanation/compression.md
 	Codec string `json:"codec,omitempty" yaml:"codec"`
 	// largest magnitude of a coordinate; larger ones saturate. With the codec it holds for the
 	// first round, and is 32 without masks; usually 4
@@ -23,13 +23,15 @@ type Compression struct {
 	Sparse bool `json:"sparse,omitempty" yaml:"sparse"`
 }
 
-// WithDefaults returns c with default values in place of missing ones.
+// WithDefaults returns c with default values in place of missing ones. The codec none becomes "".
 func (c Compression) WithDefaults() Compression {
-	if c.Codec == "" {
-		c.Range, c.Bits = cmp.Or(c.Range, 4), cmp.Or(c.Bits, 24)
+	if c.hasFixedGrid() {
+		c.Codec, c.Range, c.Bits = "", cmp.Or(c.Range, 4), cmp.Or(c.Bits, 24)
 	}
 	return c
 }
+
+func (c Compression) hasFixedGrid() bool { return c.Codec == "" || c.Codec == "none" }
 
 // grid is the grid that the settings describe.
 func (c Compression) grid() (codec.Grid, error) {
@@ -37,7 +39,7 @@ func (c Compression) grid() (codec.Grid, error) {
 	switch {
 	case !(g.Range >= 1e-6 && g.Range <= 1e6):
 		return g, setting.Errorf("compression.range", " is %v, want 1e-06 to 1e+06", c.Range)
-	case c.Codec != "":
+	case !c.hasFixedGrid():
 		return g, c.checkCodec()
 	case c.Bits != 0 && (c.Bits < 2 || c.Bits > 24):
 		return g, setting.Errorf("compression.bits", " is %d, want 2 to 24", c.Bits)
@@ -52,7 +54,7 @@ func (c Compression) checkCodec() error {
 	const ignored = " has no effect with codec adaptive, which %s; leave one out"
 	switch {
 	case c.Codec != CodecAdaptive:
-		return setting.Errorf("compression.codec", " is %.40q, want adaptive", c.Codec)
+		return setting.Errorf("compression.codec", " is %.40q, want adaptive or none", c.Codec)
 	case c.Bits != 0:
 		return setting.Errorf("compression.bits", ignored, "chooses its own grids")
 	case c.Rounding != "" && c.Rounding != "stochastic":

@@ -25,6 +25,8 @@ type Basis struct {
 	Earlier bool
 	// leave personal models and gate_answers off unless the job asks for them, as before protocol 4
 	SharedOnly bool
+	// give a job that names no compression the adaptive codec, if that suits it; experiments do not
+	Codec bool
 }
 
 func (b Basis) names(key string) bool { return b.Lines[key] > 0 }
@@ -39,12 +41,16 @@ func (d Description) Complete(b Basis) Description {
 	if d.Personalise == nil && d.personalisesByDefault(b) {
 		d.Personalise = new(true)
 	}
+	namesCompression := d.Compression != fedavg.Compression{}
 	l := d.completeSettings(b)
 	if d.Rounds == 0 && !b.names("rounds") {
 		d.completeLength(b, l)
 	}
 	if most := d.FamilyPart().Rounds; most > 0 {
 		d.Rounds = min(d.Rounds, most)
+	}
+	if b.Codec && !b.Earlier && !namesCompression && d.suitsCodec() {
+		d.Compression = fedavg.Compression{Codec: fedavg.CodecAdaptive}
 	}
 	d.completeCohort(b)
 	if d.GateAnswers == nil && b.Schema != nil && !b.Earlier && !b.SharedOnly &&

@@ -91,7 +91,7 @@ func settingsForTable(schema *data.Schema, s fedavg.Settings) fedavg.Settings {
 	if len(schema.Tables()) == 0 {
 		return s
 	}
-	if mechanism.MasksOf(s.Privacy).Part().Has(capability.OwnLengths) && s.Compression.Codec == "" {
+	if mechanism.MasksOf(s.Privacy).Part().Has(capability.OwnLengths) && !HasCodec(&s) {
 		s.Compression.Sparse = true // a node changes only the embeddings of its own ids and words
 	}
 	if _, plain := schema.IDColumn(); plain < 0 && len(schema.Tables()) == 1 {

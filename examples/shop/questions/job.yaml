@@ -8,6 +8,5 @@ schema: schema.yaml
 minimum_cohort: 2     # the fewest updates that may make a model
 rounds: 30            # the other settings follow from the schema: docs/reference/defaults.md
 release: best
-compression: {codec: adaptive}   # the model has megabytes: send differences of about a bit
 unsure: 0.3           # below this confidence the answer names no intent
 prune: 50%            # share of the weights that the smallest variant lacks

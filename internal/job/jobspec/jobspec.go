@@ -24,9 +24,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Encode returns the only valid encoding of an algorithm's settings.
+// Encode returns the only valid encoding of an algorithm's settings. It leaves out codec: none,
+// which older programs would refuse.
 func Encode(s *fedavg.Settings) ([]byte, error) {
-	b, err := json.Marshal(s)
+	plain := *s
+	plain.Compression.Codec = s.Compression.WithDefaults().Codec
+	b, err := json.Marshal(&plain)
 	if err != nil {
 		return nil, fmt.Errorf("encode algorithm: %w", err)
 	}
@@ -43,7 +46,8 @@ func Needs(s *fedavg.Settings) uint32 {
 	if s.Repeats || len(layers) > 0 && layers[len(layers)-1].Repeats {
 		return protocol.V3
 	}
-	if len(s.Running) > 0 || s.Inputs != "" || s.Init != "" || s.Compression.Codec != "" ||
+	if len(s.Running) > 0 || s.Inputs != "" || s.Init != "" ||
+		s.Compression.WithDefaults().Codec != "" ||
 		mechanism.OnlyMasks(s.Privacy) != (fedavg.Privacy{}) || s.Privacy.Noise != "" ||
 		s.Privacy.Window != 0 || len(s.ForTrainer) > 0 {
 		return protocol.V3

@@ -2,10 +2,8 @@
 package traffic
 
 import (
-	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/shadow"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -42,15 +40,4 @@ func WantsCodec(j jobspec.Job) bool {
 	c, coded := Of(j), *j.Algorithm
 	coded.Adaptive = true
 	return !j.Adaptive && shadow.Follows(&coded, 2) && c.Down+c.Up >= costlyRound
-}
-
-// RowsWantCodec is WantsCodec for a job on rows. It is false for settings that make no job.
-func RowsWantCodec(s *fedavg.Settings, schema *data.Schema) bool {
-	algorithm, err := jobspec.Encode(s)
-	if err != nil {
-		return false
-	}
-	j, err := jobspec.Parse(&choirv1.JobSpec{Algorithm: algorithm, Schema: schema.Encode(),
-		WeightCap: fedavg.MaxWeight}, nil)
-	return err == nil && WantsCodec(j)
 }

@@ -39,8 +39,7 @@ func (s *Submission) BytesNote() string {
 // rules the codec out.
 func (s *Submission) withCodec() (_ jobspec.Job, ok bool) {
 	settings, err := jobspec.Settings(s.Spec)
-	if err != nil || s.file.Compression != (fedavg.Compression{}) ||
-		s.file.Protocol > 0 && s.file.Protocol < protocol.V3 {
+	if err != nil || s.namesCompression() || s.file.Protocol > 0 && s.file.Protocol < protocol.V3 {
 		return jobspec.Job{}, false
 	}
 	coded := s.source

@@ -38,6 +38,7 @@ func (s *source) readExternal(j *job.Description, talk io.Writer) ([]byte, error
 	if err := j.FitTo(m.External); err != nil {
 		return nil, err
 	}
+	s.external = m.External
 	s.decideImport(j, *m, schema, talk)
 	j.Architecture = m.Network.Architecture()
 	if j.Start != "" {

@@ -76,7 +76,7 @@ func TestWhenAnExternalJobHasVariants(t *testing.T) {
 	} {
 		path := filepath.Join(t.TempDir(), "job.yaml")
 		text := fmt.Sprintf("name: j\nschema: %q\narchitecture: {name: external, model: %q%s\n",
-			schema, start, c.keys)
+			schema, start, c.keys) + noCodec
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -19,6 +19,7 @@ import (
 	"choir.example/internal/capability"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
+	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -76,7 +77,9 @@ type source struct {
 	schema *data.Schema   // nil if the job has none
 	start  *fedavg.Settings
 
-	imported bool // choir runs the job's external model, so its releases have variants
+	external *model.External // nil unless the file names an external model's
+	imported bool            // choir runs the job's external model, so its releases have variants
+	codec    bool            // the codec may be a default
 }
 
 // Read reads a job's file or an experiment's, and the files that it names. Their paths are relative
@@ -116,7 +119,7 @@ func ReadContext(
 	if j.Model == "" {
 		j.Model = j.Name
 	}
-	s, err := newSubmission(ctx, &j, path, lines, talk)
+	s, err := newSubmission(ctx, &j, source{path: path, lines: lines, codec: key == ""}, talk)
 	if key != "" {
 		err = withExperimentKeys(err)
 	}
@@ -125,10 +128,11 @@ func ReadContext(
 
 // newSubmission reads the files that a job names, and checks the whole.
 func newSubmission(
-	ctx context.Context, j *job.Description, path string, lines map[string]int, talk io.Writer,
+	ctx context.Context, j *job.Description, from source, talk io.Writer,
 ) (_ *Submission, err error) {
+	path := from.path
 	s := &Submission{SubmitJobRequest: &choirv1.SubmitJobRequest{FitDuration: j.Duration == nil},
-		SchemaFile: yamlfile.Beside(path, j.Schema), source: source{path: path, lines: lines}}
+		SchemaFile: yamlfile.Beside(path, j.Schema), source: from}
 	if j.Schema != "" {
 		if s.schema, err = rowsfile.ReadSchema(s.SchemaFile); err != nil {
 			return nil, fmt.Errorf("%s: schema: %w", yamlfile.Position(path, "schema"), err)

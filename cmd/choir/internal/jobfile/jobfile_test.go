@@ -137,7 +137,7 @@ func TestJobNeedsNodesThatReadItsSchema(t *testing.T) {
 		schema + "  - {name: hour, part: hour, of: at}\n": 2} {
 		dir := t.TempDir()
 		for name, text := range map[string]string{"toy.yaml": text,
-			"job.yaml": "name: j\nschema: toy.yaml\nlocal: {epochs: 2}\n"} {
+			"job.yaml": "name: j\nschema: toy.yaml\nlocal: {epochs: 2}\ncompression: {codec: none}\n"} {
 			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}

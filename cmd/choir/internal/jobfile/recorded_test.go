@@ -1,8 +1,11 @@
 package jobfile
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
+	"io"
+	"strings"
 	"testing"
 
 	"choir.example/fedavg"
@@ -12,7 +15,8 @@ import (
 )
 
 // Officers approve a job by the digest of its specification. These are the digests that the release
-// of protocol 3 gave. Only a deliberate change of the defaults may change them.
+// of protocol 3 gave. Only a deliberate change of the defaults may change them. That release
+// had no default codec, so a new job needs codec: none for them, and an update of its job does not.
 func TestJobFilesKeepTheirSpecifications(t *testing.T) {
 	current, older := federation{protocol: 3}, federation{protocol: 2}
 	withRelease := federation{protocol: 3, release: &fedavg.Settings{Inputs: "piecewise",
@@ -39,10 +43,24 @@ func TestJobFilesKeepTheirSpecifications(t *testing.T) {
 			"gate_pruned: 0.2\ngate_student: 0.3\nstudent: {name: mlp, hidden: [3]}\n" +
 			"student_rows: 5\nstudent_temperature: 3\nstudent_epochs: 2\nstudent_rate: 0.1"},
 	} {
-		s, _, _ := submitted(t, c.keys, c.to)
+		keys := c.keys
+		if !strings.Contains(keys, "compression:") {
+			keys = noCodec + keys
+		}
+		s, _, _ := submitted(t, keys, c.to)
 		b, err := proto.MarshalOptions{Deterministic: true}.Marshal(s.Spec)
 		if got := fmt.Sprintf("%.6x", sha256.Sum256(b)); err != nil || got != c.want {
 			t.Errorf("case %d: digest %s, want %s: %v\n%v", i, got, c.want, err, s.Spec)
+		}
+		update, err := Read(jobFile(t, c.keys), Overrides{}, io.Discard)
+		if err == nil {
+			err = update.FitUpdate(t.Context(), c.to, s.Spec, io.Discard)
+		}
+		if err != nil {
+			t.Fatalf("case %d: %v", i, err)
+		}
+		if !bytes.Equal(update.Spec.Algorithm, s.Spec.Algorithm) {
+			t.Errorf("case %d: an update has %s", i, update.Spec.Algorithm)
 		}
 	}
 }

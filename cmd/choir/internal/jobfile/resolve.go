@@ -25,7 +25,15 @@ func (s *source) resolve() (*choirv1.JobSpec, error) { return s.resolveFor(proto
 func (s *source) resolveFor(version uint32) (*choirv1.JobSpec, error) {
 	basis := job.Basis{Schema: s.schema, Start: s.start, Lines: s.lines,
 		Earlier: version < protocol.V3, SharedOnly: version < protocol.V4}
-	spec, err := s.file.Complete(basis).Spec(s.schema)
+	if spec, ok := s.withDefaultCodec(basis); ok {
+		return spec, nil
+	}
+	return s.specOf(s.file.Complete(basis))
+}
+
+// specOf returns the checked specification of a complete description.
+func (s *source) specOf(d job.Description) (*choirv1.JobSpec, error) {
+	spec, err := d.Spec(s.schema)
 	if err != nil {
 		return nil, yamlfile.Locate(s.path, err)
 	}
@@ -67,6 +75,9 @@ func (s *Submission) Fit(ctx context.Context, to Federation, talk io.Writer) err
 		return err
 	}
 	if err := s.fitImport(ctx, to, talk); err != nil {
+		return err
+	}
+	if err := s.fitCodec(ctx, to, talk); err != nil {
 		return err
 	}
 	if err := s.fitProtocol(ctx, to, talk); err != nil {

@@ -42,8 +42,8 @@ func (f federation) Settings(context.Context, *choirv1.ReleaseRef) (r *choirv1.R
 	return r, err
 }
 
-// submitted returns the job with some keys as a federation gets it, and the notes.
-func submitted(t *testing.T, keys string, to federation) (*Submission, *fedavg.Settings, string) {
+// jobFile writes a job with some keys beside its schema, and returns its path.
+func jobFile(t *testing.T, keys string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range map[string]string{"job.yaml": "name: j\nschema: toy.yaml\n" + keys,
@@ -53,8 +53,14 @@ func submitted(t *testing.T, keys string, to federation) (*Submission, *fedavg.S
 			t.Fatal(err)
 		}
 	}
+	return filepath.Join(dir, "job.yaml")
+}
+
+// submitted returns the job with some keys as a federation gets it, and the notes.
+func submitted(t *testing.T, keys string, to federation) (*Submission, *fedavg.Settings, string) {
+	t.Helper()
 	var talk strings.Builder
-	s, err := Read(filepath.Join(dir, "job.yaml"), Overrides{}, &talk)
+	s, err := Read(jobFile(t, keys), Overrides{}, &talk)
 	if err == nil {
 		err = s.Fit(t.Context(), to, &talk)
 	}
@@ -75,7 +81,6 @@ func TestLengthOfAJob(t *testing.T) {
 		patience, minGain uint32
 		release           string
 	}
-	current := federation{protocol: protocol.Current}
 	s, settings, _ := submitted(t, "", current)
 	d := job.Defaults().Complete(job.Basis{Schema: s.schema})
 	if !reflect.DeepEqual(settings.Architecture, d.Architecture) || settings.Inputs != d.Inputs {

@@ -31,6 +31,9 @@ func (s *Submission) FitUpdate(
 	if err := s.keepClipping(present); err != nil {
 		return err
 	}
+	if err := s.keepCodec(present); err != nil {
+		return err
+	}
 	if s.file.GateAnswers == nil {
 		s.file.GateAnswers = new(present.GateAnswers)
 	}

@@ -5,9 +5,7 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/shopsfile"
-	"choir.example/fedavg"
 	"choir.example/internal/job"
-	"choir.example/internal/job/traffic"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/simulate/dataset"
@@ -32,15 +30,6 @@ func candidates(d *dataset.Dataset) []candidate {
 		all = append(all, trees)
 	}
 	return all
-}
-
-// compress gives a candidate the adaptive codec if job submit would suggest it.
-func (c *candidate) compress(schema *data.Schema) {
-	settings := c.job.Complete(job.Basis{Schema: schema}).Settings
-	if traffic.RowsWantCodec(&settings, schema) {
-		c.job.Compression.Codec = fedavg.CodecAdaptive
-		c.keys += "compression: {codec: adaptive}\n"
-	}
 }
 
 // splittable reports whether trees can read a column.

@@ -31,7 +31,6 @@ func (c Config) encode(f *fleet) (hashed *fleet, err error) {
 // over it. It does not compete: the job has the schema that the user asked for.
 func (r *Result) compareHashed(ctx context.Context, c Config, f *fleet) error {
 	one := candidate{name: hashedName, job: job.Defaults()}
-	one.compress(f.data.Schema)
 	m, err := try(ctx, c, f, one)
 	if err != nil {
 		r.Failed = append(r.Failed, fmt.Sprintf("%s: %v", hashedName, err))

@@ -135,7 +135,6 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 	r.Rows.Validation = len(f.data.ValidationRows)
 	var failures []error
 	for _, one := range candidates(f.data) {
-		one.compress(f.data.Schema)
 		m, err := try(ctx, c, f, one)
 		switch {
 		case ctx.Err() != nil:

@@ -13,10 +13,11 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/job"
 	"choir.example/internal/testutil/slow"
-	"choir.example/model/data"
 )
 
 // config writes a file of rows and its schema.
@@ -175,16 +176,32 @@ func TestRunRefuses(t *testing.T) {
 	}
 }
 
-func TestLargeModelsGetTheCodec(t *testing.T) {
-	for buckets, want := range map[int]bool{50: false, 50_000: true} {
-		schema := &data.Schema{Name: "s", Unit: "row", Label: "y", Columns: []data.Column{
-			{Name: "note", Kind: data.Text, Length: 4, Buckets: buckets, Words: 1},
-			{Name: "y", Kind: data.Boolean, Required: true}}}
-		c := candidate{name: "network"}
-		c.compress(schema)
-		if got := strings.Contains(c.keys, "codec: adaptive"); got != want ||
-			(c.job.Compression.Codec != "") != want {
-			t.Errorf("%d buckets: keys %q, %+v", buckets, c.keys, c.job.Compression)
+// choir up submits the job file, so it must have the settings that were tried.
+func TestTheJobFileHasTheSettingsOfTheTrial(t *testing.T) {
+	c := parcels(t, 60, linear)
+	f, err := deal(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := filepath.Dir(c.Shops[0].File)
+	for _, one := range candidates(f.data) {
+		tried, err := newTrial(c, f, one)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := Result{Label: "postage", best: &Model{candidate: one}}
+		path := filepath.Join(dir, "job.yaml")
+		if err := os.WriteFile(path, r.JobFile("schema.yaml"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s, err := jobfile.Read(path, jobfile.Overrides{}, io.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want, err := tried.job.Spec(f.data.Schema)
+		if err != nil || !bytes.Equal(s.Spec.Algorithm, want.Algorithm) ||
+			!job.HasCodec(&tried.job.Settings) {
+			t.Errorf("%s: submitted %s, tried %s: %v", one.name, s.Spec.Algorithm, want.GetAlgorithm(), err)
 		}
 	}
 }

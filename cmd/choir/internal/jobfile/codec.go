@@ -1,0 +1,76 @@
+package jobfile
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"choir.example/fedavg"
+	"choir.example/internal/job"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// withDefaultCodec returns the job with the codec as its default. ok is false if it gets none that
+// way, also because another of its settings refuses the codec.
+func (s *source) withDefaultCodec(b job.Basis) (_ *choirv1.JobSpec, ok bool) {
+	named := s.file.Protocol
+	if !s.codec || s.namesCompression() || named > 0 && named < protocol.V3 {
+		return nil, false
+	}
+	b.Codec = true
+	d := s.file.Complete(b)
+	if !job.HasCodec(&d.Settings) || !s.protectRunning(&d.Settings) {
+		return nil, false
+	}
+	spec, err := s.specOf(d)
+	return spec, err == nil
+}
+
+func (s *source) namesCompression() bool { return s.file.Compression != fedavg.Compression{} }
+
+// protectRunning keeps a trainer's running statistics off the codec's coarse grids, and reports
+// whether it could.
+func (s *source) protectRunning(coded *fedavg.Settings) bool {
+	if s.external != nil {
+		return coded.FitTo(s.external) == nil && (len(coded.Running) == 0 || !coded.Privacy.Protects())
+	}
+	// without the model's file, only the earlier job can tell where they are
+	return s.start == nil || !s.start.Architecture.IsExternal() || job.HasCodec(s.start) ||
+		len(coded.Running) > 0
+}
+
+// fitCodec leaves out the default of the codec if a node or a coordinator is too old for it.
+func (s *Submission) fitCodec(ctx context.Context, to Federation, talk io.Writer) error {
+	settings, err := jobspec.Settings(s.Spec)
+	if err != nil || !job.HasCodec(settings) || s.namesCompression() {
+		return err
+	}
+	why, err := s.whyOlder(ctx, to)
+	if why == "" || err != nil {
+		return err
+	}
+	if !s.file.HasDefaultSettings() { // otherwise fitProtocol names the same reason
+		fmt.Fprintf(talk, "choir: the job gets no codec, because %s\n", why)
+	}
+	s.codec = false
+	s.Spec, err = s.resolve()
+	return err
+}
+
+// keepCodec leaves a job its choice of the codec, unless the file that updates it names a
+// compression.
+func (s *Submission) keepCodec(present *choirv1.JobSpec) error {
+	settings, err := jobspec.Settings(present)
+	if err != nil || s.namesCompression() {
+		return err
+	}
+	switch s.codec = job.HasCodec(settings); {
+	case !s.codec:
+		s.file.Compression.Codec = job.NoCodec
+	case job.IsPrivateAndMasked(settings):
+		s.file.Compression.Codec = fedavg.CodecAdaptive
+	}
+	return nil
+}

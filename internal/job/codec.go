@@ -1,0 +1,26 @@
+package job
+
+import (
+	"choir.example/fedavg"
+	"choir.example/internal/mechanism"
+)
+
+// NoCodec is the value of compression.codec that switches the default off.
+const NoCodec = "none"
+
+// HasCodec reports whether settings have the adaptive codec.
+func HasCodec(s *fedavg.Settings) bool { return s.Compression.Codec == fedavg.CodecAdaptive }
+
+// IsPrivateAndMasked reports whether a job has both differential privacy and masks. Such a job gets
+// the codec only by name: a round whose sum wraps is void, and its budget is spent all the same.
+func IsPrivateAndMasked(s *fedavg.Settings) bool {
+	return s.Privacy.Protects() && mechanism.MasksOf(s.Privacy).On
+}
+
+// suitsCodec reports whether the codec is a default for a job whose length is known.
+func (d *Description) suitsCodec() bool {
+	// a run's first masked updates are exact, and counts go down whole
+	single := d.Rounds == 1 && (d.Every == 0 || d.FamilyPart().Rounds == 1)
+	return d.Rounds > 0 && !IsPrivateAndMasked(&d.Settings) &&
+		!(single && mechanism.MasksOf(d.Privacy).On)
+}
