@@ -8,7 +8,6 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -99,23 +98,9 @@ func (p *ParsedJob) in(r *state.Round) jobspec.Job {
 	return p.At(r.Steps).Reviewing(len(r.Reviewed), r.AgainstServed)
 }
 
-// firstModel returns the model that a job starts from, with the federated statistics if its
-// examples are rows. Nodes of protocol V1 read a model of several classes only without its schema.
-// It has the parameters of given, or new ones if that is nil.
+// firstModel returns the model that the job starts from; see jobspec.Job.FirstModel.
 func (p *ParsedJob) firstModel(t *data.Statistics, given *model.Model) *model.Model {
-	m := &model.Model{Network: p.Network}
-	if given == nil {
-		m.Params = p.Initial(t, p.spec.Seed)
-	} else {
-		m.Params, m.External = given.Params, given.External
-	}
-	if t == nil || p.Schema.Classes() > 1 && protocol.Of(p.spec.Protocol) < protocol.V2 {
-		return m
-	}
-	m.Name, m.Variant, m.Schema, m.Statistics = p.spec.Model, state.VariantFloat32, p.Schema, t
-	m.Unseen = p.spec.Unseen
-	m.Thresholds = model.Thresholds{Alert: p.spec.Alert, Unsure: p.spec.Unsure}
-	return m
+	return p.FirstModel(p.spec, t, given)
 }
 
 // variants returns the names of the variants that a release of the job has.

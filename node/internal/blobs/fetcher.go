@@ -95,8 +95,8 @@ func (f *Fetcher) fetchWhole(ctx context.Context, d *transport.Download) ([]byte
 	return f.Client.Fetch(ctx, d)
 }
 
-// fetchKept returns a blob of a task: from the disk, by differences, or whole. It then keeps the
-// blob in place of older ones.
+// fetchKept returns a blob of a task: from the disk, by differences, derived, or whole. It then
+// keeps the blob in place of older ones.
 func (f *Fetcher) fetchKept(
 	ctx context.Context, t *choirv1.Task, id []byte, job *jobspec.Job,
 ) (body []byte, err error) {
@@ -107,6 +107,9 @@ func (f *Fetcher) fetchKept(
 	}
 	if body == nil && len(id) == 32 {
 		body = f.Releases.SavedBlob(t.Job.GetModel(), [32]byte(id))
+	}
+	if body == nil {
+		body = f.derive(ctx, t, id, job)
 	}
 	if body == nil {
 		d := f.downloadForTask(id)

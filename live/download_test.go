@@ -1,0 +1,56 @@
+//go:build linux
+
+package live_test
+
+import (
+	"encoding/csv"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/slowline"
+)
+
+// Two nodes share BANKING77's questions, and train the default job on the drafted schema. The count
+// has all that n1 receives from the job's submission until it serves, with TLS.
+func TestDownloadOfBanking77(t *testing.T) {
+	slow.Proof(t)
+	dir := os.Getenv("CHOIR_DATA")
+	if dir == "" {
+		t.Skip("CHOIR_DATA names no directory with data sets")
+	}
+	all, err := filepath.Abs(filepath.Join(dir, "banking77", "train.csv"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows, err := csv.NewReader(strings.NewReader(read(t, all))).ReadAll()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := newSite(t)
+	line := s.foundBehindLine()
+	write(t, s.path("questions.yaml"), s.choir("data", "schema", "--draft", all, "--label", "category"))
+	for i, node := range []string{"n1", "n2"} {
+		own := [][]string{rows[0]}
+		for k := 1 + i; k < len(rows); k += 2 {
+			own = append(own, rows[k])
+		}
+		var text strings.Builder
+		if err := csv.NewWriter(&text).WriteAll(own); err != nil {
+			t.Fatal(err)
+		}
+		write(t, s.path(node+".csv"), text.String())
+		s.choir("data", "import", "--config", node+".yaml", "--schema", "questions.yaml", node+".csv")
+	}
+	line.Set(slowline.Shape{})
+	s.submitText("job", "schema: questions.yaml\n")
+	said := s.watchJob("job")
+	s.n1Serves("job")
+	got := line.Traffic()
+	t.Logf("%s%.1f MB down, %.1f MB up", said, float64(got.Down)/1e6, float64(got.Up)/1e6)
+	if got.Down == 0 || got.Down > 17e6 {
+		t.Error("want some download, and at most 17 MB")
+	}
+}
