@@ -33,7 +33,7 @@ func TestLargeModel(t *testing.T) {
 		name, keys string
 		bounded    bool
 	}{
-		{"plain", "publish: none", true},
+		{"plain", "publish: none\ncompression: {codec: none}", true},
 		{"adaptive", "publish: none\ncompression: {codec: adaptive}", true},
 		{"release", "", false},
 		{"scaffold", "publish: none\nstrategy: {name: scaffold}", false},

@@ -151,7 +151,7 @@ func TestLineThatIsCut(t *testing.T) {
 	}()
 	began := time.Now()
 	s.submitText("job", "schema: shop.yaml\nrounds: 1\npublish: none\n"+
-		"architecture: {name: mlp, hidden: [1000, 1000]}\n")
+		"architecture: {name: mlp, hidden: [1000, 1000]}\ncompression: {codec: none}\n")
 	said := s.watchJob("job")
 	took, got := time.Since(began), line.Traffic()
 	update := decode[struct{ Sent []struct{ Bytes int } }](t,

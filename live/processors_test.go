@@ -42,7 +42,8 @@ func TestMixedProcessors(t *testing.T) {
 		"student_rows: 200\nstudent_epochs: 1\n"
 	const adaptive = "compression: {codec: adaptive}\n"
 	for _, j := range [][2]string{
-		{"plain", ""}, {"adaptive", adaptive}, {"masked", adaptive + "privacy: {updates: masked}\n"},
+		{"plain", "compression: {codec: none}\n"}, {"adaptive", adaptive},
+		{"masked", adaptive + "privacy: {updates: masked}\n"},
 	} {
 		s.submitText(j[0], common+j[1])
 		s.ended(j[0], 5*time.Minute)

@@ -48,7 +48,8 @@ func TestCostOfTrainers(t *testing.T) {
 	for turn := range 14 {
 		whose := (turn + 1) / 2 % 2 // 0, 1, 1, 0: a machine that slows down is fair to both
 		name := fmt.Sprint("job", turn)
-		s.submitText(name, fmt.Sprintf("schema: shop.yaml\npublish: none\nminimum_cohort: 10\nrounds: %d\n%s", rounds,
+		s.submitText(name, fmt.Sprintf("schema: shop.yaml\npublish: none\nminimum_cohort: 10\n"+
+			"compression: {codec: none}\nrounds: %d\n%s", rounds,
 			[]string{"architecture: {name: mlp, hidden: [988, 987]}", external}[whose]))
 		start := time.Now()
 		s.choir("job", "watch", name)
