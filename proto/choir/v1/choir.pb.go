@@ -5702,6 +5702,454 @@ func (x *Figure) GetLower() bool {
 	return false
 }
 
+// Measurement has times and bytes for people. No decision depends on them.
+type Measurement struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TimeMs        int64                  `protobuf:"varint,1,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the proposer's clock
+	Traffic       []*TrafficReading      `protobuf:"bytes,2,rep,name=traffic,proto3" json:"traffic,omitempty"`              // the latest that the proposer has heard
+	Complete      bool                   `protobuf:"varint,3,opt,name=complete,proto3" json:"complete,omitempty"`           // all coordinators have just told their traffic
+	Steps         []*StepTime            `protobuf:"bytes,4,rep,name=steps,proto3" json:"steps,omitempty"`                  // at the end of an attempt, as in RoundTime
+	Straggler     *Straggler             `protobuf:"bytes,5,opt,name=straggler,proto3" json:"straggler,omitempty"`          // likewise
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Measurement) Reset() {
+	*x = Measurement{}
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Measurement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Measurement) ProtoMessage() {}
+
+func (x *Measurement) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Measurement.ProtoReflect.Descriptor instead.
+func (*Measurement) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
+}
+
+func (x *Measurement) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *Measurement) GetTraffic() []*TrafficReading {
+	if x != nil {
+		return x.Traffic
+	}
+	return nil
+}
+
+func (x *Measurement) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+func (x *Measurement) GetSteps() []*StepTime {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *Measurement) GetStraggler() *Straggler {
+	if x != nil {
+		return x.Straggler
+	}
+	return nil
+}
+
+// TrafficReading is how many bytes of a job's messages one process of a coordinator has exchanged
+// with nodes since it started.
+type TrafficReading struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Coordinator   string                 `protobuf:"bytes,1,opt,name=coordinator,proto3" json:"coordinator,omitempty"`
+	Process       uint64                 `protobuf:"fixed64,2,opt,name=process,proto3" json:"process,omitempty"` // drawn at random at the start
+	Applied       uint64                 `protobuf:"varint,3,opt,name=applied,proto3" json:"applied,omitempty"`  // last index that it had applied
+	Up            uint64                 `protobuf:"varint,4,opt,name=up,proto3" json:"up,omitempty"`            // from nodes
+	Down          uint64                 `protobuf:"varint,5,opt,name=down,proto3" json:"down,omitempty"`        // to nodes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrafficReading) Reset() {
+	*x = TrafficReading{}
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrafficReading) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrafficReading) ProtoMessage() {}
+
+func (x *TrafficReading) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrafficReading.ProtoReflect.Descriptor instead.
+func (*TrafficReading) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+}
+
+func (x *TrafficReading) GetCoordinator() string {
+	if x != nil {
+		return x.Coordinator
+	}
+	return ""
+}
+
+func (x *TrafficReading) GetProcess() uint64 {
+	if x != nil {
+		return x.Process
+	}
+	return 0
+}
+
+func (x *TrafficReading) GetApplied() uint64 {
+	if x != nil {
+		return x.Applied
+	}
+	return 0
+}
+
+func (x *TrafficReading) GetUp() uint64 {
+	if x != nil {
+		return x.Up
+	}
+	return 0
+}
+
+func (x *TrafficReading) GetDown() uint64 {
+	if x != nil {
+		return x.Down
+	}
+	return 0
+}
+
+// StepTime is how long the leader waited for nodes in one step. A plain round's only step is
+// unspecified.
+type StepTime struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          Step                   `protobuf:"varint,1,opt,name=step,proto3,enum=choir.v1.Step" json:"step,omitempty"`
+	Ms            uint64                 `protobuf:"varint,2,opt,name=ms,proto3" json:"ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StepTime) Reset() {
+	*x = StepTime{}
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StepTime) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StepTime) ProtoMessage() {}
+
+func (x *StepTime) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StepTime.ProtoReflect.Descriptor instead.
+func (*StepTime) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+}
+
+func (x *StepTime) GetStep() Step {
+	if x != nil {
+		return x.Step
+	}
+	return Step_STEP_UNSPECIFIED
+}
+
+func (x *StepTime) GetMs() uint64 {
+	if x != nil {
+		return x.Ms
+	}
+	return 0
+}
+
+// Straggler is the node for which a step waited last.
+type Straggler struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Others        uint32                 `protobuf:"varint,2,opt,name=others,proto3" json:"others,omitempty"` // nodes that it waited for equally long
+	Ms            uint64                 `protobuf:"varint,3,opt,name=ms,proto3" json:"ms,omitempty"`         // since the step had waited for any further node
+	Missed        bool                   `protobuf:"varint,4,opt,name=missed,proto3" json:"missed,omitempty"` // the step ended without it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Straggler) Reset() {
+	*x = Straggler{}
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Straggler) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Straggler) ProtoMessage() {}
+
+func (x *Straggler) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Straggler.ProtoReflect.Descriptor instead.
+func (*Straggler) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+}
+
+func (x *Straggler) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Straggler) GetOthers() uint32 {
+	if x != nil {
+		return x.Others
+	}
+	return 0
+}
+
+func (x *Straggler) GetMs() uint64 {
+	if x != nil {
+		return x.Ms
+	}
+	return 0
+}
+
+func (x *Straggler) GetMissed() bool {
+	if x != nil {
+		return x.Missed
+	}
+	return false
+}
+
+// RoundTime says where the time of an attempt went.
+type RoundTime struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	OpenedMs      int64                  `protobuf:"varint,1,opt,name=opened_ms,json=openedMs,proto3" json:"opened_ms,omitempty"` // Unix time
+	Ms            uint64                 `protobuf:"varint,2,opt,name=ms,proto3" json:"ms,omitempty"`                             // until it ended, or until now
+	BeforeMs      uint64                 `protobuf:"varint,3,opt,name=before_ms,json=beforeMs,proto3" json:"before_ms,omitempty"` // that the job ran without an open round before it
+	Steps         []*StepTime            `protobuf:"bytes,4,rep,name=steps,proto3" json:"steps,omitempty"`                        // empty while it is open, and if its leader changed
+	Straggler     *Straggler             `protobuf:"bytes,5,opt,name=straggler,proto3" json:"straggler,omitempty"`                // of the step that waited longest for its last node; may be absent
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoundTime) Reset() {
+	*x = RoundTime{}
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoundTime) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoundTime) ProtoMessage() {}
+
+func (x *RoundTime) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoundTime.ProtoReflect.Descriptor instead.
+func (*RoundTime) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
+}
+
+func (x *RoundTime) GetOpenedMs() int64 {
+	if x != nil {
+		return x.OpenedMs
+	}
+	return 0
+}
+
+func (x *RoundTime) GetMs() uint64 {
+	if x != nil {
+		return x.Ms
+	}
+	return 0
+}
+
+func (x *RoundTime) GetBeforeMs() uint64 {
+	if x != nil {
+		return x.BeforeMs
+	}
+	return 0
+}
+
+func (x *RoundTime) GetSteps() []*StepTime {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *RoundTime) GetStraggler() *Straggler {
+	if x != nil {
+		return x.Straggler
+	}
+	return nil
+}
+
+// Usage is the time and traffic of a job's runs.
+type Usage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	StartedMs     int64                  `protobuf:"varint,1,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`    // Unix time at which the first round opened
+	Ms            uint64                 `protobuf:"varint,2,opt,name=ms,proto3" json:"ms,omitempty"`                                   // without the time in which the job was paused, resting or ended
+	Up            uint64                 `protobuf:"varint,3,opt,name=up,proto3" json:"up,omitempty"`                                   // bytes from nodes
+	Down          uint64                 `protobuf:"varint,4,opt,name=down,proto3" json:"down,omitempty"`                               // bytes to nodes
+	LacksBytes    bool                   `protobuf:"varint,5,opt,name=lacks_bytes,json=lacksBytes,proto3" json:"lacks_bytes,omitempty"` // a coordinator restarted, left or was silent, so there may have been more
+	LacksStart    bool                   `protobuf:"varint,6,opt,name=lacks_start,json=lacksStart,proto3" json:"lacks_start,omitempty"` // the measurement began at started_ms, and the job or run before
+	Runs          uint64                 `protobuf:"varint,7,opt,name=runs,proto3" json:"runs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Usage) Reset() {
+	*x = Usage{}
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Usage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Usage) ProtoMessage() {}
+
+func (x *Usage) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Usage.ProtoReflect.Descriptor instead.
+func (*Usage) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
+}
+
+func (x *Usage) GetStartedMs() int64 {
+	if x != nil {
+		return x.StartedMs
+	}
+	return 0
+}
+
+func (x *Usage) GetMs() uint64 {
+	if x != nil {
+		return x.Ms
+	}
+	return 0
+}
+
+func (x *Usage) GetUp() uint64 {
+	if x != nil {
+		return x.Up
+	}
+	return 0
+}
+
+func (x *Usage) GetDown() uint64 {
+	if x != nil {
+		return x.Down
+	}
+	return 0
+}
+
+func (x *Usage) GetLacksBytes() bool {
+	if x != nil {
+		return x.LacksBytes
+	}
+	return false
+}
+
+func (x *Usage) GetLacksStart() bool {
+	if x != nil {
+		return x.LacksStart
+	}
+	return false
+}
+
+func (x *Usage) GetRuns() uint64 {
+	if x != nil {
+		return x.Runs
+	}
+	return 0
+}
+
 type CreateTokenRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	LifetimeMs    uint64                 `protobuf:"varint,1,opt,name=lifetime_ms,json=lifetimeMs,proto3" json:"lifetime_ms,omitempty"`
@@ -5715,7 +6163,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5727,7 +6175,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5740,7 +6188,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *CreateTokenRequest) GetLifetimeMs() uint64 {
@@ -5789,7 +6237,7 @@ type CreateTokenReply struct {
 
 func (x *CreateTokenReply) Reset() {
 	*x = CreateTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5801,7 +6249,7 @@ func (x *CreateTokenReply) String() string {
 func (*CreateTokenReply) ProtoMessage() {}
 
 func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5814,7 +6262,7 @@ func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenReply.ProtoReflect.Descriptor instead.
 func (*CreateTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *CreateTokenReply) GetToken() string {
@@ -5850,7 +6298,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5862,7 +6310,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5875,7 +6323,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListTokensRequest) GetPageSize() uint32 {
@@ -5902,7 +6350,7 @@ type ListTokensReply struct {
 
 func (x *ListTokensReply) Reset() {
 	*x = ListTokensReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5914,7 +6362,7 @@ func (x *ListTokensReply) String() string {
 func (*ListTokensReply) ProtoMessage() {}
 
 func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5927,7 +6375,7 @@ func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensReply.ProtoReflect.Descriptor instead.
 func (*ListTokensReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ListTokensReply) GetTokens() []*TokenStatus {
@@ -5961,7 +6409,7 @@ type TokenStatus struct {
 
 func (x *TokenStatus) Reset() {
 	*x = TokenStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5973,7 +6421,7 @@ func (x *TokenStatus) String() string {
 func (*TokenStatus) ProtoMessage() {}
 
 func (x *TokenStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5986,7 +6434,7 @@ func (x *TokenStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenStatus.ProtoReflect.Descriptor instead.
 func (*TokenStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *TokenStatus) GetId() string {
@@ -6061,7 +6509,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6073,7 +6521,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6086,7 +6534,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -6104,7 +6552,7 @@ type RevokeTokenReply struct {
 
 func (x *RevokeTokenReply) Reset() {
 	*x = RevokeTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6116,7 +6564,7 @@ func (x *RevokeTokenReply) String() string {
 func (*RevokeTokenReply) ProtoMessage() {}
 
 func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6129,7 +6577,7 @@ func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenReply.ProtoReflect.Descriptor instead.
 func (*RevokeTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
 }
 
 type ListNodesRequest struct {
@@ -6142,7 +6590,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6154,7 +6602,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6167,7 +6615,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -6194,7 +6642,7 @@ type ListNodesReply struct {
 
 func (x *ListNodesReply) Reset() {
 	*x = ListNodesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6206,7 +6654,7 @@ func (x *ListNodesReply) String() string {
 func (*ListNodesReply) ProtoMessage() {}
 
 func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6219,7 +6667,7 @@ func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesReply.ProtoReflect.Descriptor instead.
 func (*ListNodesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListNodesReply) GetNodes() []*NodeStatus {
@@ -6267,7 +6715,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6279,7 +6727,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6292,7 +6740,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -6447,7 +6895,7 @@ type SpentPeriod struct {
 
 func (x *SpentPeriod) Reset() {
 	*x = SpentPeriod{}
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6459,7 +6907,7 @@ func (x *SpentPeriod) String() string {
 func (*SpentPeriod) ProtoMessage() {}
 
 func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6472,7 +6920,7 @@ func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpentPeriod.ProtoReflect.Descriptor instead.
 func (*SpentPeriod) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SpentPeriod) GetFromDay() int32 {
@@ -6514,7 +6962,7 @@ type Uptake struct {
 
 func (x *Uptake) Reset() {
 	*x = Uptake{}
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6526,7 +6974,7 @@ func (x *Uptake) String() string {
 func (*Uptake) ProtoMessage() {}
 
 func (x *Uptake) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6539,7 +6987,7 @@ func (x *Uptake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Uptake.ProtoReflect.Descriptor instead.
 func (*Uptake) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Uptake) GetModel() string {
@@ -6604,7 +7052,7 @@ type UptakeGroup struct {
 
 func (x *UptakeGroup) Reset() {
 	*x = UptakeGroup{}
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6616,7 +7064,7 @@ func (x *UptakeGroup) String() string {
 func (*UptakeGroup) ProtoMessage() {}
 
 func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6629,7 +7077,7 @@ func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UptakeGroup.ProtoReflect.Descriptor instead.
 func (*UptakeGroup) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *UptakeGroup) GetUptake() *Uptake {
@@ -6670,7 +7118,7 @@ type JobDecline struct {
 
 func (x *JobDecline) Reset() {
 	*x = JobDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6682,7 +7130,7 @@ func (x *JobDecline) String() string {
 func (*JobDecline) ProtoMessage() {}
 
 func (x *JobDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6695,7 +7143,7 @@ func (x *JobDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDecline.ProtoReflect.Descriptor instead.
 func (*JobDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *JobDecline) GetJob() string {
@@ -6721,7 +7169,7 @@ type RevokeNodeRequest struct {
 
 func (x *RevokeNodeRequest) Reset() {
 	*x = RevokeNodeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6733,7 +7181,7 @@ func (x *RevokeNodeRequest) String() string {
 func (*RevokeNodeRequest) ProtoMessage() {}
 
 func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6746,7 +7194,7 @@ func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RevokeNodeRequest) GetName() string {
@@ -6764,7 +7212,7 @@ type RevokeNodeReply struct {
 
 func (x *RevokeNodeReply) Reset() {
 	*x = RevokeNodeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6776,7 +7224,7 @@ func (x *RevokeNodeReply) String() string {
 func (*RevokeNodeReply) ProtoMessage() {}
 
 func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6789,7 +7237,7 @@ func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeReply.ProtoReflect.Descriptor instead.
 func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
 }
 
 type RevokePersonRequest struct {
@@ -6802,7 +7250,7 @@ type RevokePersonRequest struct {
 
 func (x *RevokePersonRequest) Reset() {
 	*x = RevokePersonRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6814,7 +7262,7 @@ func (x *RevokePersonRequest) String() string {
 func (*RevokePersonRequest) ProtoMessage() {}
 
 func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6827,7 +7275,7 @@ func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonRequest.ProtoReflect.Descriptor instead.
 func (*RevokePersonRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RevokePersonRequest) GetFingerprint() string {
@@ -6852,7 +7300,7 @@ type RevokePersonReply struct {
 
 func (x *RevokePersonReply) Reset() {
 	*x = RevokePersonReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6864,7 +7312,7 @@ func (x *RevokePersonReply) String() string {
 func (*RevokePersonReply) ProtoMessage() {}
 
 func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6877,7 +7325,7 @@ func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonReply.ProtoReflect.Descriptor instead.
 func (*RevokePersonReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
 }
 
 type ListJoinsRequest struct {
@@ -6888,7 +7336,7 @@ type ListJoinsRequest struct {
 
 func (x *ListJoinsRequest) Reset() {
 	*x = ListJoinsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6900,7 +7348,7 @@ func (x *ListJoinsRequest) String() string {
 func (*ListJoinsRequest) ProtoMessage() {}
 
 func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6913,7 +7361,7 @@ func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
 }
 
 type ListJoinsReply struct {
@@ -6925,7 +7373,7 @@ type ListJoinsReply struct {
 
 func (x *ListJoinsReply) Reset() {
 	*x = ListJoinsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6937,7 +7385,7 @@ func (x *ListJoinsReply) String() string {
 func (*ListJoinsReply) ProtoMessage() {}
 
 func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6950,7 +7398,7 @@ func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsReply.ProtoReflect.Descriptor instead.
 func (*ListJoinsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ListJoinsReply) GetJoins() []*JoinStatus {
@@ -6973,7 +7421,7 @@ type JoinStatus struct {
 
 func (x *JoinStatus) Reset() {
 	*x = JoinStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6985,7 +7433,7 @@ func (x *JoinStatus) String() string {
 func (*JoinStatus) ProtoMessage() {}
 
 func (x *JoinStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6998,7 +7446,7 @@ func (x *JoinStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStatus.ProtoReflect.Descriptor instead.
 func (*JoinStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *JoinStatus) GetName() string {
@@ -7047,7 +7495,7 @@ type ApproveCoordinatorRequest struct {
 
 func (x *ApproveCoordinatorRequest) Reset() {
 	*x = ApproveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7059,7 +7507,7 @@ func (x *ApproveCoordinatorRequest) String() string {
 func (*ApproveCoordinatorRequest) ProtoMessage() {}
 
 func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7072,7 +7520,7 @@ func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ApproveCoordinatorRequest) GetName() string {
@@ -7104,7 +7552,7 @@ type ApproveCoordinatorReply struct {
 
 func (x *ApproveCoordinatorReply) Reset() {
 	*x = ApproveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7116,7 +7564,7 @@ func (x *ApproveCoordinatorReply) String() string {
 func (*ApproveCoordinatorReply) ProtoMessage() {}
 
 func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7129,7 +7577,7 @@ func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
 }
 
 type RemoveCoordinatorRequest struct {
@@ -7141,7 +7589,7 @@ type RemoveCoordinatorRequest struct {
 
 func (x *RemoveCoordinatorRequest) Reset() {
 	*x = RemoveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7153,7 +7601,7 @@ func (x *RemoveCoordinatorRequest) String() string {
 func (*RemoveCoordinatorRequest) ProtoMessage() {}
 
 func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7166,7 +7614,7 @@ func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *RemoveCoordinatorRequest) GetName() string {
@@ -7184,7 +7632,7 @@ type RemoveCoordinatorReply struct {
 
 func (x *RemoveCoordinatorReply) Reset() {
 	*x = RemoveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7196,7 +7644,7 @@ func (x *RemoveCoordinatorReply) String() string {
 func (*RemoveCoordinatorReply) ProtoMessage() {}
 
 func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7209,7 +7657,7 @@ func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
 }
 
 type ListCertificatesRequest struct {
@@ -7220,7 +7668,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7232,7 +7680,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7245,7 +7693,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 type ListCertificatesReply struct {
@@ -7262,7 +7710,7 @@ type ListCertificatesReply struct {
 
 func (x *ListCertificatesReply) Reset() {
 	*x = ListCertificatesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7274,7 +7722,7 @@ func (x *ListCertificatesReply) String() string {
 func (*ListCertificatesReply) ProtoMessage() {}
 
 func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7287,7 +7735,7 @@ func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesReply.ProtoReflect.Descriptor instead.
 func (*ListCertificatesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ListCertificatesReply) GetRoots() []*RootStatus {
@@ -7330,7 +7778,7 @@ type RootStatus struct {
 
 func (x *RootStatus) Reset() {
 	*x = RootStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7342,7 +7790,7 @@ func (x *RootStatus) String() string {
 func (*RootStatus) ProtoMessage() {}
 
 func (x *RootStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7355,7 +7803,7 @@ func (x *RootStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootStatus.ProtoReflect.Descriptor instead.
 func (*RootStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *RootStatus) GetCertificate() []byte {
@@ -7390,7 +7838,7 @@ type OfficerStatus struct {
 
 func (x *OfficerStatus) Reset() {
 	*x = OfficerStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7402,7 +7850,7 @@ func (x *OfficerStatus) String() string {
 func (*OfficerStatus) ProtoMessage() {}
 
 func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7415,7 +7863,7 @@ func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfficerStatus.ProtoReflect.Descriptor instead.
 func (*OfficerStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *OfficerStatus) GetKey() []byte {
@@ -7452,7 +7900,7 @@ type RotateRootRequest struct {
 
 func (x *RotateRootRequest) Reset() {
 	*x = RotateRootRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7464,7 +7912,7 @@ func (x *RotateRootRequest) String() string {
 func (*RotateRootRequest) ProtoMessage() {}
 
 func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7477,7 +7925,7 @@ func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
 func (*RotateRootRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RotateRootRequest) GetOld() []byte {
@@ -7523,7 +7971,7 @@ type RotateRootReply struct {
 
 func (x *RotateRootReply) Reset() {
 	*x = RotateRootReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7535,7 +7983,7 @@ func (x *RotateRootReply) String() string {
 func (*RotateRootReply) ProtoMessage() {}
 
 func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7548,7 +7996,7 @@ func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootReply.ProtoReflect.Descriptor instead.
 func (*RotateRootReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 type RenewCoordinatorRequest struct {
@@ -7560,7 +8008,7 @@ type RenewCoordinatorRequest struct {
 
 func (x *RenewCoordinatorRequest) Reset() {
 	*x = RenewCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7572,7 +8020,7 @@ func (x *RenewCoordinatorRequest) String() string {
 func (*RenewCoordinatorRequest) ProtoMessage() {}
 
 func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7585,7 +8033,7 @@ func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RenewCoordinatorRequest) GetCoordinator() *CertifiedCoordinator {
@@ -7603,7 +8051,7 @@ type RenewCoordinatorReply struct {
 
 func (x *RenewCoordinatorReply) Reset() {
 	*x = RenewCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7615,7 +8063,7 @@ func (x *RenewCoordinatorReply) String() string {
 func (*RenewCoordinatorReply) ProtoMessage() {}
 
 func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7628,7 +8076,7 @@ func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 type AdmitOfficerRequest struct {
@@ -7643,7 +8091,7 @@ type AdmitOfficerRequest struct {
 
 func (x *AdmitOfficerRequest) Reset() {
 	*x = AdmitOfficerRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7655,7 +8103,7 @@ func (x *AdmitOfficerRequest) String() string {
 func (*AdmitOfficerRequest) ProtoMessage() {}
 
 func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7668,7 +8116,7 @@ func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerRequest.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *AdmitOfficerRequest) GetKey() []byte {
@@ -7707,7 +8155,7 @@ type AdmitOfficerReply struct {
 
 func (x *AdmitOfficerReply) Reset() {
 	*x = AdmitOfficerReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7719,7 +8167,7 @@ func (x *AdmitOfficerReply) String() string {
 func (*AdmitOfficerReply) ProtoMessage() {}
 
 func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7732,7 +8180,7 @@ func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerReply.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 type ListJobsRequest struct {
@@ -7745,7 +8193,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7757,7 +8205,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7770,7 +8218,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ListJobsRequest) GetPageSize() uint32 {
@@ -7797,7 +8245,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7809,7 +8257,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7822,7 +8270,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ListJobsReply) GetJobs() []*JobStatus {
@@ -7851,7 +8299,7 @@ type ControlJobRequest struct {
 
 func (x *ControlJobRequest) Reset() {
 	*x = ControlJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7863,7 +8311,7 @@ func (x *ControlJobRequest) String() string {
 func (*ControlJobRequest) ProtoMessage() {}
 
 func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7876,7 +8324,7 @@ func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobRequest.ProtoReflect.Descriptor instead.
 func (*ControlJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ControlJobRequest) GetName() string {
@@ -7917,7 +8365,7 @@ type ControlJobReply struct {
 
 func (x *ControlJobReply) Reset() {
 	*x = ControlJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7929,7 +8377,7 @@ func (x *ControlJobReply) String() string {
 func (*ControlJobReply) ProtoMessage() {}
 
 func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7942,7 +8390,7 @@ func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobReply.ProtoReflect.Descriptor instead.
 func (*ControlJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ControlJobReply) GetRounds() uint64 {
@@ -7968,7 +8416,7 @@ type DeleteJobRequest struct {
 
 func (x *DeleteJobRequest) Reset() {
 	*x = DeleteJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7980,7 +8428,7 @@ func (x *DeleteJobRequest) String() string {
 func (*DeleteJobRequest) ProtoMessage() {}
 
 func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7993,7 +8441,7 @@ func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *DeleteJobRequest) GetName() string {
@@ -8011,7 +8459,7 @@ type DeleteJobReply struct {
 
 func (x *DeleteJobReply) Reset() {
 	*x = DeleteJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8023,7 +8471,7 @@ func (x *DeleteJobReply) String() string {
 func (*DeleteJobReply) ProtoMessage() {}
 
 func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8036,7 +8484,7 @@ func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobReply.ProtoReflect.Descriptor instead.
 func (*DeleteJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 type DeleteReleaseRequest struct {
@@ -8049,7 +8497,7 @@ type DeleteReleaseRequest struct {
 
 func (x *DeleteReleaseRequest) Reset() {
 	*x = DeleteReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8061,7 +8509,7 @@ func (x *DeleteReleaseRequest) String() string {
 func (*DeleteReleaseRequest) ProtoMessage() {}
 
 func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8074,7 +8522,7 @@ func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *DeleteReleaseRequest) GetModel() string {
@@ -8099,7 +8547,7 @@ type DeleteReleaseReply struct {
 
 func (x *DeleteReleaseReply) Reset() {
 	*x = DeleteReleaseReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8111,7 +8559,7 @@ func (x *DeleteReleaseReply) String() string {
 func (*DeleteReleaseReply) ProtoMessage() {}
 
 func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8124,7 +8572,7 @@ func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseReply.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 type PushRequest struct {
@@ -8142,7 +8590,7 @@ type PushRequest struct {
 
 func (x *PushRequest) Reset() {
 	*x = PushRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8154,7 +8602,7 @@ func (x *PushRequest) String() string {
 func (*PushRequest) ProtoMessage() {}
 
 func (x *PushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8167,7 +8615,7 @@ func (x *PushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushRequest.ProtoReflect.Descriptor instead.
 func (*PushRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *PushRequest) GetBody() isPushRequest_Body {
@@ -8252,7 +8700,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8264,7 +8712,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8277,7 +8725,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *PromoteRequest) GetModel() string {
@@ -8305,7 +8753,7 @@ type RollBackRequest struct {
 
 func (x *RollBackRequest) Reset() {
 	*x = RollBackRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8317,7 +8765,7 @@ func (x *RollBackRequest) String() string {
 func (*RollBackRequest) ProtoMessage() {}
 
 func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8330,7 +8778,7 @@ func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *RollBackRequest) GetModel() string {
@@ -8364,7 +8812,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8376,7 +8824,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8389,7 +8837,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ListReleasesRequest) GetPageSize() uint32 {
@@ -8416,7 +8864,7 @@ type ListReleasesReply struct {
 
 func (x *ListReleasesReply) Reset() {
 	*x = ListReleasesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8428,7 +8876,7 @@ func (x *ListReleasesReply) String() string {
 func (*ListReleasesReply) ProtoMessage() {}
 
 func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8441,7 +8889,7 @@ func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesReply.ProtoReflect.Descriptor instead.
 func (*ListReleasesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ListReleasesReply) GetReleases() []*Release {
@@ -8477,7 +8925,7 @@ type SubmitJobRequest struct {
 
 func (x *SubmitJobRequest) Reset() {
 	*x = SubmitJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8489,7 +8937,7 @@ func (x *SubmitJobRequest) String() string {
 func (*SubmitJobRequest) ProtoMessage() {}
 
 func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8502,7 +8950,7 @@ func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobRequest.ProtoReflect.Descriptor instead.
 func (*SubmitJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *SubmitJobRequest) GetSpec() *JobSpec {
@@ -8564,7 +9012,7 @@ type SubmitJobReply struct {
 
 func (x *SubmitJobReply) Reset() {
 	*x = SubmitJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8576,7 +9024,7 @@ func (x *SubmitJobReply) String() string {
 func (*SubmitJobReply) ProtoMessage() {}
 
 func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8589,7 +9037,7 @@ func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobReply.ProtoReflect.Descriptor instead.
 func (*SubmitJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SubmitJobReply) GetName() string {
@@ -8621,7 +9069,7 @@ type JobUpdate struct {
 
 func (x *JobUpdate) Reset() {
 	*x = JobUpdate{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8633,7 +9081,7 @@ func (x *JobUpdate) String() string {
 func (*JobUpdate) ProtoMessage() {}
 
 func (x *JobUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8646,7 +9094,7 @@ func (x *JobUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobUpdate.ProtoReflect.Descriptor instead.
 func (*JobUpdate) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *JobUpdate) GetChanges() []*JobChange {
@@ -8701,7 +9149,7 @@ type JobChange struct {
 
 func (x *JobChange) Reset() {
 	*x = JobChange{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8713,7 +9161,7 @@ func (x *JobChange) String() string {
 func (*JobChange) ProtoMessage() {}
 
 func (x *JobChange) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8726,7 +9174,7 @@ func (x *JobChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobChange.ProtoReflect.Descriptor instead.
 func (*JobChange) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *JobChange) GetKey() string {
@@ -8756,7 +9204,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8768,7 +9216,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8781,7 +9229,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -8857,13 +9305,15 @@ type JobStatus struct {
 	Update          *JobUpdate        `protobuf:"bytes,91,opt,name=update,proto3" json:"update,omitempty"`                                           // the pending one
 	Personalise     bool              `protobuf:"varint,100,opt,name=personalise,proto3" json:"personalise,omitempty"`                               // as in JobSpec; not set in a list of several jobs
 	TrainerFailures []*TrainerFailure `protobuf:"bytes,170,rep,name=trainer_failures,json=trainerFailures,proto3" json:"trainer_failures,omitempty"` // only GetJob sets them, and only for operators
+	Usage           *Usage            `protobuf:"bytes,140,opt,name=usage,proto3" json:"usage,omitempty"`                                            // of its present or last run; absent if that was not measured
+	TotalUsage      *Usage            `protobuf:"bytes,141,opt,name=total_usage,json=totalUsage,proto3" json:"total_usage,omitempty"`                // of all measured runs; absent unless there are several
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8875,7 +9325,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8888,7 +9338,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *JobStatus) GetName() string {
@@ -9150,6 +9600,20 @@ func (x *JobStatus) GetTrainerFailures() []*TrainerFailure {
 	return nil
 }
 
+func (x *JobStatus) GetUsage() *Usage {
+	if x != nil {
+		return x.Usage
+	}
+	return nil
+}
+
+func (x *JobStatus) GetTotalUsage() *Usage {
+	if x != nil {
+		return x.TotalUsage
+	}
+	return nil
+}
+
 type SlowNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -9162,7 +9626,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9174,7 +9638,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9187,7 +9651,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -9239,14 +9703,15 @@ type RoundStatus struct {
 	ErasedPpm uint32         `protobuf:"varint,16,opt,name=erased_ppm,json=erasedPpm,proto3" json:"erased_ppm,omitempty"` // as in CloseRound
 	Masking   *MaskingStatus `protobuf:"bytes,15,opt,name=masking,proto3" json:"masking,omitempty"`                       // absent in plain rounds
 	// size of the difference that brings nodes to the next round's shadow; 0: they get the whole model
-	DifferenceBytes uint64 `protobuf:"varint,40,opt,name=difference_bytes,json=differenceBytes,proto3" json:"difference_bytes,omitempty"`
+	DifferenceBytes uint64     `protobuf:"varint,40,opt,name=difference_bytes,json=differenceBytes,proto3" json:"difference_bytes,omitempty"`
+	Time            *RoundTime `protobuf:"bytes,140,opt,name=time,proto3" json:"time,omitempty"` // absent if it was not measured
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9258,7 +9723,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9271,7 +9736,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -9393,6 +9858,13 @@ func (x *RoundStatus) GetDifferenceBytes() uint64 {
 	return 0
 }
 
+func (x *RoundStatus) GetTime() *RoundTime {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
 // MaskingStatus describes the secure aggregation of one attempt.
 type MaskingStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -9407,7 +9879,7 @@ type MaskingStatus struct {
 
 func (x *MaskingStatus) Reset() {
 	*x = MaskingStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9419,7 +9891,7 @@ func (x *MaskingStatus) String() string {
 func (*MaskingStatus) ProtoMessage() {}
 
 func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9432,7 +9904,7 @@ func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingStatus.ProtoReflect.Descriptor instead.
 func (*MaskingStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *MaskingStatus) GetStep() Step {
@@ -9487,7 +9959,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9499,7 +9971,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9512,7 +9984,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *GroupStatus) GetThreshold() uint32 {
@@ -9589,7 +10061,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9601,7 +10073,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9614,7 +10086,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -9663,7 +10135,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9675,7 +10147,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9688,7 +10160,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -9808,7 +10280,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9820,7 +10292,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9833,7 +10305,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -9914,7 +10386,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9926,7 +10398,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9939,7 +10411,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 type PolicyRequest struct {
@@ -9950,7 +10422,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9962,7 +10434,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9975,7 +10447,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 type Policy struct {
@@ -9993,7 +10465,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10005,7 +10477,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10018,7 +10490,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -10079,7 +10551,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10091,7 +10563,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10104,7 +10576,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -10122,7 +10594,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10134,7 +10606,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10147,7 +10619,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 type ProposeRequest struct {
@@ -10159,7 +10631,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10171,7 +10643,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10184,7 +10656,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -10206,7 +10678,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10218,7 +10690,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10231,7 +10703,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -10279,7 +10751,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10291,7 +10763,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10304,7 +10776,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -10386,7 +10858,7 @@ type MaskingReport struct {
 
 func (x *MaskingReport) Reset() {
 	*x = MaskingReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10398,7 +10870,7 @@ func (x *MaskingReport) String() string {
 func (*MaskingReport) ProtoMessage() {}
 
 func (x *MaskingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10411,7 +10883,7 @@ func (x *MaskingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingReport.ProtoReflect.Descriptor instead.
 func (*MaskingReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *MaskingReport) GetTerm() uint64 {
@@ -10485,13 +10957,14 @@ type PresenceReply struct {
 	Masking         *MaskingReport    `protobuf:"bytes,22,opt,name=masking,proto3" json:"masking,omitempty"`
 	Conditions      []*NodeCondition  `protobuf:"bytes,120,rep,name=conditions,proto3" json:"conditions,omitempty"` // in the order of the request, about 1 MiB at most
 	TrainerFailures []*TrainerFailure `protobuf:"bytes,170,rep,name=trainer_failures,json=trainerFailures,proto3" json:"trainer_failures,omitempty"`
+	Traffic         *TrafficReading   `protobuf:"bytes,140,opt,name=traffic,proto3" json:"traffic,omitempty"` // of the requested job
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10503,7 +10976,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10516,7 +10989,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -10645,6 +11118,13 @@ func (x *PresenceReply) GetTrainerFailures() []*TrainerFailure {
 	return nil
 }
 
+func (x *PresenceReply) GetTraffic() *TrafficReading {
+	if x != nil {
+		return x.Traffic
+	}
+	return nil
+}
+
 type NodeServing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -10656,7 +11136,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10668,7 +11148,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10681,7 +11161,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -10732,7 +11212,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10744,7 +11224,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10757,7 +11237,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *Sighting) GetNode() string {
@@ -10889,7 +11369,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10901,7 +11381,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10914,7 +11394,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -10941,7 +11421,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10953,7 +11433,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10966,7 +11446,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -10993,7 +11473,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11005,7 +11485,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11018,7 +11498,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -11043,7 +11523,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11055,7 +11535,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11068,7 +11548,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 type CommittedReply struct {
@@ -11080,7 +11560,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11092,7 +11572,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11105,7 +11585,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -11162,15 +11642,16 @@ type Command struct {
 	//	*Command_MoveCoordinator
 	//	*Command_RecordWeights
 	Body          isCommand_Body `protobuf_oneof:"body"`
-	Act           *Act           `protobuf:"bytes,50,opt,name=act,proto3" json:"act,omitempty"`         // who asked for it; absent if no person did, and before protocol 3
-	Weights       *Weights       `protobuf:"bytes,91,opt,name=weights,proto3" json:"weights,omitempty"` // of the new model files that the command names; absent before protocol 4
+	Act           *Act           `protobuf:"bytes,50,opt,name=act,proto3" json:"act,omitempty"`                  // who asked for it; absent if no person did, and before protocol 3
+	Weights       *Weights       `protobuf:"bytes,91,opt,name=weights,proto3" json:"weights,omitempty"`          // of the new model files that the command names; absent before protocol 4
+	Measurement   *Measurement   `protobuf:"bytes,140,opt,name=measurement,proto3" json:"measurement,omitempty"` // of the job that the command names; absent before protocol 4
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11182,7 +11663,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11195,7 +11676,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -11595,6 +12076,13 @@ func (x *Command) GetWeights() *Weights {
 	return nil
 }
 
+func (x *Command) GetMeasurement() *Measurement {
+	if x != nil {
+		return x.Measurement
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -11855,7 +12343,7 @@ type Weights struct {
 
 func (x *Weights) Reset() {
 	*x = Weights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11867,7 +12355,7 @@ func (x *Weights) String() string {
 func (*Weights) ProtoMessage() {}
 
 func (x *Weights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11880,7 +12368,7 @@ func (x *Weights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Weights.ProtoReflect.Descriptor instead.
 func (*Weights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *Weights) GetFiles() []*FileWeights {
@@ -11900,7 +12388,7 @@ type FileWeights struct {
 
 func (x *FileWeights) Reset() {
 	*x = FileWeights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11912,7 +12400,7 @@ func (x *FileWeights) String() string {
 func (*FileWeights) ProtoMessage() {}
 
 func (x *FileWeights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11925,7 +12413,7 @@ func (x *FileWeights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileWeights.ProtoReflect.Descriptor instead.
 func (*FileWeights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *FileWeights) GetBlob() []byte {
@@ -11956,7 +12444,7 @@ type Act struct {
 
 func (x *Act) Reset() {
 	*x = Act{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11968,7 +12456,7 @@ func (x *Act) String() string {
 func (*Act) ProtoMessage() {}
 
 func (x *Act) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11981,7 +12469,7 @@ func (x *Act) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Act.ProtoReflect.Descriptor instead.
 func (*Act) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *Act) GetName() string {
@@ -12029,7 +12517,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12041,7 +12529,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12054,7 +12542,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -12077,7 +12565,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12089,7 +12577,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12102,7 +12590,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -12151,7 +12639,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12163,7 +12651,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12176,7 +12664,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -12209,7 +12697,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12221,7 +12709,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12234,7 +12722,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -12258,7 +12746,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12270,7 +12758,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12283,7 +12771,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *CreateToken) GetId() string {
@@ -12341,7 +12829,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12353,7 +12841,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12366,7 +12854,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -12422,7 +12910,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12434,7 +12922,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12447,7 +12935,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -12534,7 +13022,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12546,7 +13034,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12559,7 +13047,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *Reads) GetTable() string {
@@ -12609,7 +13097,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12621,7 +13109,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12634,7 +13122,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -12682,7 +13170,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12694,7 +13182,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12707,7 +13195,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -12824,7 +13312,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12836,7 +13324,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12849,7 +13337,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -12905,7 +13393,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12917,7 +13405,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12930,7 +13418,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *Share) GetNode() string {
@@ -12960,7 +13448,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12972,7 +13460,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12985,7 +13473,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -13036,7 +13524,7 @@ type SetEvaluation struct {
 
 func (x *SetEvaluation) Reset() {
 	*x = SetEvaluation{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13048,7 +13536,7 @@ func (x *SetEvaluation) String() string {
 func (*SetEvaluation) ProtoMessage() {}
 
 func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13061,7 +13549,7 @@ func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
 func (*SetEvaluation) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *SetEvaluation) GetGroup() uint32 {
@@ -13106,7 +13594,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13118,7 +13606,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13131,7 +13619,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -13177,7 +13665,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13189,7 +13677,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13202,7 +13690,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -13265,7 +13753,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13277,7 +13765,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13290,7 +13778,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *Accepted) GetNode() string {
@@ -13326,7 +13814,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13338,7 +13826,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13351,7 +13839,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -13395,7 +13883,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13407,7 +13895,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13420,7 +13908,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -13485,7 +13973,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13497,7 +13985,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13510,7 +13998,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -13624,7 +14112,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13636,7 +14124,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13649,7 +14137,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -13699,7 +14187,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13711,7 +14199,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13724,7 +14212,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -13802,7 +14290,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13814,7 +14302,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13827,7 +14315,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -13906,7 +14394,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13918,7 +14406,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13931,7 +14419,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -13978,7 +14466,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13990,7 +14478,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14003,7 +14491,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -14022,7 +14510,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14034,7 +14522,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14047,7 +14535,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -14067,7 +14555,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14079,7 +14567,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14092,7 +14580,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -14118,7 +14606,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14130,7 +14618,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14143,7 +14631,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -14162,7 +14650,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14174,7 +14662,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14187,7 +14675,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -14207,7 +14695,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14219,7 +14707,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14232,7 +14720,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -14264,7 +14752,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14276,7 +14764,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14289,7 +14777,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -14353,7 +14841,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14365,7 +14853,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14378,7 +14866,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -14419,7 +14907,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14431,7 +14919,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14444,7 +14932,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -14473,7 +14961,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14485,7 +14973,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14498,7 +14986,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -14538,7 +15026,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14550,7 +15038,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14563,7 +15051,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -14635,7 +15123,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14647,7 +15135,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14660,7 +15148,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *EndJob) GetJob() string {
@@ -14717,7 +15205,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14729,7 +15217,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14742,7 +15230,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -14799,7 +15287,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14811,7 +15299,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14824,7 +15312,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -14859,7 +15347,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14871,7 +15359,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14884,7 +15372,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -14913,7 +15401,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14925,7 +15413,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14938,7 +15426,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -14975,7 +15463,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14987,7 +15475,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15000,7 +15488,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -15042,7 +15530,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15054,7 +15542,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15067,7 +15555,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -15096,7 +15584,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15108,7 +15596,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15121,7 +15609,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -15158,7 +15646,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15170,7 +15658,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15183,7 +15671,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *RollBack) GetModel() string {
@@ -15227,7 +15715,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15239,7 +15727,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15252,7 +15740,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -15294,7 +15782,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15306,7 +15794,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15319,7 +15807,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -15346,7 +15834,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15358,7 +15846,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15371,7 +15859,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -15394,7 +15882,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15406,7 +15894,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15419,7 +15907,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -15449,7 +15937,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15461,7 +15949,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15474,7 +15962,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -15509,7 +15997,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15521,7 +16009,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15534,7 +16022,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -15561,7 +16049,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15573,7 +16061,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15586,7 +16074,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -15611,7 +16099,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15623,7 +16111,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15636,7 +16124,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 type ListOrdersRequest struct {
@@ -15649,7 +16137,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15661,7 +16149,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15674,7 +16162,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -15701,7 +16189,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15713,7 +16201,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15726,7 +16214,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -15755,7 +16243,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15767,7 +16255,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15780,7 +16268,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -15823,7 +16311,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15835,7 +16323,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15848,7 +16336,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -15892,7 +16380,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15904,7 +16392,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15917,7 +16405,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -15959,7 +16447,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15971,7 +16459,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15984,7 +16472,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -16018,7 +16506,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16030,7 +16518,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16043,7 +16531,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -16070,7 +16558,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16082,7 +16570,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16095,7 +16583,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -16121,7 +16609,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16133,7 +16621,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16146,7 +16634,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -16167,7 +16655,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16179,7 +16667,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16192,7 +16680,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -16212,7 +16700,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16224,7 +16712,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16237,7 +16725,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -16260,7 +16748,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16272,7 +16760,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16285,7 +16773,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -16328,7 +16816,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16340,7 +16828,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16353,7 +16841,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -16385,7 +16873,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16397,7 +16885,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16410,7 +16898,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -16475,7 +16963,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16487,7 +16975,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16500,7 +16988,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -16579,7 +17067,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16591,7 +17079,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16604,7 +17092,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -16654,7 +17142,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16666,7 +17154,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16679,7 +17167,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -16715,7 +17203,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16727,7 +17215,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16740,7 +17228,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -16784,7 +17272,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16796,7 +17284,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16809,7 +17297,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -16850,7 +17338,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16862,7 +17350,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16875,7 +17363,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *OddNode) GetNode() string {
@@ -16909,7 +17397,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16921,7 +17409,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16934,7 +17422,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -16991,7 +17479,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17003,7 +17491,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17016,7 +17504,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -17057,7 +17545,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17069,7 +17557,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17082,7 +17570,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -17153,7 +17641,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17165,7 +17653,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17178,7 +17666,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -17252,7 +17740,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17264,7 +17752,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17277,7 +17765,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -17323,7 +17811,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17335,7 +17823,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17348,7 +17836,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 type Overview struct {
@@ -17367,7 +17855,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17379,7 +17867,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17392,7 +17880,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *Overview) GetCluster() string {
@@ -17478,7 +17966,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17490,7 +17978,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17503,7 +17991,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -17644,7 +18132,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17656,7 +18144,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17669,7 +18157,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -17711,7 +18199,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17723,7 +18211,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17736,7 +18224,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -17777,7 +18265,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17789,7 +18277,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17802,7 +18290,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *Concern) GetKind() string {
@@ -18351,7 +18839,44 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"millionths\x18\x03 \x01(\x03R\n" +
 	"millionths\x12\x14\n" +
-	"\x05lower\x18\x04 \x01(\bR\x05lower\"\xf0\x01\n" +
+	"\x05lower\x18\x04 \x01(\bR\x05lower\"\xd3\x01\n" +
+	"\vMeasurement\x12\x17\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x122\n" +
+	"\atraffic\x18\x02 \x03(\v2\x18.choir.v1.TrafficReadingR\atraffic\x12\x1a\n" +
+	"\bcomplete\x18\x03 \x01(\bR\bcomplete\x12(\n" +
+	"\x05steps\x18\x04 \x03(\v2\x12.choir.v1.StepTimeR\x05steps\x121\n" +
+	"\tstraggler\x18\x05 \x01(\v2\x13.choir.v1.StragglerR\tstraggler\"\x8a\x01\n" +
+	"\x0eTrafficReading\x12 \n" +
+	"\vcoordinator\x18\x01 \x01(\tR\vcoordinator\x12\x18\n" +
+	"\aprocess\x18\x02 \x01(\x06R\aprocess\x12\x18\n" +
+	"\aapplied\x18\x03 \x01(\x04R\aapplied\x12\x0e\n" +
+	"\x02up\x18\x04 \x01(\x04R\x02up\x12\x12\n" +
+	"\x04down\x18\x05 \x01(\x04R\x04down\">\n" +
+	"\bStepTime\x12\"\n" +
+	"\x04step\x18\x01 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12\x0e\n" +
+	"\x02ms\x18\x02 \x01(\x04R\x02ms\"_\n" +
+	"\tStraggler\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
+	"\x06others\x18\x02 \x01(\rR\x06others\x12\x0e\n" +
+	"\x02ms\x18\x03 \x01(\x04R\x02ms\x12\x16\n" +
+	"\x06missed\x18\x04 \x01(\bR\x06missed\"\xb2\x01\n" +
+	"\tRoundTime\x12\x1b\n" +
+	"\topened_ms\x18\x01 \x01(\x03R\bopenedMs\x12\x0e\n" +
+	"\x02ms\x18\x02 \x01(\x04R\x02ms\x12\x1b\n" +
+	"\tbefore_ms\x18\x03 \x01(\x04R\bbeforeMs\x12(\n" +
+	"\x05steps\x18\x04 \x03(\v2\x12.choir.v1.StepTimeR\x05steps\x121\n" +
+	"\tstraggler\x18\x05 \x01(\v2\x13.choir.v1.StragglerR\tstraggler\"\xb0\x01\n" +
+	"\x05Usage\x12\x1d\n" +
+	"\n" +
+	"started_ms\x18\x01 \x01(\x03R\tstartedMs\x12\x0e\n" +
+	"\x02ms\x18\x02 \x01(\x04R\x02ms\x12\x0e\n" +
+	"\x02up\x18\x03 \x01(\x04R\x02up\x12\x12\n" +
+	"\x04down\x18\x04 \x01(\x04R\x04down\x12\x1f\n" +
+	"\vlacks_bytes\x18\x05 \x01(\bR\n" +
+	"lacksBytes\x12\x1f\n" +
+	"\vlacks_start\x18\x06 \x01(\bR\n" +
+	"lacksStart\x12\x12\n" +
+	"\x04runs\x18\a \x01(\x04R\x04runs\"\xf0\x01\n" +
 	"\x12CreateTokenRequest\x12\x1f\n" +
 	"\vlifetime_ms\x18\x01 \x01(\x04R\n" +
 	"lifetimeMs\x12@\n" +
@@ -18576,7 +19101,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
-	"\achanges\x18\x04 \x01(\bR\achanges\"\x9b\n" +
+	"\achanges\x18\x04 \x01(\bR\achanges\"\xf6\n" +
 	"\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -18623,13 +19148,16 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04spec\x18Z \x01(\v2\x11.choir.v1.JobSpecR\x04spec\x12+\n" +
 	"\x06update\x18[ \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12 \n" +
 	"\vpersonalise\x18d \x01(\bR\vpersonalise\x12D\n" +
-	"\x10trainer_failures\x18\xaa\x01 \x03(\v2\x18.choir.v1.TrainerFailureR\x0ftrainerFailures\"\x81\x01\n" +
+	"\x10trainer_failures\x18\xaa\x01 \x03(\v2\x18.choir.v1.TrainerFailureR\x0ftrainerFailures\x12&\n" +
+	"\x05usage\x18\x8c\x01 \x01(\v2\x0f.choir.v1.UsageR\x05usage\x121\n" +
+	"\vtotal_usage\x18\x8d\x01 \x01(\v2\x0f.choir.v1.UsageR\n" +
+	"totalUsage\"\x81\x01\n" +
 	"\bSlowNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12.\n" +
 	"\bprogress\x18\x02 \x01(\v2\x12.choir.v1.ProgressR\bprogress\x12\x1d\n" +
 	"\n" +
 	"stalled_ms\x18\x03 \x01(\x04R\tstalledMs\x12\x12\n" +
-	"\x04away\x18\x04 \x01(\bR\x04away\"\x8d\x04\n" +
+	"\x04away\x18\x04 \x01(\bR\x04away\"\xb7\x04\n" +
 	"\vRoundStatus\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x04R\x05round\x12\x18\n" +
 	"\aattempt\x18\x02 \x01(\rR\aattempt\x12'\n" +
@@ -18651,7 +19179,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"erased_ppm\x18\x10 \x01(\rR\terasedPpm\x121\n" +
 	"\amasking\x18\x0f \x01(\v2\x17.choir.v1.MaskingStatusR\amasking\x12)\n" +
-	"\x10difference_bytes\x18( \x01(\x04R\x0fdifferenceBytes\"\xaa\x01\n" +
+	"\x10difference_bytes\x18( \x01(\x04R\x0fdifferenceBytes\x12(\n" +
+	"\x04time\x18\x8c\x01 \x01(\v2\x13.choir.v1.RoundTimeR\x04time\"\xaa\x01\n" +
 	"\rMaskingStatus\x12\"\n" +
 	"\x04step\x18\x01 \x01(\x0e2\x0e.choir.v1.StepR\x04step\x12-\n" +
 	"\x06groups\x18\x02 \x03(\v2\x15.choir.v1.GroupStatusR\x06groups\x12\x12\n" +
@@ -18749,7 +19278,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\astep_ms\x18\x04 \x01(\x04R\x06stepMs\x12\x18\n" +
 	"\amissing\x18\x05 \x03(\tR\amissing\x120\n" +
 	"\bleft_out\x18\x06 \x03(\v2\x15.choir.v1.NodeDeclineR\aleftOut\x12 \n" +
-	"\vevaluations\x18\a \x01(\tR\vevaluations\"\xa5\x05\n" +
+	"\vevaluations\x18\a \x01(\tR\vevaluations\"\xda\x05\n" +
 	"\rPresenceReply\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x18\n" +
 	"\aapplied\x18\x02 \x01(\x04R\aapplied\x12\x16\n" +
@@ -18772,7 +19301,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"conditions\x18x \x03(\v2\x17.choir.v1.NodeConditionR\n" +
 	"conditions\x12D\n" +
-	"\x10trainer_failures\x18\xaa\x01 \x03(\v2\x18.choir.v1.TrainerFailureR\x0ftrainerFailures\"e\n" +
+	"\x10trainer_failures\x18\xaa\x01 \x03(\v2\x18.choir.v1.TrainerFailureR\x0ftrainerFailures\x123\n" +
+	"\atraffic\x18\x8c\x01 \x01(\v2\x18.choir.v1.TrafficReadingR\atraffic\"e\n" +
 	"\vNodeServing\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
 	"\x06ago_ms\x18\x02 \x01(\x04R\x05agoMs\x12+\n" +
@@ -18809,7 +19339,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05chain\x18\x02 \x03(\fR\x05chain\"\x12\n" +
 	"\x10CommittedRequest\"&\n" +
 	"\x0eCommittedReply\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\"\x97\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\"\xd1\x14\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12-\n" +
 	"\agenesis\x18\x02 \x01(\v2\x11.choir.v1.GenesisH\x00R\agenesis\x12@\n" +
@@ -18866,7 +19396,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x10move_coordinator\x18\\ \x01(\v2\x19.choir.v1.MoveCoordinatorH\x00R\x0fmoveCoordinator\x12:\n" +
 	"\x0erecord_weights\x18Z \x01(\v2\x11.choir.v1.WeightsH\x00R\rrecordWeights\x12\x1f\n" +
 	"\x03act\x182 \x01(\v2\r.choir.v1.ActR\x03act\x12+\n" +
-	"\aweights\x18[ \x01(\v2\x11.choir.v1.WeightsR\aweightsB\x06\n" +
+	"\aweights\x18[ \x01(\v2\x11.choir.v1.WeightsR\aweights\x128\n" +
+	"\vmeasurement\x18\x8c\x01 \x01(\v2\x15.choir.v1.MeasurementR\vmeasurementB\x06\n" +
 	"\x04body\"6\n" +
 	"\aWeights\x12+\n" +
 	"\x05files\x18\x01 \x03(\v2\x15.choir.v1.FileWeightsR\x05files\";\n" +
@@ -19485,7 +20016,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 236)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 242)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -19556,176 +20087,182 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*Variant)(nil),                   // 66: choir.v1.Variant
 	(*EvaluationSum)(nil),             // 67: choir.v1.EvaluationSum
 	(*Figure)(nil),                    // 68: choir.v1.Figure
-	(*CreateTokenRequest)(nil),        // 69: choir.v1.CreateTokenRequest
-	(*CreateTokenReply)(nil),          // 70: choir.v1.CreateTokenReply
-	(*ListTokensRequest)(nil),         // 71: choir.v1.ListTokensRequest
-	(*ListTokensReply)(nil),           // 72: choir.v1.ListTokensReply
-	(*TokenStatus)(nil),               // 73: choir.v1.TokenStatus
-	(*RevokeTokenRequest)(nil),        // 74: choir.v1.RevokeTokenRequest
-	(*RevokeTokenReply)(nil),          // 75: choir.v1.RevokeTokenReply
-	(*ListNodesRequest)(nil),          // 76: choir.v1.ListNodesRequest
-	(*ListNodesReply)(nil),            // 77: choir.v1.ListNodesReply
-	(*NodeStatus)(nil),                // 78: choir.v1.NodeStatus
-	(*SpentPeriod)(nil),               // 79: choir.v1.SpentPeriod
-	(*Uptake)(nil),                    // 80: choir.v1.Uptake
-	(*UptakeGroup)(nil),               // 81: choir.v1.UptakeGroup
-	(*JobDecline)(nil),                // 82: choir.v1.JobDecline
-	(*RevokeNodeRequest)(nil),         // 83: choir.v1.RevokeNodeRequest
-	(*RevokeNodeReply)(nil),           // 84: choir.v1.RevokeNodeReply
-	(*RevokePersonRequest)(nil),       // 85: choir.v1.RevokePersonRequest
-	(*RevokePersonReply)(nil),         // 86: choir.v1.RevokePersonReply
-	(*ListJoinsRequest)(nil),          // 87: choir.v1.ListJoinsRequest
-	(*ListJoinsReply)(nil),            // 88: choir.v1.ListJoinsReply
-	(*JoinStatus)(nil),                // 89: choir.v1.JoinStatus
-	(*ApproveCoordinatorRequest)(nil), // 90: choir.v1.ApproveCoordinatorRequest
-	(*ApproveCoordinatorReply)(nil),   // 91: choir.v1.ApproveCoordinatorReply
-	(*RemoveCoordinatorRequest)(nil),  // 92: choir.v1.RemoveCoordinatorRequest
-	(*RemoveCoordinatorReply)(nil),    // 93: choir.v1.RemoveCoordinatorReply
-	(*ListCertificatesRequest)(nil),   // 94: choir.v1.ListCertificatesRequest
-	(*ListCertificatesReply)(nil),     // 95: choir.v1.ListCertificatesReply
-	(*RootStatus)(nil),                // 96: choir.v1.RootStatus
-	(*OfficerStatus)(nil),             // 97: choir.v1.OfficerStatus
-	(*RotateRootRequest)(nil),         // 98: choir.v1.RotateRootRequest
-	(*RotateRootReply)(nil),           // 99: choir.v1.RotateRootReply
-	(*RenewCoordinatorRequest)(nil),   // 100: choir.v1.RenewCoordinatorRequest
-	(*RenewCoordinatorReply)(nil),     // 101: choir.v1.RenewCoordinatorReply
-	(*AdmitOfficerRequest)(nil),       // 102: choir.v1.AdmitOfficerRequest
-	(*AdmitOfficerReply)(nil),         // 103: choir.v1.AdmitOfficerReply
-	(*ListJobsRequest)(nil),           // 104: choir.v1.ListJobsRequest
-	(*ListJobsReply)(nil),             // 105: choir.v1.ListJobsReply
-	(*ControlJobRequest)(nil),         // 106: choir.v1.ControlJobRequest
-	(*ControlJobReply)(nil),           // 107: choir.v1.ControlJobReply
-	(*DeleteJobRequest)(nil),          // 108: choir.v1.DeleteJobRequest
-	(*DeleteJobReply)(nil),            // 109: choir.v1.DeleteJobReply
-	(*DeleteReleaseRequest)(nil),      // 110: choir.v1.DeleteReleaseRequest
-	(*DeleteReleaseReply)(nil),        // 111: choir.v1.DeleteReleaseReply
-	(*PushRequest)(nil),               // 112: choir.v1.PushRequest
-	(*PromoteRequest)(nil),            // 113: choir.v1.PromoteRequest
-	(*RollBackRequest)(nil),           // 114: choir.v1.RollBackRequest
-	(*ListReleasesRequest)(nil),       // 115: choir.v1.ListReleasesRequest
-	(*ListReleasesReply)(nil),         // 116: choir.v1.ListReleasesReply
-	(*SubmitJobRequest)(nil),          // 117: choir.v1.SubmitJobRequest
-	(*SubmitJobReply)(nil),            // 118: choir.v1.SubmitJobReply
-	(*JobUpdate)(nil),                 // 119: choir.v1.JobUpdate
-	(*JobChange)(nil),                 // 120: choir.v1.JobChange
-	(*GetJobRequest)(nil),             // 121: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 122: choir.v1.JobStatus
-	(*SlowNode)(nil),                  // 123: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 124: choir.v1.RoundStatus
-	(*MaskingStatus)(nil),             // 125: choir.v1.MaskingStatus
-	(*GroupStatus)(nil),               // 126: choir.v1.GroupStatus
-	(*StatusRequest)(nil),             // 127: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 128: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 129: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 130: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 131: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 132: choir.v1.Policy
-	(*DecideRequest)(nil),             // 133: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 134: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 135: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 136: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 137: choir.v1.PresenceRequest
-	(*MaskingReport)(nil),             // 138: choir.v1.MaskingReport
-	(*PresenceReply)(nil),             // 139: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 140: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 141: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 142: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 143: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 144: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 145: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 146: choir.v1.CommittedReply
-	(*Command)(nil),                   // 147: choir.v1.Command
-	(*Weights)(nil),                   // 148: choir.v1.Weights
-	(*FileWeights)(nil),               // 149: choir.v1.FileWeights
-	(*Act)(nil),                       // 150: choir.v1.Act
-	(*RestoreCluster)(nil),            // 151: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 152: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 153: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 154: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 155: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 156: choir.v1.Enrol
-	(*SubmitJob)(nil),                 // 157: choir.v1.SubmitJob
-	(*Reads)(nil),                     // 158: choir.v1.Reads
-	(*Prices)(nil),                    // 159: choir.v1.Prices
-	(*OpenRound)(nil),                 // 160: choir.v1.OpenRound
-	(*FixGroups)(nil),                 // 161: choir.v1.FixGroups
-	(*Share)(nil),                     // 162: choir.v1.Share
-	(*GroupTerms)(nil),                // 163: choir.v1.GroupTerms
-	(*SetEvaluation)(nil),             // 164: choir.v1.SetEvaluation
-	(*FixSharers)(nil),                // 165: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 166: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 167: choir.v1.Accepted
-	(*CutRound)(nil),                  // 168: choir.v1.CutRound
-	(*Charge)(nil),                    // 169: choir.v1.Charge
-	(*CloseRound)(nil),                // 170: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 171: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 172: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 173: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 174: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 175: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 176: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 177: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 178: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 179: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 180: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 181: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 182: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 183: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 184: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 185: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 186: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 187: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 188: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 189: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 190: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 191: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 192: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 193: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 194: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 195: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 196: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 197: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 198: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 199: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 200: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 201: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 202: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 203: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 204: choir.v1.ListOrdersReply
-	(*OrderStatus)(nil),               // 205: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 206: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 207: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 208: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 209: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 210: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 211: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 212: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 213: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 214: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 215: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 216: choir.v1.RunPlan
-	(*Review)(nil),                    // 217: choir.v1.Review
-	(*ModelReview)(nil),               // 218: choir.v1.ModelReview
-	(*Moments)(nil),                   // 219: choir.v1.Moments
-	(*ColumnReview)(nil),              // 220: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 221: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 222: choir.v1.OddNode
-	(*Condition)(nil),                 // 223: choir.v1.Condition
-	(*NodeCondition)(nil),             // 224: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 225: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 226: choir.v1.ModelCondition
-	(*DriftedColumn)(nil),             // 227: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 228: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 229: choir.v1.Overview
-	(*ModelOverview)(nil),             // 230: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 231: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 232: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 233: choir.v1.Concern
-	nil,                               // 234: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 235: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 236: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 237: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 238: choir.v1.CreateToken.LabelsEntry
+	(*Measurement)(nil),               // 69: choir.v1.Measurement
+	(*TrafficReading)(nil),            // 70: choir.v1.TrafficReading
+	(*StepTime)(nil),                  // 71: choir.v1.StepTime
+	(*Straggler)(nil),                 // 72: choir.v1.Straggler
+	(*RoundTime)(nil),                 // 73: choir.v1.RoundTime
+	(*Usage)(nil),                     // 74: choir.v1.Usage
+	(*CreateTokenRequest)(nil),        // 75: choir.v1.CreateTokenRequest
+	(*CreateTokenReply)(nil),          // 76: choir.v1.CreateTokenReply
+	(*ListTokensRequest)(nil),         // 77: choir.v1.ListTokensRequest
+	(*ListTokensReply)(nil),           // 78: choir.v1.ListTokensReply
+	(*TokenStatus)(nil),               // 79: choir.v1.TokenStatus
+	(*RevokeTokenRequest)(nil),        // 80: choir.v1.RevokeTokenRequest
+	(*RevokeTokenReply)(nil),          // 81: choir.v1.RevokeTokenReply
+	(*ListNodesRequest)(nil),          // 82: choir.v1.ListNodesRequest
+	(*ListNodesReply)(nil),            // 83: choir.v1.ListNodesReply
+	(*NodeStatus)(nil),                // 84: choir.v1.NodeStatus
+	(*SpentPeriod)(nil),               // 85: choir.v1.SpentPeriod
+	(*Uptake)(nil),                    // 86: choir.v1.Uptake
+	(*UptakeGroup)(nil),               // 87: choir.v1.UptakeGroup
+	(*JobDecline)(nil),                // 88: choir.v1.JobDecline
+	(*RevokeNodeRequest)(nil),         // 89: choir.v1.RevokeNodeRequest
+	(*RevokeNodeReply)(nil),           // 90: choir.v1.RevokeNodeReply
+	(*RevokePersonRequest)(nil),       // 91: choir.v1.RevokePersonRequest
+	(*RevokePersonReply)(nil),         // 92: choir.v1.RevokePersonReply
+	(*ListJoinsRequest)(nil),          // 93: choir.v1.ListJoinsRequest
+	(*ListJoinsReply)(nil),            // 94: choir.v1.ListJoinsReply
+	(*JoinStatus)(nil),                // 95: choir.v1.JoinStatus
+	(*ApproveCoordinatorRequest)(nil), // 96: choir.v1.ApproveCoordinatorRequest
+	(*ApproveCoordinatorReply)(nil),   // 97: choir.v1.ApproveCoordinatorReply
+	(*RemoveCoordinatorRequest)(nil),  // 98: choir.v1.RemoveCoordinatorRequest
+	(*RemoveCoordinatorReply)(nil),    // 99: choir.v1.RemoveCoordinatorReply
+	(*ListCertificatesRequest)(nil),   // 100: choir.v1.ListCertificatesRequest
+	(*ListCertificatesReply)(nil),     // 101: choir.v1.ListCertificatesReply
+	(*RootStatus)(nil),                // 102: choir.v1.RootStatus
+	(*OfficerStatus)(nil),             // 103: choir.v1.OfficerStatus
+	(*RotateRootRequest)(nil),         // 104: choir.v1.RotateRootRequest
+	(*RotateRootReply)(nil),           // 105: choir.v1.RotateRootReply
+	(*RenewCoordinatorRequest)(nil),   // 106: choir.v1.RenewCoordinatorRequest
+	(*RenewCoordinatorReply)(nil),     // 107: choir.v1.RenewCoordinatorReply
+	(*AdmitOfficerRequest)(nil),       // 108: choir.v1.AdmitOfficerRequest
+	(*AdmitOfficerReply)(nil),         // 109: choir.v1.AdmitOfficerReply
+	(*ListJobsRequest)(nil),           // 110: choir.v1.ListJobsRequest
+	(*ListJobsReply)(nil),             // 111: choir.v1.ListJobsReply
+	(*ControlJobRequest)(nil),         // 112: choir.v1.ControlJobRequest
+	(*ControlJobReply)(nil),           // 113: choir.v1.ControlJobReply
+	(*DeleteJobRequest)(nil),          // 114: choir.v1.DeleteJobRequest
+	(*DeleteJobReply)(nil),            // 115: choir.v1.DeleteJobReply
+	(*DeleteReleaseRequest)(nil),      // 116: choir.v1.DeleteReleaseRequest
+	(*DeleteReleaseReply)(nil),        // 117: choir.v1.DeleteReleaseReply
+	(*PushRequest)(nil),               // 118: choir.v1.PushRequest
+	(*PromoteRequest)(nil),            // 119: choir.v1.PromoteRequest
+	(*RollBackRequest)(nil),           // 120: choir.v1.RollBackRequest
+	(*ListReleasesRequest)(nil),       // 121: choir.v1.ListReleasesRequest
+	(*ListReleasesReply)(nil),         // 122: choir.v1.ListReleasesReply
+	(*SubmitJobRequest)(nil),          // 123: choir.v1.SubmitJobRequest
+	(*SubmitJobReply)(nil),            // 124: choir.v1.SubmitJobReply
+	(*JobUpdate)(nil),                 // 125: choir.v1.JobUpdate
+	(*JobChange)(nil),                 // 126: choir.v1.JobChange
+	(*GetJobRequest)(nil),             // 127: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 128: choir.v1.JobStatus
+	(*SlowNode)(nil),                  // 129: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 130: choir.v1.RoundStatus
+	(*MaskingStatus)(nil),             // 131: choir.v1.MaskingStatus
+	(*GroupStatus)(nil),               // 132: choir.v1.GroupStatus
+	(*StatusRequest)(nil),             // 133: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 134: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 135: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 136: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 137: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 138: choir.v1.Policy
+	(*DecideRequest)(nil),             // 139: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 140: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 141: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 142: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 143: choir.v1.PresenceRequest
+	(*MaskingReport)(nil),             // 144: choir.v1.MaskingReport
+	(*PresenceReply)(nil),             // 145: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 146: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 147: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 148: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 149: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 150: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 151: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 152: choir.v1.CommittedReply
+	(*Command)(nil),                   // 153: choir.v1.Command
+	(*Weights)(nil),                   // 154: choir.v1.Weights
+	(*FileWeights)(nil),               // 155: choir.v1.FileWeights
+	(*Act)(nil),                       // 156: choir.v1.Act
+	(*RestoreCluster)(nil),            // 157: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 158: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 159: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 160: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 161: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 162: choir.v1.Enrol
+	(*SubmitJob)(nil),                 // 163: choir.v1.SubmitJob
+	(*Reads)(nil),                     // 164: choir.v1.Reads
+	(*Prices)(nil),                    // 165: choir.v1.Prices
+	(*OpenRound)(nil),                 // 166: choir.v1.OpenRound
+	(*FixGroups)(nil),                 // 167: choir.v1.FixGroups
+	(*Share)(nil),                     // 168: choir.v1.Share
+	(*GroupTerms)(nil),                // 169: choir.v1.GroupTerms
+	(*SetEvaluation)(nil),             // 170: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 171: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 172: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 173: choir.v1.Accepted
+	(*CutRound)(nil),                  // 174: choir.v1.CutRound
+	(*Charge)(nil),                    // 175: choir.v1.Charge
+	(*CloseRound)(nil),                // 176: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 177: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 178: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 179: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 180: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 181: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 182: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 183: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 184: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 185: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 186: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 187: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 188: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 189: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 190: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 191: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 192: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 193: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 194: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 195: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 196: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 197: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 198: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 199: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 200: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 201: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 202: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 203: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 204: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 205: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 206: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 207: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 208: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 209: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 210: choir.v1.ListOrdersReply
+	(*OrderStatus)(nil),               // 211: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 212: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 213: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 214: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 215: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 216: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 217: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 218: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 219: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 220: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 221: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 222: choir.v1.RunPlan
+	(*Review)(nil),                    // 223: choir.v1.Review
+	(*ModelReview)(nil),               // 224: choir.v1.ModelReview
+	(*Moments)(nil),                   // 225: choir.v1.Moments
+	(*ColumnReview)(nil),              // 226: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 227: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 228: choir.v1.OddNode
+	(*Condition)(nil),                 // 229: choir.v1.Condition
+	(*NodeCondition)(nil),             // 230: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 231: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 232: choir.v1.ModelCondition
+	(*DriftedColumn)(nil),             // 233: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 234: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 235: choir.v1.Overview
+	(*ModelOverview)(nil),             // 236: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 237: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 238: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 239: choir.v1.Concern
+	nil,                               // 240: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 241: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 242: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 243: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 244: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
 	49,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
@@ -19736,9 +20273,9 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	12,  // 5: choir.v1.LearntJob.lessons:type_name -> choir.v1.Lesson
 	12,  // 6: choir.v1.LearntRelease.lessons:type_name -> choir.v1.Lesson
 	23,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	153, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	159, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	28,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	234, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	240, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	28,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	35,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	28,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -19746,18 +20283,18 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	30,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	31,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	33,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	223, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	229, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	28,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	32,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	221, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	227, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	28,  // 23: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
 	44,  // 24: choir.v1.PollReply.task:type_name -> choir.v1.Task
 	42,  // 25: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
 	43,  // 26: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
 	41,  // 27: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
 	43,  // 28: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	207, // 29: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	213, // 29: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
 	40,  // 30: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
 	28,  // 31: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
 	28,  // 32: choir.v1.Task.key:type_name -> choir.v1.RoundKey
@@ -19766,8 +20303,8 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	27,  // 35: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
 	26,  // 36: choir.v1.Task.signatures:type_name -> choir.v1.Signature
 	28,  // 37: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	215, // 38: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	215, // 39: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	221, // 38: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	221, // 39: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
 	28,  // 40: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
 	2,   // 41: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
 	2,   // 42: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
@@ -19788,296 +20325,307 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	66,  // 57: choir.v1.Release.variants:type_name -> choir.v1.Variant
 	26,  // 58: choir.v1.Release.signatures:type_name -> choir.v1.Signature
 	64,  // 59: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	81,  // 60: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	215, // 61: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	215, // 62: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	87,  // 60: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	221, // 61: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	221, // 62: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
 	65,  // 63: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
 	65,  // 64: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
 	67,  // 65: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
 	68,  // 66: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
 	68,  // 67: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	235, // 68: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	73,  // 69: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	236, // 70: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	78,  // 71: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	237, // 72: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	82,  // 73: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	31,  // 74: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	80,  // 75: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	79,  // 76: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	80,  // 77: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	89,  // 78: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	96,  // 79: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	188, // 80: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	97,  // 81: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	188, // 82: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	188, // 83: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	122, // 84: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	117, // 85: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	60,  // 86: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	63,  // 87: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	49,  // 88: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	49,  // 89: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
-	119, // 90: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
-	120, // 91: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
-	124, // 92: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	142, // 93: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	66,  // 94: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	123, // 95: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	216, // 96: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	217, // 97: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	222, // 98: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
-	49,  // 99: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
-	119, // 100: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
-	36,  // 101: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
-	30,  // 102: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 103: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	67,  // 104: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	125, // 105: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	2,   // 106: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	126, // 107: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	162, // 108: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	129, // 109: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	28,  // 110: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	43,  // 111: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	28,  // 112: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 113: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	142, // 114: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	142, // 115: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	141, // 116: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	140, // 117: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	138, // 118: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	224, // 119: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	36,  // 120: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
-	33,  // 121: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	30,  // 122: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	31,  // 123: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	26,  // 124: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	152, // 125: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	154, // 126: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	155, // 127: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	156, // 128: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	157, // 129: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	160, // 130: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	166, // 131: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	168, // 132: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	169, // 133: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	170, // 134: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	172, // 135: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	173, // 136: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	174, // 137: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	186, // 138: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	175, // 139: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	176, // 140: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	180, // 141: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	181, // 142: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	182, // 143: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	183, // 144: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	185, // 145: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	187, // 146: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	189, // 147: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	191, // 148: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	198, // 149: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	192, // 150: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	193, // 151: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	151, // 152: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	194, // 153: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	195, // 154: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	196, // 155: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	197, // 156: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	15,  // 157: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	184, // 158: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	161, // 159: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	165, // 160: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	199, // 161: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	200, // 162: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	177, // 163: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	190, // 164: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	148, // 165: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	150, // 166: choir.v1.Command.act:type_name -> choir.v1.Act
-	148, // 167: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	149, // 168: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	153, // 169: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	27,  // 170: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	238, // 171: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	49,  // 172: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	159, // 173: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	214, // 174: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	158, // 175: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	28,  // 176: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 177: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	161, // 178: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	28,  // 179: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	163, // 180: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	162, // 181: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	28,  // 182: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	28,  // 183: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	167, // 184: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	28,  // 185: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	28,  // 186: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	28,  // 187: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	67,  // 188: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	171, // 189: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	164, // 190: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	217, // 191: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	28,  // 192: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	28,  // 193: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	66,  // 194: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	67,  // 195: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	28,  // 196: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	214, // 197: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	216, // 198: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	188, // 199: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	188, // 200: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	205, // 201: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	206, // 202: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	19,  // 203: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	210, // 204: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	207, // 205: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	215, // 206: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	215, // 207: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	218, // 208: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	220, // 209: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	219, // 210: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	219, // 211: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	221, // 212: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	225, // 213: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	226, // 214: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	227, // 215: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	230, // 216: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	233, // 217: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	68,  // 218: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	68,  // 219: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	231, // 220: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	232, // 221: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	68,  // 222: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	16,  // 223: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	18,  // 224: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	24,  // 225: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	19,  // 226: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	29,  // 227: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	52,  // 228: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	55,  // 229: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	59,  // 230: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	62,  // 231: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	45,  // 232: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	69,  // 233: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	71,  // 234: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	74,  // 235: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	76,  // 236: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	83,  // 237: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	85,  // 238: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	87,  // 239: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	90,  // 240: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	94,  // 241: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	98,  // 242: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	100, // 243: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	102, // 244: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	92,  // 245: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	104, // 246: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	106, // 247: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	115, // 248: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	117, // 249: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	121, // 250: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	121, // 251: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	62,  // 252: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	59,  // 253: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	127, // 254: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	130, // 255: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	108, // 256: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	110, // 257: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	211, // 258: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	114, // 259: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	113, // 260: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	112, // 261: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	60,  // 262: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	131, // 263: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	133, // 264: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	201, // 265: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	203, // 266: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	208, // 267: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 268: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 269: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 270: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	178, // 271: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	212, // 272: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	21,  // 273: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	13,  // 274: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	38,  // 275: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	135, // 276: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	60,  // 277: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	59,  // 278: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	137, // 279: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	143, // 280: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	145, // 281: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	47,  // 282: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	228, // 283: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	17,  // 284: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	17,  // 285: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	25,  // 286: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	20,  // 287: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	37,  // 288: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	54,  // 289: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	56,  // 290: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	60,  // 291: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	63,  // 292: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	46,  // 293: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	70,  // 294: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	72,  // 295: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	75,  // 296: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	77,  // 297: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	84,  // 298: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	86,  // 299: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	88,  // 300: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	91,  // 301: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	95,  // 302: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	99,  // 303: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	101, // 304: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	103, // 305: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	93,  // 306: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	105, // 307: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	107, // 308: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	116, // 309: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	118, // 310: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	122, // 311: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	122, // 312: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	63,  // 313: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	60,  // 314: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	128, // 315: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	60,  // 316: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	109, // 317: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	111, // 318: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	60,  // 319: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	63,  // 320: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	63,  // 321: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	118, // 322: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 323: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	132, // 324: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	134, // 325: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	202, // 326: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	204, // 327: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	209, // 328: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 329: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 330: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 331: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	179, // 332: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	213, // 333: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	22,  // 334: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	14,  // 335: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	39,  // 336: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	136, // 337: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	61,  // 338: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	60,  // 339: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	139, // 340: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	144, // 341: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	146, // 342: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	48,  // 343: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	229, // 344: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	284, // [284:345] is the sub-list for method output_type
-	223, // [223:284] is the sub-list for method input_type
-	223, // [223:223] is the sub-list for extension type_name
-	223, // [223:223] is the sub-list for extension extendee
-	0,   // [0:223] is the sub-list for field type_name
+	70,  // 68: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
+	71,  // 69: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
+	72,  // 70: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
+	2,   // 71: choir.v1.StepTime.step:type_name -> choir.v1.Step
+	71,  // 72: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
+	72,  // 73: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
+	241, // 74: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	79,  // 75: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	242, // 76: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	84,  // 77: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	243, // 78: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	88,  // 79: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	31,  // 80: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	86,  // 81: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	85,  // 82: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	86,  // 83: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	95,  // 84: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	102, // 85: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	194, // 86: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	103, // 87: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	194, // 88: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	194, // 89: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	128, // 90: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	123, // 91: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	60,  // 92: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	63,  // 93: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	49,  // 94: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	49,  // 95: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
+	125, // 96: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
+	126, // 97: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
+	130, // 98: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	148, // 99: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	66,  // 100: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	129, // 101: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	222, // 102: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	223, // 103: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	228, // 104: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	49,  // 105: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
+	125, // 106: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	36,  // 107: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
+	74,  // 108: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
+	74,  // 109: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
+	30,  // 110: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 111: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	67,  // 112: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	131, // 113: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	73,  // 114: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
+	2,   // 115: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	132, // 116: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	168, // 117: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	135, // 118: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	28,  // 119: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	43,  // 120: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	28,  // 121: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 122: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	148, // 123: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	148, // 124: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	147, // 125: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	146, // 126: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	144, // 127: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	230, // 128: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	36,  // 129: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	70,  // 130: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
+	33,  // 131: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	30,  // 132: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	31,  // 133: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	26,  // 134: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	158, // 135: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	160, // 136: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	161, // 137: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	162, // 138: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	163, // 139: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	166, // 140: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	172, // 141: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	174, // 142: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	175, // 143: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	176, // 144: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	178, // 145: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	179, // 146: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	180, // 147: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	192, // 148: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	181, // 149: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	182, // 150: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	186, // 151: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	187, // 152: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	188, // 153: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	189, // 154: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	191, // 155: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	193, // 156: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	195, // 157: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	197, // 158: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	204, // 159: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	198, // 160: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	199, // 161: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	157, // 162: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	200, // 163: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	201, // 164: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	202, // 165: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	203, // 166: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	15,  // 167: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	190, // 168: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	167, // 169: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	171, // 170: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	205, // 171: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	206, // 172: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	183, // 173: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	196, // 174: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	154, // 175: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	156, // 176: choir.v1.Command.act:type_name -> choir.v1.Act
+	154, // 177: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	69,  // 178: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	155, // 179: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	159, // 180: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	27,  // 181: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	244, // 182: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	49,  // 183: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	165, // 184: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	220, // 185: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	164, // 186: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	28,  // 187: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 188: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	167, // 189: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	28,  // 190: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	169, // 191: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	168, // 192: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	28,  // 193: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	28,  // 194: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	173, // 195: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	28,  // 196: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	28,  // 197: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	28,  // 198: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	67,  // 199: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	177, // 200: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	170, // 201: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	223, // 202: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	28,  // 203: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	28,  // 204: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	66,  // 205: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	67,  // 206: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	28,  // 207: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	220, // 208: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	222, // 209: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	194, // 210: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	194, // 211: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	211, // 212: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	212, // 213: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	19,  // 214: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	216, // 215: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	213, // 216: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	221, // 217: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	221, // 218: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	224, // 219: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	226, // 220: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	225, // 221: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	225, // 222: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	227, // 223: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	231, // 224: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	232, // 225: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	233, // 226: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	236, // 227: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	239, // 228: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	68,  // 229: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	68,  // 230: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	237, // 231: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	238, // 232: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	68,  // 233: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	16,  // 234: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	18,  // 235: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	24,  // 236: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	19,  // 237: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	29,  // 238: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	52,  // 239: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	55,  // 240: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	59,  // 241: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	62,  // 242: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	45,  // 243: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	75,  // 244: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	77,  // 245: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	80,  // 246: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	82,  // 247: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	89,  // 248: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	91,  // 249: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	93,  // 250: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	96,  // 251: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	100, // 252: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	104, // 253: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	106, // 254: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	108, // 255: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	98,  // 256: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	110, // 257: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	112, // 258: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	121, // 259: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	123, // 260: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	127, // 261: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	127, // 262: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	62,  // 263: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	59,  // 264: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	133, // 265: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	136, // 266: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	114, // 267: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	116, // 268: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	217, // 269: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	120, // 270: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	119, // 271: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	118, // 272: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	60,  // 273: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	137, // 274: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	139, // 275: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	207, // 276: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	209, // 277: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	214, // 278: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 279: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 280: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 281: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	184, // 282: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	218, // 283: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	21,  // 284: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	13,  // 285: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	38,  // 286: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	141, // 287: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	60,  // 288: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	59,  // 289: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	143, // 290: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	149, // 291: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	151, // 292: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	47,  // 293: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	234, // 294: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	17,  // 295: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	17,  // 296: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	25,  // 297: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	20,  // 298: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	37,  // 299: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	54,  // 300: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	56,  // 301: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	60,  // 302: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	63,  // 303: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	46,  // 304: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	76,  // 305: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	78,  // 306: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	81,  // 307: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	83,  // 308: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	90,  // 309: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	92,  // 310: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	94,  // 311: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	97,  // 312: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	101, // 313: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	105, // 314: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	107, // 315: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	109, // 316: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	99,  // 317: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	111, // 318: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	113, // 319: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	122, // 320: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	124, // 321: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	128, // 322: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	128, // 323: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	63,  // 324: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	60,  // 325: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	134, // 326: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	60,  // 327: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	115, // 328: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	117, // 329: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	60,  // 330: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	63,  // 331: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	63,  // 332: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	124, // 333: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 334: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	138, // 335: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	140, // 336: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	208, // 337: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	210, // 338: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	215, // 339: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 340: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 341: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 342: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	185, // 343: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	219, // 344: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	22,  // 345: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	14,  // 346: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	39,  // 347: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	142, // 348: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	61,  // 349: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	60,  // 350: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	145, // 351: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	150, // 352: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	152, // 353: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	48,  // 354: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	235, // 355: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	295, // [295:356] is the sub-list for method output_type
+	234, // [234:295] is the sub-list for method input_type
+	234, // [234:234] is the sub-list for extension type_name
+	234, // [234:234] is the sub-list for extension extendee
+	0,   // [0:234] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -20100,13 +20648,13 @@ func file_choir_v1_choir_proto_init() {
 		(*Outcome_Refusal)(nil),
 		(*Outcome_Pending)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[109].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[115].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 		(*PushRequest_Validation)(nil),
 		(*PushRequest_Public)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[144].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[150].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -20155,7 +20703,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   236,
+			NumMessages:   242,
 			NumExtensions: 0,
 			NumServices:   19,
 		},
