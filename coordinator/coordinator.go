@@ -12,6 +12,7 @@
 //	internal/rounds     the rounds of jobs; a round is one function, (*Rounds).round
 //	internal/presence   which nodes are there, and how long to wait for them
 //	internal/monitor    how the models do, and what needs a person
+//	internal/meter      the bytes of each job
 //	internal/intake     uploads, their spool, and the verification of updates
 //	internal/keyring    the epoch keys to which nodes seal updates
 //	internal/cluster    the replicated log, and connections between coordinators
@@ -40,6 +41,7 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/internal/keyring"
+	"choir.example/coordinator/internal/meter"
 	"choir.example/coordinator/internal/monitor"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/rounds"
@@ -94,6 +96,7 @@ type Coordinator struct {
 	// Nodes and their rounds.
 	presence      *presence.Tracker
 	rounds        *rounds.Rounds
+	meter         *meter.Meter
 	participation rounds.Participation
 	canaries      canary.Reports
 	confirmations confirmations

@@ -30,7 +30,7 @@ func (c operatorsService) GetJob(
 		return nil, status.Errorf(codes.NotFound, "job %q does not exist", req.Name)
 	}
 	out := c.statuses(ctx, s, j)[0]
-	addRounds(out, j, window(req, j))
+	addRounds(out, j, window(req, j), c.deps.Now())
 	if req.Before == 0 { // later pages need none
 		c.addFit(ctx, s, j, out)
 		c.addUpdate(ctx, s, j, out)
@@ -72,7 +72,7 @@ func (c operatorsService) WatchJob(
 						return err
 					}
 				}
-				addRounds(now, j, attempts)
+				addRounds(now, j, attempts, c.deps.Now())
 				if j.Ended() || now.State == state.JobResting {
 					c.addFit(stream.Context(), s, j, now)
 				}
@@ -172,7 +172,7 @@ func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 }
 
 // addRounds describes some of a job's attempts at rounds.
-func addRounds(out *choirv1.JobStatus, j *state.Job, part span) {
+func addRounds(out *choirv1.JobStatus, j *state.Job, part span, now time.Time) {
 	kept := map[*state.Round]bool{}
 	for _, r := range j.Kept() {
 		kept[r] = true
@@ -186,6 +186,7 @@ func addRounds(out *choirv1.JobStatus, j *state.Job, part span) {
 			ErasedPpm:       r.ErasedPPM,
 			Masking:         rounds.MaskingStatus(r),
 			DifferenceBytes: r.DifferenceBytes,
+			Time:            r.Time.Message(now.UnixMilli(), r.Over()),
 		}
 		if !r.Next.IsZero() {
 			rs.Model, rs.Deleted = r.Next[:], r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && !kept[r] &&
@@ -240,6 +241,7 @@ func (c *Coordinator) statuses(
 ) (out []*choirv1.JobStatus) {
 	for _, j := range jobs {
 		status := jobStatus(s, j)
+		status.Usage, status.TotalUsage = rounds.Usage(j, c.deps.Now())
 		c.rounds.DescribeRun(ctx, s, j, status)
 		spec := j.MustSpec()
 		if len(jobs) == 1 {

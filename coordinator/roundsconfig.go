@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 
 	"choir.example/coordinator/internal/intake"
+	"choir.example/coordinator/internal/meter"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
@@ -12,9 +13,10 @@ import (
 
 // openRounds opens what runs rounds: the presence of nodes, the intake of updates, and the rounds.
 func (c *Coordinator) openRounds() error {
+	c.meter = meter.New(c.cfg.Name, c.replica.State)
 	c.presence = presence.New(presence.Config{
-		Log: c.deps.Log, Now: c.deps.Now, Peers: c.peers, Experiment: c.deps.Available != nil,
-		Dir: c.cfg.Dir, Gate: c.gate, Box: c.box,
+		Log: c.deps.Log, Now: c.deps.Now, Peers: meteredPeers{c},
+		Experiment: c.deps.Available != nil, Dir: c.cfg.Dir, Gate: c.gate, Box: c.box,
 	})
 	c.presence.Load()
 	updates, err := intake.Open(intake.Config{
@@ -29,7 +31,7 @@ func (c *Coordinator) openRounds() error {
 		return err
 	}
 	c.rounds = rounds.New(c.roundsConfig(), rounds.Deps{Proposer: c.proposer, Blobs: c.blobs,
-		Epochs: c.epochs, Tasks: &c.tasks, Presence: c.presence, Intake: updates})
+		Epochs: c.epochs, Tasks: &c.tasks, Presence: c.presence, Intake: updates, Meter: c.meter})
 	return nil
 }
 

@@ -126,7 +126,9 @@ func (c *Coordinator) authoriseUnary(
 	if err := c.requireFresh(ctx, info.FullMethod); err != nil {
 		return nil, err
 	}
-	return next(ctx, req)
+	reply, err := next(ctx, req)
+	c.countCall(ctx, req, reply)
+	return reply, err
 }
 
 func (c *Coordinator) authoriseStream(
@@ -144,7 +146,7 @@ func (c *Coordinator) authoriseStream(
 	if err := c.requireFresh(ctx, info.FullMethod); err != nil {
 		return err
 	}
-	return next(srv, &identifiedStream{ss, ctx})
+	return next(srv, c.countStream(&identifiedStream{ss, ctx}))
 }
 
 // requireFresh refuses a call if the answer could be out of date. It admits the caller once more,

@@ -40,6 +40,7 @@ func (c operatorsService) ControlJob(
 	cmd := &choirv1.Command{Body: &choirv1.Command_ControlJob{ControlJob: &choirv1.ControlJob{
 		Job: req.Name, Action: req.Action, Rounds: req.Rounds, KeepModels: req.KeepModels,
 	}}}
+	c.rounds.Measure(ctx, cmd)
 	// Continuing a job twice would be refused because it runs. After a lost answer that means success.
 	goesOn := func(s *state.State) bool {
 		return req.Action == state.ActionContinue && was.Ended() && !s.Jobs[req.Name].Ended()

@@ -92,6 +92,7 @@ func (c peersService) Presence(
 	if req.Declined == nil && req.Job == "" { // rounds ask often, and do not need it
 		reply.Trouble, reply.DiskBytes = c.trouble(), c.usage.look(c.deps.Now()).bytes
 	}
+	reply.Traffic = c.meter.Own(req.Job)
 	if req.Resign {
 		reply.Resignation = c.resign(s)
 	}

@@ -70,6 +70,7 @@ func Apply(s *State, index, term uint64, command []byte) (*State, error) {
 	}
 	if refused == nil {
 		t.extendChain(c.GetRemoveCoordinator().GetResignation())
+		t.measure(s.Jobs, c)
 	}
 	if refused != nil && !t.incident { // drop everything that the refused command changed
 		undone := *s

@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 
+	"choir.example/internal/job/tally"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -72,6 +73,8 @@ type Round struct {
 	// indexes of the candidates that nodes review, and whether the last is the served model
 	Reviewed      []uint32 `json:",omitempty"`
 	AgainstServed bool     `json:",omitempty"`
+
+	Time *tally.Round `json:",omitempty"` // nil before protocol V4
 
 	// nil in a plain round. In a masked one, Goal becomes the number of members and then of sharers,
 	// and the close reduces Count and Weight to the counted groups.

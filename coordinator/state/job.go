@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/job/review"
+	"choir.example/internal/job/tally"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -110,6 +111,8 @@ type Job struct {
 	Updated *Updated `json:",omitempty"` // nil until one has taken effect
 	// the schemas that updates have replaced, oldest first
 	OldSchemas []OldSchema `json:",omitempty"`
+
+	Tally tally.Job `json:",omitzero"` // its times and bytes; empty before protocol V4
 
 	parsed *parsedSpec // of Spec; see read
 }

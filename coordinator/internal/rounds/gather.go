@@ -54,7 +54,11 @@ func (rs *Rounds) gather(
 		Attempt: attempt.Of(key), Kind: r.Kind, Step: q.step, Adopted: q.adopted, Timed: q.fresh,
 		Asked: len(q.asked), MinimumCohort: int(spec.MinimumCohort), Duration: duration,
 	})
-	silent := slices.Clone(q.asked)
+	silent, last := slices.Clone(q.asked), lastAwaited{asked: len(q.asked)}
+	defer func() {
+		took := time.Since(began)
+		rs.waits.add(attempt.Of(key), q.step, took, last.straggler(took))
+	}()
 	for {
 		changed, mail := rs.Replica.Changed(), rs.mail.news.Next()
 		declined := rs.presence.Declines.Changed()
@@ -69,6 +73,7 @@ func (rs *Rounds) gather(
 		awaited, enough := q.judge(now, silent, slices.DeleteFunc(slices.Clone(silent), end.lost))
 		open := time.Since(began)
 		patience.Note(s, open, arrived, enough)
+		last.note(open, arrived, awaited)
 		if len(awaited) == 0 {
 			return end, nil
 		}

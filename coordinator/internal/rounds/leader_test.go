@@ -21,6 +21,7 @@ import (
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/internal/intake"
 	"choir.example/coordinator/internal/keyring"
+	"choir.example/coordinator/internal/meter"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/tasks"
 	"choir.example/coordinator/state"
@@ -101,6 +102,7 @@ func (l *testLeader) start() {
 		Blobs: &blobs.Store{Gate: gate, Dir: filepath.Join(l.dir, "blobs"), Self: "c1", Box: l.box,
 			Log: log, Peers: func() []blobs.Peer { return nil }, Spawn: group.Spawn},
 		Epochs: epochs, Tasks: group, Presence: tracker, Intake: updates,
+		Meter: meter.New("c1", replica.State),
 	})
 	l.reign, l.polls = ctx, map[string]func(){}
 	l.stop = func() {

@@ -23,6 +23,7 @@ import (
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/internal/intake"
 	"choir.example/coordinator/internal/keyring"
+	"choir.example/coordinator/internal/meter"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/tasks"
 	"choir.example/coordinator/state"
@@ -65,6 +66,7 @@ type Deps struct {
 	Tasks    *tasks.Group
 	Presence *presence.Tracker
 	Intake   *intake.Intake
+	Meter    *meter.Meter
 }
 
 // Rounds runs the rounds of a federation's jobs. Every coordinator receives updates from nodes. The
@@ -77,6 +79,7 @@ type Rounds struct {
 	tasks    *tasks.Group
 	presence *presence.Tracker
 	intake   *intake.Intake
+	meter    *meter.Meter
 
 	News         News
 	Openings     Openings
@@ -89,6 +92,7 @@ type Rounds struct {
 	reports      maskingReports
 	vectors      publicVectors
 	preparations preparations
+	waits        waits
 	diskFailed   func(error) // logs, at a limited rate, that the disk takes no blob
 
 	lastStored atomic.Pointer[knownWeights] // the model that this coordinator stored last
@@ -102,7 +106,7 @@ type Rounds struct {
 func New(cfg Config, deps Deps) *Rounds {
 	rs := &Rounds{
 		Proposer: deps.Proposer, Config: cfg, blobs: deps.Blobs, epochs: deps.Epochs, tasks: deps.Tasks,
-		presence: deps.Presence, intake: deps.Intake,
+		presence: deps.Presence, intake: deps.Intake, meter: deps.Meter,
 		PartialSums: PartialSums{byJob: map[string]*attemptPartials{}, limit: partialBytes},
 		incidents: incidents{log: cfg.Log, proposer: deps.Proposer, tasks: deps.Tasks,
 			recording: map[offence]bool{}},
@@ -129,6 +133,7 @@ func (rs *Rounds) SetMemory(bytes int) {
 func (rs *Rounds) Forget(job string, r *state.Round) {
 	rs.PartialSums.Take(attempt.Of(r.Key(job)))
 	rs.mail.drop(job, r)
+	rs.waits.forget(attempt.Of(r.Key(job)))
 	rs.setups.mu.Lock()
 	defer rs.setups.mu.Unlock()
 	if u := rs.setups.byJob[job]; u != nil && u.opened <= r.Opened {

@@ -5,6 +5,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/present/timing"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -21,6 +22,8 @@ type jobRow struct {
 	Reason  string `json:"reason,omitempty"`
 	Round   uint64 `json:"round"`
 	Release uint64 `json:"release"`
+
+	Usage *timing.Usage `json:"usage,omitempty"` // of its present or last run, if it was measured
 }
 
 // Run lists jobs.
@@ -28,10 +31,14 @@ func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	_, err := client.Listing[*choirv1.JobStatus, jobRow]{
 		Key: "jobs", None: "no jobs", Get: (*client.Federation).Jobs,
 		Row: func(j *choirv1.JobStatus) jobRow {
-			return jobRow{j.Name, j.State, j.Reason, j.Round, j.Release}
+			return jobRow{j.Name, j.State, j.Reason, j.Round, j.Release, timing.UsageOf(j.Usage)}
 		},
-		Head:  []string{"JOB", "STATE", "ROUND", "RELEASE", "REASON"},
-		Cells: func(j jobRow) []any { return []any{j.Name, j.State, j.Round, j.Release, j.Reason} },
+		Head: []string{"JOB", "STATE", "ROUND", "RELEASE", "STARTED", "DURATION", "UP", "DOWN",
+			"REASON"},
+		Cells: func(j jobRow) []any {
+			started, took, up, down := j.Usage.Cells()
+			return []any{j.Name, j.State, j.Round, j.Release, started, took, up, down, j.Reason}
+		},
 	}.Print(ctx, t, c.ListFlags)
 	return err
 }

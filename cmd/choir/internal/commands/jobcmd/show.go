@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/internal/present/jobwatch"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/present/timing"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -84,8 +85,8 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if v.Plan != nil {
 		fmt.Fprintln(t.Out, "settings:", v.Plan)
 	}
-	for _, line := range slices.Concat(v.Run.text(), v.endText(), v.Share.text(), v.stepText(),
-		v.slowText()) {
+	for _, line := range slices.Concat(v.Run.text(), v.endText(), v.Share.text(), timing.Lines(s),
+		v.stepText(), v.slowText()) {
 		fmt.Fprintln(t.Out, line)
 	}
 	for _, f := range v.TrainerFailures {
@@ -119,10 +120,14 @@ func termsOf(s *choirv1.JobStatus) (*oversight.Terms, error) {
 	return oversight.TermsOf(records, s.Name), nil
 }
 
-// printRounds prints a line for each attempt. Only a masked job has a column of groups, and only
-// one whose trainers report metrics has a column of those.
+// printRounds prints a line for each attempt. Times, groups and the metrics of trainers have
+// columns only if the job has some.
 func (v *jobView) printRounds(out io.Writer) error {
 	head := []string{"ROUND", "ATTEMPT", "KIND", "STATE", "INVITED", "ACCEPTED", "REJECTED", "BEFORE"}
+	timed := slices.ContainsFunc(v.Rounds, func(r roundView) bool { return r.Time != nil })
+	if timed {
+		head = append(head, "TIME", "FOR NODES", "WAITED FOR")
+	}
 	masked := slices.ContainsFunc(v.Rounds, func(r roundView) bool { return r.Masking != nil })
 	if masked {
 		head = append(head, "GROUPS")
@@ -139,6 +144,10 @@ func (v *jobView) printRounds(out io.Writer) error {
 		}
 		row := []any{r.Round, r.Attempt, r.Kind, r.Masking.State(r.State), r.Invited, r.Accepted,
 			r.Rejected, before}
+		if timed {
+			took, nodes, straggler := r.Time.Cells()
+			row = append(row, took, nodes, straggler)
+		}
 		if masked {
 			row = append(row, r.Masking.Summary())
 		}

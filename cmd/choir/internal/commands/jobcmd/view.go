@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/present/fit"
 	"choir.example/internal/present/groups"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/present/timing"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -55,6 +56,9 @@ type jobView struct {
 
 	// variants of its last release, published or not
 	Variants []view.Variant `json:"variants,omitempty"`
+
+	Usage      *timing.Usage `json:"usage,omitempty"`       // of its present or last run, if measured
+	TotalUsage *timing.Usage `json:"total_usage,omitempty"` // if it has had several runs
 }
 
 // leftOut is a node that is present but not invited.
@@ -81,6 +85,7 @@ type roundView struct {
 	Erased float64 `json:"erased,omitempty"`
 
 	Masking *groups.Attempt `json:"masking,omitempty"`
+	Time    *timing.Round   `json:"time,omitempty"` // absent if it was not measured
 }
 
 func newJobView(s *choirv1.JobStatus) jobView {
@@ -95,6 +100,7 @@ func newJobView(s *choirv1.JobStatus) jobView {
 			Reason: r.Reason, Invited: r.Invited, Accepted: r.Accepted, Rejected: r.Refused,
 			Metrics: quality.Of(r.Evaluation), Cut: float64(r.CutPpm) / 1e6,
 			Erased: float64(r.ErasedPpm) / 1e6, Masking: groups.Of(r.Masking),
+			Time: timing.RoundOf(r.Time),
 		})
 	}
 	for _, n := range s.LeftOut {
@@ -103,6 +109,7 @@ func newJobView(s *choirv1.JobStatus) jobView {
 	v.Slow, v.SlowNodes = newSlowNodes(s), s.SlowNodes
 	v.Share, v.Run, v.Fit = newShareView(s), newRunView(s), fit.Of(s.Review, s.OddNodes)
 	v.TrainerFailures = newTrainerFailures(s)
+	v.Usage, v.TotalUsage = timing.UsageOf(s.Usage), timing.UsageOf(s.TotalUsage)
 	v.Variants = view.Variants(s.Variants)
 	return v
 }

@@ -1,0 +1,104 @@
+// Package meter counts the bytes that a coordinator exchanges with nodes for each job, and remembers
+// what the other coordinators have counted. It keeps nothing on disk: the leader's commands bring
+// the readings into the log, where package tally adds them up.
+package meter
+
+import (
+	"maps"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Meter is safe for concurrent use.
+type Meter struct {
+	name    string
+	process uint64
+	state   func() *state.State
+
+	mu    sync.Mutex // guards byJob, and heard in its values
+	byJob map[string]*Counter
+}
+
+// Counter counts the bytes of one job. A nil Counter counts nothing.
+type Counter struct {
+	up, down atomic.Uint64
+	heard    map[string]*choirv1.TrafficReading // by coordinator
+}
+
+// New returns the meter of a coordinator.
+func New(name string, s func() *state.State) *Meter {
+	return &Meter{name: name, process: rand.Uint64(), state: s, byJob: map[string]*Counter{}}
+}
+
+// Of returns a job's counter. It is nil if the job does not exist, or the log takes no readings.
+func (m *Meter) Of(job string) *Counter {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := m.state()
+	if s.Jobs[job] == nil || s.Speaks() < protocol.V4 {
+		return nil
+	}
+	if m.byJob[job] == nil {
+		maps.DeleteFunc(m.byJob, func(job string, _ *Counter) bool { return s.Jobs[job] == nil })
+		m.byJob[job] = &Counter{heard: map[string]*choirv1.TrafficReading{}}
+	}
+	return m.byJob[job]
+}
+
+// Add counts bytes from a node, and bytes to it.
+func (c *Counter) Add(up, down int) {
+	if c != nil {
+		c.up.Add(uint64(up))
+		c.down.Add(uint64(down))
+	}
+}
+
+// Own returns this coordinator's reading for a job, or nil.
+func (m *Meter) Own(job string) *choirv1.TrafficReading {
+	c := m.Of(job)
+	if c == nil {
+		return nil
+	}
+	return &choirv1.TrafficReading{Coordinator: m.name, Process: m.process, Applied: m.state().Index,
+		Up: c.up.Load(), Down: c.down.Load()}
+}
+
+// Hear remembers the readings in other coordinators' replies about a job, and returns their number.
+func (m *Meter) Hear(job string, replies map[string]*choirv1.PresenceReply) (n int) {
+	c := m.Of(job)
+	if c == nil {
+		return 0
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for name, reply := range replies {
+		if r := reply.Traffic; r != nil { // a copy, as commands must have no unknown fields
+			c.heard[name] = &choirv1.TrafficReading{Coordinator: name, Process: r.Process,
+				Applied: r.Applied, Up: r.Up, Down: r.Down}
+			n++
+		}
+	}
+	return n
+}
+
+// Readings returns the latest readings of the voters for a job.
+func (m *Meter) Readings(job string) []*choirv1.TrafficReading {
+	c, own := m.Of(job), m.Own(job)
+	if c == nil || own == nil {
+		return nil
+	}
+	out := []*choirv1.TrafficReading{own}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, v := range m.state().Coordinators {
+		if r := c.heard[v.Name]; r != nil {
+			out = append(out, r)
+		}
+	}
+	return out
+}

@@ -1,0 +1,40 @@
+package state
+
+import (
+	"choir.example/internal/job/tally"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// measure adds the measurement of a command that was applied to its job's tally. old has the jobs
+// from before the command.
+func (t *transition) measure(old map[string]*Job, c *choirv1.Command) {
+	m, name := c.Measurement, tally.JobOf(c)
+	was := old[name]
+	if m.GetTimeMs() <= 0 || was == nil {
+		return
+	}
+	j, err := t.editJob(name)
+	if err != nil {
+		return
+	}
+	var worked uint64
+	j.Tally, worked = j.Tally.After(m, tally.Change{
+		Index: t.index, Worked: was.works(), Works: j.works(), HadRounds: was.Attempts() > 0,
+		InRound: was.Active() != nil || j.Active() != nil,
+		Woke:    was.Wakes > 0 && j.Wakes == 0 && !was.Ending.Resumes,
+		IsVoter: func(name string) bool {
+			_, ok := t.Coordinator(name)
+			return ok
+		},
+	})
+	switch {
+	case was.Active() == nil && j.Active() != nil:
+		j.editLastRound().Time = &tally.Round{Opened: m.TimeMs, Before: worked}
+	case was.Active() != nil && j.Active() == nil:
+		r := j.editLastRound()
+		r.Time = r.Time.End(m, r.Invites)
+	}
+}
+
+// works reports whether a job has an open round, or is to open one or to publish.
+func (j *Job) works() bool { return j.Active() != nil || j.State == JobRunning && j.Wakes == 0 }

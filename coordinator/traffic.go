@@ -1,0 +1,124 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"choir.example/coordinator/internal/meter"
+	"choir.example/coordinator/internal/rounds"
+	"choir.example/coordinator/state"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+)
+
+// A job's traffic is the encoded messages of the calls that nodes make for its rounds. They are
+// counted around all handlers, so it does not matter in which message a model travels.
+
+// countCall counts a node's call that is not a stream. The reply of a failed one is nil.
+func (c *Coordinator) countCall(ctx context.Context, req, reply any) {
+	if who := caller(ctx); who.Role == seal.RoleNode {
+		if job := cmp.Or(c.jobOf(reply, who.Name), c.jobOf(req, who.Name)); job != "" {
+			c.meter.Of(job).Add(encodedSize(req), encodedSize(reply))
+		}
+	}
+}
+
+// countStream returns a stream that counts its messages if a node has opened it.
+func (c *Coordinator) countStream(s grpc.ServerStream) grpc.ServerStream {
+	if caller(s.Context()).Role != seal.RoleNode {
+		return s
+	}
+	return &countedStream{ServerStream: s, coordinator: c}
+}
+
+// countedStream counts for the job that its first request is about.
+type countedStream struct {
+	grpc.ServerStream
+	coordinator *Coordinator
+	begun       bool                          // only RecvMsg uses it
+	counter     atomic.Pointer[meter.Counter] // SendMsg may run beside RecvMsg
+}
+
+func (s *countedStream) RecvMsg(m any) error {
+	if err := s.ServerStream.RecvMsg(m); err != nil {
+		return err
+	}
+	if c := s.coordinator; !s.begun {
+		s.begun = true
+		s.counter.Store(c.meter.Of(c.jobOf(m, caller(s.Context()).Name)))
+	}
+	s.counter.Load().Add(encodedSize(m), 0)
+	return nil
+}
+
+func (s *countedStream) SendMsg(m any) error {
+	size := encodedSize(m)
+	err := s.ServerStream.SendMsg(m)
+	if err == nil {
+		s.counter.Load().Add(0, size)
+	}
+	return err
+}
+
+func encodedSize(message any) int {
+	m, _ := message.(proto.Message)
+	return proto.Size(m)
+}
+
+// jobOf returns the job that a message from or to a node is about, empty if there is none.
+func (c *Coordinator) jobOf(message any, node string) string {
+	switch m := message.(type) {
+	case *choirv1.PollRequest:
+		return m.GetWorking().GetKey().GetJob()
+	case *choirv1.PollReply:
+		return m.GetTask().GetKey().GetJob()
+	case *choirv1.UploadRequest:
+		return m.GetHeader().GetKey().GetJob()
+	case *choirv1.BlobRequest:
+		if len(m.GetId()) == len(state.Digest{}) {
+			return jobOfBlob(c.replica.State(), state.Digest(m.Id), node)
+		}
+	case interface{ GetKey() *choirv1.RoundKey }:
+		return m.GetKey().GetJob()
+	}
+	return ""
+}
+
+// jobOfBlob returns the job whose latest round has invited a node and needs a blob. If there are
+// several, one that still lacks the node's update comes first, and then the first by name.
+func jobOfBlob(s *state.State, id state.Digest, node string) (job string) {
+	lacks := false
+	for name, j := range s.Jobs {
+		r := j.Current()
+		if r == nil || !rounds.HasWork(j) || j.Wakes > 0 || !r.Invites(node) {
+			continue
+		}
+		named := []state.Digest{r.Model, r.Shadow, r.Strategy, j.Statistics}
+		if !slices.Contains(named, id) && !slices.Contains(r.Candidates, id) &&
+			schemaBlob(j.MustSpec()) != id {
+			continue
+		}
+		_, counted := r.Accepted[node]
+		if open := !r.Over() && !counted; job == "" || open && !lacks || open == lacks && name < job {
+			job, lacks = name, open
+		}
+	}
+	return job
+}
+
+// meteredPeers asks the other coordinators about nodes, and hears their readings on the way. The
+// leader asks before each round, so the readings cost no call.
+type meteredPeers struct{ *Coordinator }
+
+func (p meteredPeers) AskResponsive(
+	ctx context.Context, voters []state.Coordinator, req *choirv1.PresenceRequest,
+) map[string]*choirv1.PresenceReply {
+	replies := p.peers.AskResponsive(ctx, voters, req)
+	p.meter.Hear(req.Job, replies)
+	return replies
+}
