@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/groups"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/present/timing"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -157,6 +158,7 @@ func jobOf(s *state.State, j *state.Job, p pager) (jobBody, error) {
 	b := jobBody{jobRow: row, Charts: curves(judge, j.Rounds), Facts: factsOf(spec), Pager: p,
 		Columns: figures(judge, latest(j.Rounds)), Notes: j.Notes(), Groups: latestGroups(j)}
 	b.Notes = append(b.Notes, j.DroppedNotes()...)
+	b.Notes = append(b.Notes, timesOf(j)...)
 	b.Facts = append(b.Facts, fact{"Coordinators get", j.Stated().Masks.String()})
 	if terms := oversight.TermsOf(s.TermRecords(j.Name), j.Name); terms != nil {
 		b.Terms, b.Approved = terms.Lines(), j.Approved
@@ -177,6 +179,23 @@ func jobOf(s *state.State, j *state.Job, p pager) (jobBody, error) {
 	}
 	return b, nil
 }
+
+// timesOf describes a job's times and bytes as of their last measurement.
+func timesOf(j *state.Job) []string {
+	s := &choirv1.JobStatus{}
+	s.Usage, s.TotalUsage = j.Tally.Messages(j.Tally.At, !j.Ended())
+	if s.Usage == nil {
+		return nil
+	}
+	for _, r := range j.Rounds[max(0, len(j.Rounds)-timedAttempts):] {
+		s.Rounds = append(s.Rounds, &choirv1.RoundStatus{Round: r.Number, Kind: r.Kind, State: r.Phase,
+			Time: r.Time.Message(j.Tally.At, r.Over())})
+	}
+	return timing.Lines(s)
+}
+
+// timedAttempts is how many of the latest attempts timesOf adds up, as choir job show does.
+const timedAttempts = 100
 
 // factsOf returns the settings of a job that interest people.
 func factsOf(spec *choirv1.JobSpec) []fact {

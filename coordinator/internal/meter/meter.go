@@ -1,6 +1,6 @@
-// Package meter counts the bytes that a coordinator exchanges with nodes for each job, and remembers
-// what the other coordinators have counted. It keeps nothing on disk: the leader's commands bring
-// the readings into the log, where package tally adds them up.
+// Package meter counts the bytes that a coordinator exchanges with nodes for each job, and
+// remembers what the others have counted. It keeps nothing on disk: the leader's commands bring the
+// readings into the log, where package tally adds them up.
 package meter
 
 import (

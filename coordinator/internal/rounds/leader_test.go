@@ -58,13 +58,20 @@ type testLeader struct {
 
 // withLeader runs a test with a leader whose nodes are enrolled, and absent.
 func withLeader(t *testing.T, nodes string, test func(*testing.T, *testLeader)) {
+	withLeaderUnder(t, protocol.Current, nodes, test)
+}
+
+// withLeaderUnder is withLeader with a protocol version in force.
+func withLeaderUnder(
+	t *testing.T, version uint32, nodes string, test func(*testing.T, *testLeader),
+) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l := &testLeader{t: t, dir: t.TempDir(), box: fixture.NewBox(t), store: raft.NewInmemStore(),
 			nodes: map[string]ed25519.PrivateKey{}}
 		l.start()
 		defer func() { l.stop() }()
-		l.found()
+		l.foundUnder(version)
 		for _, name := range strings.Fields(nodes) {
 			l.enrol(name)
 		}
@@ -182,8 +189,6 @@ func (l *testLeader) commit(cmd *choirv1.Command) {
 	l.t.Helper()
 	l.must(l.ProposeAsLeader(l.t.Context(), cmd))
 }
-
-func (l *testLeader) found() { l.foundUnder(protocol.Current) }
 
 func (l *testLeader) adopt(version uint32) {
 	l.commit(&choirv1.Command{Body: &choirv1.Command_AdoptProtocol{

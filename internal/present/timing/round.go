@@ -15,7 +15,7 @@ type Round struct {
 	Opened    time.Time  `json:"opened"`
 	Seconds   float64    `json:"seconds"`
 	Before    float64    `json:"seconds_before"`  // the job ran without an open round
-	Parts     *Parts     `json:"parts,omitempty"` // absent while it is open, and if its leader changed
+	Parts     *Parts     `json:"parts,omitempty"` // absent if it is open, or its leader changed
 	WaitedFor *Straggler `json:"waited_for,omitempty"`
 }
 
@@ -73,7 +73,8 @@ func (r *Round) Cells() (took, nodes, straggler string) {
 		nodes = Duration(r.Parts.Nodes)
 	}
 	if s := r.WaitedFor; s != nil {
-		straggler = fmt.Sprintf("%s%s (%s%s)", s.Node, only(s.Others > 0, fmt.Sprintf(" +%d", s.Others)),
+		straggler = fmt.Sprintf("%s%s (%s%s)", s.Node,
+			only(s.Others > 0, fmt.Sprintf(" +%d", s.Others)),
 			Duration(s.Seconds), only(s.Missed, ", in vain"))
 	}
 	return Duration(r.Seconds), nodes, straggler

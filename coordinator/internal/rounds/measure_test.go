@@ -1,0 +1,82 @@
+package rounds
+
+import (
+	"testing"
+	"time"
+
+	"choir.example/coordinator/internal/presence"
+	"choir.example/coordinator/state"
+	"choir.example/fedavg"
+	"choir.example/internal/job/tally"
+	"choir.example/internal/protocol"
+)
+
+// waitedFor wants a round's straggler, with its time cut to seconds.
+func (l *testLeader) waitedFor(r *state.Round, want tally.Straggler) {
+	l.t.Helper()
+	times := l.Latest(testJob, r).Time
+	got := times.Straggler
+	if got.Ms = got.Ms / 1000 * 1000; got != want || times.Ended == 0 {
+		l.t.Errorf("the round's times are %+v, want it to have waited for %+v", times, want)
+	}
+}
+
+func TestARoundNamesItsLastNode(t *testing.T) {
+	withOpenRound(t, func(t *testing.T, l *testLeader, r *state.Round) {
+		l.pass(2 * time.Second)
+		l.answer("a c")
+		l.pass(3 * time.Second)
+		l.answer("b")
+		l.waitedFor(r, tally.Straggler{Node: "b", Ms: 3000})
+		if steps := l.Latest(testJob, r).Time.Steps; len(steps) != 1 || steps[0].Ms/1000 != 5 {
+			t.Errorf("steps %v", steps)
+		}
+	})
+}
+
+func TestARoundNamesNobodyIfAllComeTogether(t *testing.T) {
+	withOpenRound(t, func(t *testing.T, l *testLeader, r *state.Round) {
+		l.pass(2 * time.Second)
+		l.answer("a b c")
+		l.waitedFor(r, tally.Straggler{})
+	})
+}
+
+func TestARoundNamesWhomItWaitedForInVain(t *testing.T) {
+	withOpenRound(t, func(t *testing.T, l *testLeader, r *state.Round) {
+		l.answer("a b")
+		l.vanish("c")
+		l.closesAfter(r, presence.ReturnWindow, nil)
+		l.waitedFor(r, tally.Straggler{Node: "c", Ms: 2000, Missed: true})
+	})
+}
+
+func TestAnAbandonedAttemptNamesItsSilentNodes(t *testing.T) {
+	withOpenRound(t, func(t *testing.T, l *testLeader, r *state.Round) {
+		l.answer("a")
+		l.pass(time.Minute)
+		l.waitedFor(r, tally.Straggler{Node: "b", Others: 1, Ms: 59_000, Missed: true})
+	})
+}
+
+func TestAJobIsMeasuredFromTheUpgradeOn(t *testing.T) {
+	withLeaderUnder(t, protocol.V3, "a b", func(t *testing.T, l *testLeader) {
+		l.arrive("a b")
+		spec := l.trainingJob(3, fedavg.Settings{})
+		spec.Protocol = protocol.V3
+		l.submit(spec)
+		l.answer("a b")
+		if run, _ := Usage(l.job(), time.Now()); run != nil || l.job().Trained != 1 {
+			t.Fatalf("protocol 3 measures %v in %d rounds", run, l.job().Trained)
+		}
+		l.adopt(protocol.V4)
+		l.answer("a b")
+		l.pass(2 * time.Second)
+		l.answer("a b")
+		j := l.job()
+		if run, _ := Usage(j, time.Now()); !run.GetLacksStart() || run.Ms/1000 != 2 ||
+			j.Rounds[1].Time != nil || j.Rounds[2].Time == nil {
+			t.Errorf("usage %v, rounds %v and %v", run, j.Rounds[1].Time, j.Rounds[2].Time)
+		}
+	})
+}
