@@ -48,7 +48,8 @@ func (s *countedStream) RecvMsg(m any) error {
 	if err := s.ServerStream.RecvMsg(m); err != nil {
 		return err
 	}
-	if c := s.coordinator; !s.begun {
+	if !s.begun {
+		c := s.coordinator
 		s.begun = true
 		s.counter.Store(c.meter.Of(c.jobOf(m, caller(s.Context()).Name)))
 	}

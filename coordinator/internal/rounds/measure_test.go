@@ -16,7 +16,8 @@ func (l *testLeader) waitedFor(r *state.Round, want tally.Straggler) {
 	l.t.Helper()
 	times := l.Latest(testJob, r).Time
 	got := times.Straggler
-	if got.Ms = got.Ms / 1000 * 1000; got != want || times.Ended == 0 {
+	got.Ms = got.Ms / 1000 * 1000
+	if got != want || times.Ended == 0 {
 		l.t.Errorf("the round's times are %+v, want it to have waited for %+v", times, want)
 	}
 }

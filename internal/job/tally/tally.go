@@ -86,7 +86,8 @@ func (j *Job) read(readings []*choirv1.TrafficReading, c Change) (add Usage) {
 		add.add(Usage{Up: up - last.Up, Down: down - last.Down, LacksBytes: restarted})
 		counted[r.Coordinator] = Reading{last.Process, last.Since, up, down}
 	}
-	if j.Counted = counted; len(counted) == 0 {
+	j.Counted = counted
+	if len(counted) == 0 {
 		j.Counted = nil // as a snapshot restores it
 	}
 	return add
@@ -115,7 +116,8 @@ func (j Job) Messages(now int64, works bool) (run, total *choirv1.Usage) {
 	var since Usage
 	if j.Working && !j.Due {
 		// a recall or a halt ends the work without a measurement
-		if since.LacksBytes = !works; works {
+		since.LacksBytes = !works
+		if works {
 			since.Ms = between(j.At, now)
 		}
 	}
