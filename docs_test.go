@@ -114,7 +114,8 @@ func textFiles(t *testing.T, tree fs.FS) map[string]string {
 			return err
 		}
 		hidden := strings.HasPrefix(d.Name(), ".") && name != "." && name != ".ci"
-		if d.IsDir() && (hidden || name == "dist" || d.Name() == "node_modules") {
+		made := name == "build" || name == "dist" || d.Name() == "node_modules"
+		if d.IsDir() && (hidden || made) {
 			return fs.SkipDir
 		}
 		if !d.Type().IsRegular() || name == "docs_test.go" {
