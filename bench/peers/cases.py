@@ -1,0 +1,73 @@
+"""The cases, their goals, and the words that choose among them."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+
+SYSTEMS = ("choir", "flower", "flower-apart", "flower-old", "nvflare")
+
+WORDS = """Words choose cases and systems. Without a word of one kind, all of that kind run.
+
+cases:
+  1m, 25m, 10k    rounds of 10, 3 and 10 clients with so many parameters; speed means all three
+  server, client  kill -9 in the middle of a round; faults means both
+  4x50000         rounds of 4 clients with 50,000 parameters, without a goal
+
+systems:
+  choir           one coordinator, and nodes with a NumPy trainer
+  flower          SuperLink and SuperNodes
+  flower-apart    the same with a ServerApp that outlives the SuperLink; only in the case server
+  flower-old      the deprecated start_server: no jobs, stored state or client authentication
+  nvflare         provisioned server and clients
+  fastest         choir, and the peers that decide each case's goals
+"""
+
+
+@dataclass(frozen=True)
+class Case:
+    name: str
+    clients: int
+    parameters: int
+    victim: str = ""  # the role that is killed; a case without one measures rounds
+    round_goal: float | None = None  # the most that our round may be of the fastest peer's
+    memory_goal: float | None = None  # the same for the server's peak memory
+    fastest: tuple[str, ...] = ("flower-old", "nvflare")
+
+
+CASES = (
+    Case("1m", 10, 1_000_000, round_goal=0.8, memory_goal=0.34),
+    Case("25m", 3, 25_000_000, round_goal=0.6, memory_goal=0.21),
+    Case("10k", 10, 10_000, round_goal=1.3, fastest=("flower-old",)),
+    Case("server", 3, 10_000, victim="server"),
+    Case("client", 3, 10_000, victim="n3"),
+)
+
+
+def cases_of(word: str) -> list[Case]:
+    size = re.fullmatch(r"([2-9]|[1-9]\d+)x([2-9]|[1-9]\d+)", word)
+    if size:
+        return [Case(word, int(size[1]), int(size[2]))]
+    return [c for c in CASES if word in (c.name, "faults" if c.victim else "speed")]
+
+
+def choose(words: list[str]) -> dict[Case, list[str]]:
+    """Returns the systems to run in each case."""
+    named = {word for word in words if word in (*SYSTEMS, "fastest")}
+    cases: list[Case] = []
+    for word in words:
+        if word not in named and not cases_of(word):
+            raise ValueError(f"{word} is no case and no system")
+        cases += cases_of(word)
+    chosen = {}
+    for case in cases or CASES:
+        wanted = set(named or SYSTEMS)
+        if "fastest" in named:
+            wanted |= {"choir", *case.fastest}
+        if case.victim != "server":
+            wanted.discard("flower-apart")
+        if wanted:
+            chosen[case] = [system for system in SYSTEMS if system in wanted]
+    if not chosen:
+        raise ValueError("flower-apart runs only in the case server")
+    return chosen
