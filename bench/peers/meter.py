@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 import subprocess
 import time
+from pathlib import Path
 from typing import NamedTuple
 
 from processes import pids, read, roles
@@ -27,6 +29,10 @@ class Meter:
         self.sockets: dict[str, int] = {}
         self.roles: dict[int, str] = {}
         self.samples = 0
+        # Peaks count from now on. Founding a federation derives a key, which takes much memory.
+        for pid in roles():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                Path(f"/proc/{pid}/clear_refs").write_text("5")  # resets VmHWM
 
     def sample(self) -> None:
         """Call it every 50 ms or so. It does the costly parts less often."""
