@@ -190,6 +190,9 @@ func (c nodesService) task(
 		}
 		t.Keys, t.RemainingMs = epochKeys(s, r), c.rounds.RemainingMs(t.Job, t.Key, speaks)
 		t.Protocol, t.Grouped = min(speaks, protocol.Of(r.Protocol)), rounds.Grouped(r)
+		if t.Protocol < protocol.V4 && r.Shadow == r.Model { // it cannot apply edits
+			t.Shadowed = false
+		}
 		t.Next = c.rounds.Next(s, name, r)
 		if t.Grouped && !r.Adopted() { // each step has its own time
 			t.RemainingMs = max(t.Job.DurationMs, t.Job.LongestMs)

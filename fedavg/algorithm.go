@@ -23,6 +23,7 @@ type Algorithm struct {
 	Batch    int               // examples of a step
 	Grid     codec.Grid        // of the vectors of an update; if Adaptive, only the first: see GridOf
 	Adaptive bool              // whether each round has grids of its own, see At
+	Coarse   bool              // whether trees learn from coarse histograms
 	// whether coordinates are rounded at random, seeded by the node and round, instead of to the
 	// nearest
 	Stochastic bool

@@ -67,7 +67,7 @@ func (a *Algorithm) ModelBytes() int64 {
 // UpdateBytes estimates Update.Bytes before there is an update. It assumes that coordinates need
 // all bits of the grid, or one bit with the adaptive codec, and eight bytes for each scalar.
 func (a *Algorithm) UpdateBytes() int64 {
-	if f, ok := family.Of(a.Network.Family()).(family.Growing); ok {
+	if f, ok := family.Learning(a.Network.Family(), a.Coarse).(family.Growing); ok {
 		_, n := f.UsualBytes()
 		return n
 	}

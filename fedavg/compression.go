@@ -3,7 +3,9 @@ package fedavg
 import (
 	"cmp"
 
+	"choir.example/internal/family"
 	"choir.example/internal/setting"
+	"choir.example/model"
 	"choir.example/model/codec"
 )
 
@@ -21,6 +23,8 @@ type Compression struct {
 	Rounding string `json:"rounding,omitempty" yaml:"rounding"`
 	// leave out the zeros of updates. Their size then reveals how many parameters a node changed
 	Sparse bool `json:"sparse,omitempty" yaml:"sparse"`
+	// for trees: exact, or coarse for far smaller updates; a job with the codec usually gets coarse
+	Histograms string `json:"histograms,omitempty" yaml:"histograms"`
 }
 
 // WithDefaults returns c with default values in place of missing ones. The codec none becomes "".
@@ -63,4 +67,23 @@ func (c Compression) checkCodec() error {
 		return setting.Errorf("compression.sparse", ignored, "spends next to nothing on zeros")
 	}
 	return nil
+}
+
+// shapesDeltas reports whether c names a key of a fixed grid.
+func (c Compression) shapesDeltas() bool {
+	return c != Compression{Codec: c.Codec, Histograms: c.Histograms}
+}
+
+// coarse reports whether a model learns from coarse histograms.
+func (c Compression) coarse(n *model.Network) (bool, error) {
+	_, trees := family.Of(n.Family()).(family.Coarsening)
+	switch {
+	case c.Histograms == "":
+	case c.Histograms != family.CoarseHistograms && c.Histograms != family.ExactHistograms:
+		return false, setting.Errorf("compression.histograms", " is %.40q, want coarse or exact",
+			c.Histograms)
+	case !trees:
+		return false, setting.Errorf("compression.histograms", " is for trees; leave it out")
+	}
+	return c.Histograms == family.CoarseHistograms, nil
 }

@@ -36,7 +36,7 @@ func (a *Algorithm) tally(round uint64) family.Tally {
 	if a.Network == nil { // most strategies need none on the server
 		return nil
 	}
-	return family.Of(a.Network.Family()).Tally(family.InRun(round, a.Began), a.Recount)
+	return family.Learning(a.Network.Family(), a.Coarse).Tally(family.InRun(round, a.Began), a.Recount)
 }
 
 // Counts reports whether nodes count in a training round, from 1, instead of training.

@@ -106,7 +106,7 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 		Adaptive:  s.Compression.Codec == CodecAdaptive,
 		WeightCap: MaxWeight, Sparse: s.Compression.Sparse, running: s.Running,
 		written: written{s.Strategy.Name, s.Robust.Rule, s.Local.Epochs != 0, s.Local.Batch != 0,
-			s.Local != LocalSettings{}, s.Compression != Compression{Codec: s.Compression.Codec},
+			s.Local != LocalSettings{}, s.Compression.shapesDeltas(),
 			len(s.ForTrainer) > 0},
 		head: s.Head,
 		Local: model.TrainConfig{
@@ -121,6 +121,9 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 	a.Sparse = a.Sparse || family.Part(a.Network.Family()).Sparse &&
 		mechanism.MasksOf(s.Privacy).Part().Has(capability.OwnLengths)
 	if a.Grid, err = s.Compression.grid(); err != nil {
+		return nil, err
+	}
+	if a.Coarse, err = s.Compression.coarse(a.Network); err != nil {
 		return nil, err
 	}
 	if a.Strategy, err = s.Strategy.Strategy(); err != nil {

@@ -11,7 +11,8 @@ func (e *engine) startFromShadow(m *mathRound) (file []byte, err error) {
 	if m.start = e.shadow; m.start == nil {
 		m.start = e.global
 	}
-	if !shadow.Follows(e.trial.algorithm, uint64(m.number)) {
+	a := e.trial.algorithm
+	if !shadow.Follows(a, uint64(m.number)) && !(a.Adaptive && shadow.Grows(a)) {
 		return nil, nil
 	}
 	return e.trial.roundFile(m.start)
@@ -28,6 +29,11 @@ func (e *engine) moveShadow(round int, file []byte) error {
 	exact, err := t.roundFile(e.global)
 	if err != nil {
 		return err
+	}
+	if shadow.Grows(t.algorithm) {
+		difference, _ := shadow.Edits(file, exact)
+		t.noteDifference(round, int64(len(difference)))
+		return nil
 	}
 	difference, ok := shadow.Follow(file, exact, t.algorithm.Network)
 	if !ok {
@@ -95,6 +101,7 @@ func (c *sampler) download(before, round int, difference func(round int) (int64,
 	if !a.Adaptive {
 		return down
 	}
+	whole = min(whole, down) // trees have room that is not sent
 	sum, links := int64(0), 0
 	for r := before; r < round; r++ {
 		if bytes, changed := difference(r); changed {

@@ -9,8 +9,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Shadow is the rounded copy of a job's model that nodes train from, under the adaptive codec. It
-// is zero if they train from the model itself.
+// Shadow is the rounded copy of a job's model that nodes train from, under the adaptive codec.
+// Trees are their own shadow. It is zero if nodes fetch the model whole.
 type Shadow struct {
 	Blob Digest // its model file
 	// the last differences that led to it, oldest first. Together they are smaller than the file.

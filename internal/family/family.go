@@ -31,6 +31,18 @@ type Growing interface {
 	UsualBytes() (model, update int64)
 }
 
+// Coarsening is a family that can learn the same kind of model from smaller vectors.
+type Coarsening interface {
+	// Coarse returns the family that does.
+	Coarse() Family
+}
+
+// The values of compression.histograms.
+const (
+	ExactHistograms  = "exact"
+	CoarseHistograms = "coarse"
+)
+
 // Tally is a round that learns from the plain sum of the nodes' vectors.
 type Tally interface {
 	// Len is the length of the vectors.
@@ -156,6 +168,14 @@ func (h Handle) String() string { return h.part.Name }
 
 // Of returns the family of a compiled architecture.
 func Of(h Handle) Family { return h.family }
+
+// Learning is Of for a job that may ask for coarse histograms.
+func Learning(h Handle, coarse bool) Family {
+	if f, ok := h.family.(Coarsening); ok && coarse {
+		return f.Coarse()
+	}
+	return h.family
+}
 
 // Part returns what the architecture needs and offers.
 func Part(h Handle) capability.Part { return h.part }

@@ -328,3 +328,17 @@ func TestMillionParametersOnASlowLine(t *testing.T) {
 		}
 	})
 }
+
+// A node fetches the newest trees, and not the forest, whose file is some ten times as large.
+func TestNodesGetOnlyTheNewTrees(t *testing.T) {
+	withShops(t, 1, 1, 3, func(s *shops) {
+		j := s.adaptive(0, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
+			a.Architecture, a.Compression = model.Architecture{Name: "trees"}, fedavg.Compression{}
+			noRelease(spec)
+		})
+		const round = 7000
+		j.wantDown("round 2", 1, round)
+		j.miss(2)
+		j.wantDown("after two missed rounds", 1, round+2000)
+	})
+}

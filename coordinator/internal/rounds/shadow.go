@@ -1,6 +1,7 @@
 package rounds
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/shadow"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -16,6 +18,9 @@ import (
 func (rs *Rounds) storeShadow(
 	ctx context.Context, p *ParsedJob, r *state.Round, made state.Digest,
 ) (*choirv1.Shadow, error) {
+	if shadow.Grows(p.Algorithm) && r.Protocol >= protocol.V4 {
+		return rs.storeEdits(ctx, p, r, made)
+	}
 	if !shadow.Follows(p.Algorithm, r.Number) {
 		return nil, nil
 	}
@@ -39,6 +44,25 @@ func (rs *Rounds) storeShadow(
 	}
 	link, err := rs.StoreBlob(ctx, difference)
 	return &choirv1.Shadow{Blob: id[:], Bytes: uint64(len(file)),
+		Difference: link[:], DifferenceBytes: uint64(len(difference))}, err
+}
+
+// storeEdits stores the difference from a round's model to the one that it made, which is its own
+// shadow.
+func (rs *Rounds) storeEdits(
+	ctx context.Context, p *ParsedJob, r *state.Round, made state.Digest,
+) (*choirv1.Shadow, error) {
+	from, err := rs.blobs.Get(ctx, r.Start())
+	to, err2 := rs.blobs.Get(ctx, made)
+	if err := cmp.Or(err, err2); err != nil {
+		return nil, fmt.Errorf("compare the models of job %s: %w", p.spec.Name, err)
+	}
+	difference, ok := shadow.Edits(from, to)
+	if !ok {
+		return nil, nil
+	}
+	link, err := rs.StoreBlob(ctx, difference)
+	return &choirv1.Shadow{Blob: made[:], Bytes: uint64(len(to)),
 		Difference: link[:], DifferenceBytes: uint64(len(difference))}, err
 }
 

@@ -216,15 +216,20 @@ func (r Round) evaluation(i int) []field {
 			}}
 	}
 	bins, sums := r.measured()
-	histogram := family.Span{Len: bins, Most: examples}
+	histogram := func(of func(*model.Evaluation) []int64) field {
+		if r.banded && bins > 0 {
+			return banded(i, of)
+		}
+		return list(family.Span{Len: bins, Most: examples}, of)
+	}
 	all := []field{
 		single(name, 1, func(u *fedavg.Update) int64 { return min(u.Evaluations[i].Examples, 1) },
 			func(s *fedavg.Sum) *int64 { return &s.Evaluated[i] }),
 		count(examples, func(e *model.Evaluation) *int64 { return &e.Examples }),
 		count(examples, func(e *model.Evaluation) *int64 { return &e.Correct }),
 		count(examples<<26, func(e *model.Evaluation) *int64 { return &e.Loss }),
-		list(histogram, func(e *model.Evaluation) []int64 { return e.Positives }),
-		list(histogram, func(e *model.Evaluation) []int64 { return e.Negatives })}
+		histogram(func(e *model.Evaluation) []int64 { return e.Positives }),
+		histogram(func(e *model.Evaluation) []int64 { return e.Negatives })}
 	for _, p := range sums {
 		all = append(all, list(p, func(e *model.Evaluation) []int64 { return e.Sums }))
 	}

@@ -39,6 +39,7 @@ type Round struct {
 	// of the round; it chooses the rotation
 	Number uint64
 
+	banded    bool     // whether the histograms of evaluations travel in bands
 	members   []uint64 // see Among
 	threshold int
 	public    uint64 // of a tally, see Weigh
@@ -48,9 +49,9 @@ type Round struct {
 func Training(a *fedavg.Algorithm, number uint64) Round {
 	r := Round{Shape: a.ShapeIn(number), Masks: mechanism.MasksOf(a.Privacy), Means: true,
 		Limit: int64(a.Grid.Limit()), WeightCap: a.WeightCap, Outputs: a.Network.Outputs(),
-		Adaptive: a.Adaptive && !repeats(a), Spacing: a.Grid.Step(), Number: number}
+		Adaptive: a.Adaptive && !repeats(a), Spacing: a.Grid.Step(), Number: number, banded: a.Coarse}
 	nth := family.InRun(number, a.Began)
-	if t := family.Of(a.Network.Family()).Tally(nth, a.Recount); t != nil {
+	if t := family.Learning(a.Network.Family(), a.Coarse).Tally(nth, a.Recount); t != nil {
 		r.Limit, r.Adaptive = fedavg.MaxQ, false
 		r.Tally, _ = t.(family.Bounded)
 	}

@@ -39,7 +39,7 @@ func Encode(s *fedavg.Settings) ([]byte, error) {
 // Needs returns the oldest protocol version that has all keys of an algorithm's settings.
 func Needs(s *fedavg.Settings) uint32 {
 	least := max(s.Architecture.Protocol(), family.Part(s.Family(s.Architecture)).Protocol)
-	if s.Privacy.Clipping != "" || least == protocol.V4 {
+	if s.Privacy.Clipping != "" || s.Compression.Histograms != "" || least == protocol.V4 {
 		return protocol.V4
 	}
 	layers := s.Architecture.Layers

@@ -11,29 +11,33 @@ import (
 )
 
 const (
-	version = 1       // first byte of a difference
+	version = 1       // first byte of a rounded difference
 	block   = 1 << 16 // integers that are coded together
 )
 
 var errCut = errors.New("it is cut short, or longer than the model")
 
-// Apply adds a chain of differences, one behind the other, to the shadow in file. After an error
-// file is spoilt. A chain for another shadow need not be an error: check the digest of the result.
-func Apply(file, chain []byte) error {
-	from := bodyStart(file)
-	if from == 0 {
-		return errors.New("apply differences: the shadow is not a model file")
-	}
+// Apply adds a chain of differences, one behind the other, to the shadow in file, and returns the
+// result. Unless the chain has edits, that is file itself. After an error file is spoilt. A chain
+// for another shadow need not be an error: check the digest of the result.
+func Apply(file, chain []byte) (_ []byte, err error) {
 	a := applier{steps: make([]int32, min(block, len(file)/4)), rest: chain}
 	for i := 1; len(a.rest) > 0; i++ {
-		if i > MaxChain {
-			return fmt.Errorf("apply differences: there are more than %d", MaxChain)
+		switch from := bodyStart(file); {
+		case i > MaxChain:
+			return nil, fmt.Errorf("apply differences: there are more than %d", MaxChain)
+		case from == 0:
+			err = errors.New("the shadow is not a model file")
+		case a.rest[0] == versionEdits:
+			file, err = a.edit(file)
+		default:
+			err = a.apply(file[from:])
 		}
-		if err := a.apply(file[from:]); err != nil {
-			return fmt.Errorf("apply difference %d: %w", i, err)
+		if err != nil {
+			return nil, fmt.Errorf("apply difference %d: %w", i, err)
 		}
 	}
-	return nil
+	return file, nil
 }
 
 // applier reads a chain.
@@ -72,13 +76,25 @@ func (a *applier) apply(body []byte) error {
 
 // span reads a count, and cuts that many numbers off the front of body.
 func (a *applier) span(body *[]byte) ([]byte, error) {
-	n, size := binary.Uvarint(a.rest)
-	if size <= 0 || n > uint64(len(*body)/4) {
-		return nil, errCut
+	if span, ok := a.cut(body, 4); ok {
+		return span, nil
 	}
-	span := (*body)[:4*n]
-	a.rest, *body = a.rest[size:], (*body)[4*n:]
-	return span, nil
+	return nil, errCut
+}
+
+// cut reads a count, and cuts that many items of a width off the front of some bytes. These may be
+// the rest of the chain.
+func (a *applier) cut(from *[]byte, width uint64) (front []byte, ok bool) {
+	n, size := binary.Uvarint(a.rest)
+	if size <= 0 {
+		return nil, false
+	}
+	a.rest = a.rest[size:]
+	if n > uint64(len(*from))/width {
+		return nil, false
+	}
+	front, *from = (*from)[:width*n], (*from)[width*n:]
+	return front, true
 }
 
 // add moves each number of a span by the steps that the chain has for it.

@@ -4,10 +4,12 @@
 // later rounds make up for it.
 //
 //	difference, ok := shadow.Follow(file, exact, network) // the server
-//	err := shadow.Apply(file, difference)                 // a node; its file is now the server's
+//	file, err := shadow.Apply(file, difference)           // a node; its file is now the server's
 //
 // A shadow is an ordinary model file. Both functions change its numbers in place, with the same
 // bits on every processor. docs/internals/wire.md has the format of a difference.
+//
+// Trees are not rounded. Their differences are Edits, which lead from one exact file to the next.
 package shadow
 
 import (
@@ -30,8 +32,8 @@ func Budget(parameters int) int {
 	return max(int(int64(parameters)*7/32), min(parameters, 4<<10), 64)
 }
 
-// Follows reports whether a training round, from 1, ends with a difference. After a round of trees
-// or counts nodes get the exact model.
+// Follows reports whether a training round, from 1, ends with a rounded difference. After a round
+// of trees or counts nodes get the exact model.
 func Follows(a *fedavg.Algorithm, round uint64) bool {
 	return a.Adaptive && !a.Counts(round)
 }
@@ -56,7 +58,7 @@ func Follow(file, exact []byte, network *model.Network) (difference []byte, ok b
 	if difference, ok = newGap(file[from:to], exact[from:to], running).difference(); !ok {
 		return nil, false
 	}
-	if err := Apply(file, difference); err != nil {
+	if _, err := Apply(file, difference); err != nil {
 		panic(err) // a bug: this package has just written it
 	}
 	return difference, true

@@ -75,7 +75,7 @@ func TestShadowFollows(t *testing.T) {
 					Budget(len(m.Params)), lag(file, m))
 			}
 		}
-		if err := Apply(node, chain); err != nil || !bytes.Equal(node, file) {
+		if _, err := Apply(node, chain); err != nil || !bytes.Equal(node, file) {
 			t.Errorf("%s: the chain gives another file: %v", c.name, err)
 		}
 		for range 12 { // later rounds make up for the lag
@@ -114,7 +114,7 @@ func differenceOf(step float32, steps ...int32) []byte {
 func TestApplyRoundsTheProduct(t *testing.T) {
 	zero := float32(math.Copysign(0, -1))
 	file := fileOf(-3, zero, 1)
-	if err := Apply(file, differenceOf(1+0x1p-23, 3, 0)); err != nil ||
+	if _, err := Apply(file, differenceOf(1+0x1p-23, 3, 0)); err != nil ||
 		!bytes.Equal(file, fileOf(0x1p-21, zero, 1)) {
 		t.Errorf("%v, %v", raw.Floats(file[8:]), err)
 	}
@@ -125,13 +125,15 @@ func TestApplyRefuses(t *testing.T) {
 	for name, chain := range map[string][]byte{
 		"cut": good[:len(good)-1], "version": append([]byte{9}, good[1:]...),
 		"too long": differenceOf(1, 1, 2, 3), "step": differenceOf(float32(math.NaN()), 1, 2),
-		"too many": bytes.Repeat(good, MaxChain+1),
+		"too many":  bytes.Repeat(good, MaxChain+1),
+		"edits cut": {versionEdits, 0, 0}, "keeps too much": {versionEdits, 17, 0, 0},
+		"drops too much": {versionEdits, 9, 8, 0, 0, 0, 0}, "adds too much": {versionEdits, 0, 0, 2, 1},
 	} {
-		if Apply(fileOf(0, 0), chain) == nil {
+		if _, err := Apply(fileOf(0, 0), chain); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}
-	if Apply([]byte("no model"), good) == nil {
+	if _, err := Apply([]byte("no model"), good); err == nil {
 		t.Error("no error for another file")
 	}
 }
@@ -181,10 +183,11 @@ func TestRunningStatisticsAreExactAndFrozenTensorsStay(t *testing.T) {
 func FuzzApply(f *testing.F) {
 	f.Add(differenceOf(1, 1, -200, 0))
 	f.Add(append(differenceOf(.5, 0, 0), version, 0, 0, 128, 63, 0, 1, 1, 2, 3, 4, 0, 0))
+	f.Add([]byte{versionEdits, 9, 2, 1, 7, 0, 0, 0})
 	f.Fuzz(func(t *testing.T, chain []byte) {
 		memory := fileOf(make([]float32, 5001)...)
 		file, behind := memory[:len(memory)-4], memory[len(memory)-4:]
-		_ = Apply(file, chain) // most chains are wrong
+		_, _ = Apply(file, chain) // most chains are wrong
 		if !bytes.Equal(file[:8], make([]byte, 8)) || !bytes.Equal(behind, make([]byte, 4)) {
 			t.Error("it wrote outside the tensors")
 		}

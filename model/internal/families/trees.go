@@ -78,7 +78,8 @@ func CheckTrees(l nn.LayerSpec) error {
 // boosted is the family of gradient-boosted trees. Every round is a step of package trees.
 type boosted struct {
 	*trees.Ensemble
-	layer nn.LayerSpec
+	layer  nn.LayerSpec
+	coarse *trees.Ensemble
 }
 
 func compileTrees(s nn.Spec) (*Compiled, error) {
@@ -87,7 +88,8 @@ func compileTrees(s nn.Spec) (*Compiled, error) {
 	if err != nil {
 		return nil, s.LayerError(last, err)
 	}
-	f := boosted{trees.New(shape), s.Layers[last]}
+	exact := trees.New(shape)
+	f := boosted{exact, s.Layers[last], exact.Coarse()}
 	state, splits, leaves, sets := f.Sizes()
 	c, outputs := &Compiled{Family: f}, shape.Objective.Outputs()
 	c.addLast(s, []int{outputs}, int64(shape.Trees*(shape.Depth+outputs)),
@@ -176,6 +178,8 @@ func (b boosted) UsualBytes() (model, update int64) {
 }
 
 func (b boosted) Tally(_, _ uint64) family.Tally { return b }
+
+func (b boosted) Coarse() family.Family { return boosted{b.coarse, b.layer, b.coarse} }
 
 func (b boosted) Contribute(params, x, y []float32, cache *family.Cache) (_ []int32, err error) {
 	if len(y) == 0 {

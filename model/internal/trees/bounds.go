@@ -5,14 +5,14 @@ import "choir.example/internal/family"
 // Bounds returns the range of each sum in the vector of up to so many rows.
 func (e *Ensemble) Bounds(rows int64) []family.Span {
 	const most = (maxDigit + 1) << digitBits
-	row, at, cells := e.Objective.largest(), e.atHistograms(), e.allCells()
+	row, at, cells := e.Objective.largest(), e.atHistograms(), e.allCells
 	span := func(at, n, stride int, least, perRow int64) family.Span {
 		return family.Span{At: at, Len: n, Stride: stride, High: e.Len() / 2,
 			Least: max(rows*least, -most), Most: min(rows*perRow, most)}
 	}
-	g, head := int64(row.g)>>coarser+1, int64(max(row.g, maxSearched*unit))
+	g, head := int64(e.units.most.g), int64(max(row.g, maxSearched*unit))
 	return []family.Span{span(0, at, 1, -head, head), span(at, cells, 2, -g, g),
-		span(at+1, cells, 2, 0, int64(row.h+1<<coarser-1)>>coarser)}
+		span(at+1, cells, 2, 0, int64(e.units.most.h))}
 }
 
 // Examples returns the number of rows behind a vector. Each lies in one part of an input whose bins
@@ -29,5 +29,10 @@ func (e *Ensemble) Examples(vector []int32) (rows int64) {
 // leastWeight is the least sum of Hessians on each side of a split. Histograms count no rows, so it
 // is what LeafRows rows weigh at most.
 func (e *Ensemble) leastWeight() float64 {
-	return max(leastChild, float64(e.LeafRows)*e.Objective.heaviest())
+	row := e.Objective.heaviest()
+	if u := e.units; u.dithered {
+		one := float64(int(1)<<u.h) / e.Objective.hessianUnit()
+		row = min(row+one, float64(e.searched*int(u.most.h))*one)
+	}
+	return max(leastChild, float64(e.LeafRows)*row)
 }

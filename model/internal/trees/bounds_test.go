@@ -8,9 +8,14 @@ import (
 
 // Rows that are all alike, with the label that the model least expects, give the largest sums.
 func TestVectorsStayWithinTheirBounds(t *testing.T) {
+	t.Run("exact", func(t *testing.T) { stayWithinBounds(t, func(r *run) *run { return r }) })
+	t.Run("coarse", func(t *testing.T) { stayWithinBounds(t, (*run).coarsely) })
+}
+
+func stayWithinBounds(t *testing.T, as func(*run) *run) {
 	const rows = 300
 	for o, label := range objectives {
-		r := start(t, o, 2, 4).train(3, draw(1, 200, label))
+		r := as(start(t, o, 4, 8)).train(3, draw(1, 200, label))
 		one := draw(2, 1, label)
 		for _, y := range []float32{0, 1, 1e6, -1e6} {
 			if !o.accepts(y) {
@@ -45,8 +50,11 @@ func TestNoLeafHasFewerRowsThanAsked(t *testing.T) {
 			return label(row, rng)
 		}
 		all := draw(1, 400, noisy)
-		smallest := func(leafRows int) int {
+		smallest := func(leafRows int, coarse bool) int {
 			r := start(t, o, 5, 8)
+			if coarse {
+				r.coarsely()
+			}
 			r.LeafRows = leafRows
 			m, rows, fewest := r.train(8, all).model(r.params), r.prepare(all)[0], len(all.y)
 			for tree := range 8 {
@@ -60,8 +68,12 @@ func TestNoLeafHasFewerRowsThanAsked(t *testing.T) {
 			}
 			return fewest
 		}
-		if with, without := smallest(least), smallest(0); with < least || with > 200 || without >= least {
-			t.Errorf("%T: the smallest leaf has %d rows, and %d without a bound", o, with, without)
+		for _, coarse := range []bool{false, true} {
+			with, without := smallest(least, coarse), smallest(0, coarse)
+			if with < least || with > 200 || without >= least {
+				t.Errorf("%T, coarse %v: the smallest leaf has %d rows, and %d without a bound", o, coarse,
+					with, without)
+			}
 		}
 	}
 }

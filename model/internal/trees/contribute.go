@@ -20,6 +20,7 @@ func (e *Ensemble) hessianBits() uint {
 type workspace struct {
 	router      router
 	derivatives []derivative
+	hashes      []uint64 // of the rows, for their dither
 	pairs       []int64  // packed gradient and Hessian: for each searched gradient, of each row
 	cells       block    // like the bins of a block
 	cellOf      []uint16 // for each input that is grouped and each bin
@@ -69,6 +70,9 @@ func (s *step) add(rows *Rows) {
 			w.holdOut(e.outputs, rows.held[from:to])
 		}
 		w.addLeaves(e.outputs, leafOf[from:to])
+		if e.units.dithered {
+			w.hashRows(e, b, rows.y[from:to], s.p.salt)
+		}
 		fractions, wholes := w.pack(e, s.p, b.rows)
 		s.d.add(0, fractions)
 		s.d.add(1, wholes)
@@ -79,7 +83,7 @@ func (s *step) add(rows *Rows) {
 			}
 		}
 		if s.packed++; s.packed == packedBlocks {
-			w.unpack(e, &s.d, s.p.cells)
+			w.unpack(e, &s.d, s.p)
 			s.packed = 0
 		}
 	}
@@ -91,7 +95,7 @@ func (s *step) add(rows *Rows) {
 // finish returns the vector, and gives the workspace back.
 func (s *step) finish() ([]int32, error) {
 	defer s.spaces.Put(s.w)
-	s.w.unpack(s.Ensemble, &s.d, s.p.cells)
+	s.w.unpack(s.Ensemble, &s.d, s.p)
 	for i, sum := range s.w.leaves {
 		s.d.add(s.atLeaves()+i, sum)
 	}
@@ -103,7 +107,7 @@ func (s *step) finish() ([]int32, error) {
 
 // begin prepares the buffers for a step.
 func (w *workspace) begin(m *model, p plan) {
-	w.histograms = sized(w.histograms, m.allCells()+1<<16) // unpack leaves zeros
+	w.histograms = sized(w.histograms, m.countedCells()+1<<16) // unpack leaves zeros
 	w.leaves = sized(w.leaves, m.atHistograms()-m.atLeaves())
 	clear(w.leaves)
 	w.cellOf = sized(w.cellOf, len(m.Inputs)*(MaxBins+1))
@@ -139,10 +143,12 @@ func (w *workspace) addLeaves(outputs int, leafOf []uint8) {
 	}
 }
 
-// pack fills the pairs. It returns the sum of their squared gradients in two parts.
+// pack fills the pairs, and spoils the derivatives. It returns the sum of the pairs' squared
+// gradients in two parts.
 func (w *workspace) pack(e *Ensemble, p plan, rows int) (fractions, wholes int64) {
 	w.pairs = sized(w.pairs, e.searched*rows)
-	all, hessianBits := w.derivatives, e.hessianBits()
+	all, hessianBits, u := w.derivatives, e.hessianBits(), e.units
+	gBits, hBits := u.g%32, u.h%32
 	for i := range rows {
 		row := all[i*e.outputs:][:e.outputs]
 		if len(row) > maxSearched {
@@ -153,8 +159,11 @@ func (w *workspace) pack(e *Ensemble, p plan, rows int) (fractions, wholes int64
 			}
 			row = row[:copy(row, groups[:])]
 		}
+		if u.dithered {
+			u.dither(row, w.hashes[i])
+		}
 		for k, d := range row {
-			g, h := int64(d.g+1<<coarser/2)>>coarser, int64(d.h+1<<coarser-1)>>coarser
+			g, h := int64(d.g+1<<coarser/2)>>gBits, int64(d.h+1<<coarser-1)>>hBits
 			w.pairs[k*rows+i] = g<<hessianBits + h
 			square := uint64(int64(d.g)*int64(d.g)) / unit
 			fractions, wholes = fractions+int64(square%unit), wholes+int64(square/unit)
@@ -231,14 +240,22 @@ func (f *four) add(width uint16, places []uint8, pairs []int64) {
 	}
 }
 
-// unpack moves the first cells of the histograms into a vector.
-func (w *workspace) unpack(e *Ensemble, d *digits, cells int) {
-	at, hessianBits := e.atHistograms(), e.hessianBits()
-	for i, pair := range w.histograms[:cells] {
-		if pair != 0 {
-			d.add(at+2*i, pair>>hessianBits)
-			d.add(at+2*i+1, pair&(1<<hessianBits-1))
-			w.histograms[i] = 0
+// unpack moves the histograms into a vector.
+func (w *workspace) unpack(e *Ensemble, d *digits, p plan) {
+	first, hessianBits := e.atHistograms(), e.hessianBits()
+	for level, histograms := range p.levels {
+		for _, h := range histograms {
+			for node := range e.searched << level {
+				pairs := w.histograms[h.at+node*h.cells:][:h.cells]
+				for cell, pair := range pairs {
+					if pair != 0 {
+						at := first + 2*(h.to+node*h.sent+h.merge.cell(cell))
+						d.add(at, pair>>hessianBits)
+						d.add(at+1, pair&(1<<hessianBits-1))
+					}
+				}
+				clear(pairs)
+			}
 		}
 	}
 }

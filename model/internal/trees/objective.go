@@ -17,6 +17,8 @@ type Objective interface {
 	largest() derivative
 	// heaviest bounds the Hessians of a row in the histograms of an input, added up.
 	heaviest() float64
+	// dropped is how many low bits of a gradient and a Hessian coarse histograms round away.
+	dropped() (g, h uint)
 	// base writes the best constant, given the sums of all rows at outputs of 0.
 	base(all []moments, leaf []float64)
 	// step turns the Newton steps of a leaf into its values.
@@ -42,6 +44,10 @@ func (Logistic) hessianUnit() float64   { return unit }
 
 func (Logistic) largest() derivative { return derivative{unit, unit/4 + 1} }
 func (Logistic) heaviest() float64   { return .25 + roundedUp }
+
+// A gradient counts in sixteenths. That adds at most a sixteenth to its variance, however rare the
+// label is.
+func (Logistic) dropped() (g, h uint) { return 12, 11 }
 
 // roundedUp is the most that histograms add to a Hessian of a class by rounding.
 const roundedUp = 1. / (unit >> coarser)
@@ -73,6 +79,7 @@ type Softmax int
 
 func (s Softmax) Outputs() int       { return int(s) }
 func (Softmax) hessianUnit() float64 { return unit }
+func (Softmax) dropped() (g, h uint) { return Logistic{}.dropped() }
 
 // Rounding adds at most 1 for each class.
 func (s Softmax) largest() derivative { return derivative{unit + int32(s), unit + int32(s)} }
@@ -135,6 +142,9 @@ func (Squared) hessianUnit() float64   { return countUnit }
 
 func (Squared) largest() derivative { return derivative{maxGradient * unit, countUnit} }
 func (Squared) heaviest() float64   { return 1 }
+
+// A gradient counts in 64ths of the label's deviation, because errors may become much smaller.
+func (Squared) dropped() (g, h uint) { return 10, coarser }
 
 func (Squared) derive(outputs, y []float32, d []derivative) {
 	for i, z := range outputs {

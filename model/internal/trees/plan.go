@@ -47,6 +47,28 @@ func (e *Ensemble) rooms() (room []int) {
 	return room
 }
 
+// sentRoom is the most cells of a node's histograms in a vector. Merging shortens only those of
+// grouped inputs, so it is reached if the others fill the room first.
+func (e *Ensemble) sentRoom(level int) (most int) {
+	var sent []int
+	left, grouped := e.room[level], 2+e.Bins
+	merged := grouped
+	for _, input := range e.read {
+		n := e.sent(input, level)
+		sent = append(sent, n)
+		if n == e.cells(input) {
+			left = max(left-n, 0)
+		} else {
+			merged = n
+		}
+	}
+	slices.Sort(sent)
+	for _, n := range sent[len(sent)-e.drawn():] {
+		most += n
+	}
+	return min(most, e.room[level]-left*(grouped-merged)/grouped)
+}
+
 // A step's sums are, in order: the squared gradients, their fractions and whole parts apart; for
 // each input, the rows whose bins lie in each part; gradient and Hessian for each leaf and output;
 // both for each output of the calibration rows; and both for each cell of the histograms.
@@ -55,8 +77,8 @@ const atParts = 2
 func (e *Ensemble) atLeaves() int     { return atParts + marks*len(e.Inputs) }
 func (e *Ensemble) atHistograms() int { return e.atLeaves() + 2*e.outputs*(1<<e.Depth+1) }
 
-// allCells is the most cells in the histograms of a step.
-func (e *Ensemble) allCells() (n int) {
+// countedCells is the most cells in the histograms of a step before any are merged.
+func (e *Ensemble) countedCells() (n int) {
 	for level, room := range e.room {
 		n += room * e.searched << level
 	}
@@ -67,12 +89,17 @@ func (e *Ensemble) allCells() (n int) {
 type plan struct {
 	levels   [][]histogram // the widest first; empty for a level at which no tree grows
 	grouping []grouping    // by input
-	cells    int           // of all histograms
+	salt     uint64        // of the rows' dither
 	groups   []int         // for each output, the searched gradient that it adds to
 }
 
 // histogram is the place of an input's cells: for each searched gradient, node after node.
-type histogram struct{ input, cells, at int }
+type histogram struct {
+	input     int
+	cells, at int      // while a node counts
+	merge     grouping // of those cells into the ones of a vector
+	sent, to  int      // in a vector
+}
 
 // grouping puts bins into cells: from bin 2 on, stride at a time, after a shift.
 type grouping struct{ stride, shift, last int }
@@ -92,6 +119,11 @@ func (g grouping) threshold(cell int) int {
 	return min(max(1+(cell-1)*g.stride-g.shift, 1), MaxBins)
 }
 
+// threshold is the highest bin of a cell that a vector has of an ordered input.
+func (p *plan) threshold(h histogram, cell int) int {
+	return p.grouping[h.input].threshold(min(h.merge.threshold(cell), h.cells-1))
+}
+
 func (m *model) plan() plan {
 	random := rand.NewPCG(uint64(word(m.state[atSeed])), uint64(m.steps()))
 	below := func(n int) int { return int(random.Uint64() >> 32 * uint64(n) >> 32) }
@@ -108,7 +140,7 @@ func (m *model) plan() plan {
 			p.groups[k], p.groups[other] = p.groups[other], p.groups[k]
 		}
 	}
-	order := slices.Clone(m.read)
+	order, at, to := slices.Clone(m.read), 0, 0
 	for level, room := range m.room {
 		if _, ok := m.growing(level); !ok {
 			continue
@@ -124,9 +156,16 @@ func (m *model) plan() plan {
 		slices.SortStableFunc(p.levels[level], func(a, b histogram) int { return b.cells - a.cells })
 		for i := range p.levels[level] {
 			h := &p.levels[level][i]
-			h.at, p.cells = p.cells, p.cells+h.cells*m.searched<<level
+			h.sent = m.sent(h.input, level)
+			h.at, at = at, at+h.cells*m.searched<<level
+			h.to, to = to, to+h.sent*m.searched<<level
+			h.merge = grouping{1, 0, h.sent - 1}
+			if h.sent < h.cells {
+				h.merge.stride, h.merge.shift = m.merged(level), below(m.merged(level))
+			}
 		}
 	}
+	p.salt = random.Uint64()
 	return p
 }
 

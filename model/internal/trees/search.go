@@ -61,9 +61,9 @@ func (s *search) best(level, place int) (best split) {
 // load reads the cells of a node. It reports whether the node is heavy enough to split.
 func (s *search) load(h histogram, level, place int) bool {
 	for k := range s.searched {
-		at := s.atHistograms() + 2*(h.at+(k<<level+place)*h.cells)
-		cells := s.total.read(sized(s.sums[k], h.cells), at, unit>>coarser,
-			s.Objective.hessianUnit()/(1<<coarser))
+		at := s.atHistograms() + 2*(h.to+(k<<level+place)*h.sent)
+		cells := s.total.read(sized(s.sums[k], h.sent), at, float64(int(unit)>>s.units.g),
+			s.Objective.hessianUnit()/float64(int(1)<<s.units.h))
 		var all moments
 		for _, c := range cells {
 			all = all.plus(c)
@@ -90,7 +90,17 @@ func (s *search) move(side *sides, cell int) bool {
 	for k := range s.searched {
 		side[k] = side[k].plus(s.sums[k][cell])
 	}
-	return s.sums[0][cell].h > 0
+	return s.hasRows(cell)
+}
+
+// hasRows reports whether a cell is known to have rows. Dithered Hessians may all be 0.
+func (s *search) hasRows(cell int) bool {
+	for _, cells := range s.sums[:s.searched] {
+		if cells[cell] != (moments{}) {
+			return true
+		}
+	}
+	return false
 }
 
 // gain is twice the loss that a split with this left side saves.
@@ -114,7 +124,7 @@ func (s *search) share(left *sides) int {
 func (s *search) threshold(h histogram, most float64) (best split, gain float64) {
 	var left, with sides
 	missing := s.move(&with, 0)
-	for cell := 1; cell < h.cells; cell++ {
+	for cell := 1; cell < h.sent; cell++ {
 		s.move(&with, cell)
 		if !s.move(&left, cell) {
 			continue
@@ -122,7 +132,7 @@ func (s *search) threshold(h histogram, most float64) (best split, gain float64)
 		for _, side := range []*sides{&left, &with} {
 			if g := s.gain(side); g > most {
 				most, best = g, split{input: h.input, share: s.share(side),
-					threshold: s.grouping[h.input].threshold(cell), missingRight: side == &left}
+					threshold: s.plan.threshold(h, cell), missingRight: side == &left}
 				best.missingRight = best.missingRight && (missing || best.share >= shares/2)
 			}
 			if !missing {
@@ -141,7 +151,7 @@ func (s *search) subset(h histogram, most float64) (best split, gain float64) {
 	for _, cells := range s.sums[:s.searched] {
 		s.order = s.order[:0]
 		for cell, c := range cells {
-			if c.h > 0 {
+			if s.hasRows(cell) {
 				s.order, s.ratio[cell] = append(s.order, cell), c.g/(c.h+smoothing)
 			}
 		}

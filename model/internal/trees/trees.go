@@ -53,18 +53,23 @@ type Shape struct {
 // Ensemble is a shape that is ready for use. It holds no model, and is safe for concurrent use.
 type Ensemble struct {
 	Shape
+	coarse   bool // see Coarse
+	units    units
 	outputs  int
 	searched int       // gradients of a row that splits are chosen by
 	read     []int     // the inputs that have bins
 	room     []int     // for each level, the most cells of a node's histograms
+	allCells int       // the most cells that the histograms of a step have in a vector
 	ends     [4]int    // of the parts of the parameters
 	spaces   sync.Pool // of *workspace
 	batches  sync.Pool // of *batch
 }
 
 // New prepares a shape that is within the limits and has an input with bins.
-func New(s Shape) *Ensemble {
-	e := &Ensemble{Shape: s, outputs: s.Objective.Outputs()}
+func New(s Shape) *Ensemble { return newEnsemble(s, false) }
+
+func newEnsemble(s Shape, coarse bool) *Ensemble {
+	e := &Ensemble{Shape: s, coarse: coarse, outputs: s.Objective.Outputs()}
 	e.searched = min(e.outputs, maxSearched)
 	for i, in := range s.Inputs {
 		if in.Bins > 0 {
@@ -73,7 +78,10 @@ func New(s Shape) *Ensemble {
 	}
 	state, splits, leaves, sets := e.Sizes()
 	e.ends = [4]int{state, state + splits, state + splits + leaves, state + splits + leaves + sets}
-	e.room = e.rooms()
+	e.room, e.units = e.rooms(), unitsOf(e)
+	for level := range e.Depth {
+		e.allCells += e.sentRoom(level) * e.searched << level
+	}
 	e.spaces.New = func() any { return new(workspace) }
 	e.batches.New = func() any { return new(batch) }
 	return e

@@ -15,7 +15,7 @@ var errTooLarge = errors.New("the gradients of the examples add up to more than 
 	"use at most 8 million examples in one place")
 
 // Len is the length of a step's vectors.
-func (e *Ensemble) Len() int { return 2 * (e.atHistograms() + 2*e.allCells()) }
+func (e *Ensemble) Len() int { return 2 * (e.atHistograms() + 2*e.allCells) }
 
 // digits is a vector that is being added up.
 type digits struct {

@@ -84,14 +84,18 @@ type calibrating interface {
 // held out together, which would bias the value if there were few others.
 const fewKinds = 1 << 12
 
-// calibrationRows returns for each row whether trees do not fit it: an eighth of the rows, by a
-// hash of their content. It is nil if they fit all.
-func (e *Ensemble) calibrationRows(x, y []float32) (held []bool) {
+func (e *Ensemble) hasFewKinds() bool {
 	kinds := 1
 	for _, input := range e.read {
 		kinds = min(kinds*e.Inputs[input].Bins, fewKinds+1)
 	}
-	if _, ok := e.Objective.(calibrating); !ok || kinds <= fewKinds {
+	return kinds <= fewKinds
+}
+
+// calibrationRows returns for each row whether trees do not fit it: an eighth of the rows, by a
+// hash of their content. It is nil if they fit all.
+func (e *Ensemble) calibrationRows(x, y []float32) (held []bool) {
+	if _, ok := e.Objective.(calibrating); !ok || e.hasFewKinds() {
 		return nil
 	}
 	for i, label := range y {

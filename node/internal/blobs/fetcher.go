@@ -74,7 +74,7 @@ func transfersOf(t *choirv1.Task) []string {
 // Fetch returns a blob that the task under way needs for its job.
 func (f *Fetcher) Fetch(ctx context.Context, id []byte, job *jobspec.Job) ([]byte, error) {
 	defer f.Progress.Computing()
-	if f.task == nil || !f.KeepAll && !job.Adaptive {
+	if f.task == nil || !f.KeepAll && !job.Adaptive && !shadow.Grows(job.Algorithm) {
 		return f.fetchWhole(ctx, f.downloadForTask(id))
 	}
 	return f.fetchKept(ctx, f.task, id, job)
@@ -160,7 +160,7 @@ func (f *Fetcher) catchUp(ctx context.Context, t *choirv1.Task) []byte {
 	}
 	d.Disk.Remove(d.File())
 	if err == nil {
-		err = shadow.Apply(file, chain)
+		file, err = shadow.Apply(file, chain)
 	}
 	if err == nil && !transport.HasID(file, t.Model) {
 		err = errors.New("they give another model than the task names")

@@ -1,0 +1,102 @@
+package shadow
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"choir.example/fedavg"
+	"choir.example/internal/family"
+	"choir.example/internal/safetensors"
+)
+
+// versionEdits is the first byte of a difference that is a list of edits.
+const versionEdits = 2
+
+// Grows reports whether rounds only add to a job's model, as they do to trees. Such a model is its
+// own shadow, and its differences come from Edits.
+func Grows(a *fedavg.Algorithm) bool {
+	_, ok := family.Of(a.Network.Family()).(family.Growing)
+	return ok
+}
+
+// Edits returns the difference that turns one model file into another without loss. It is small if
+// tensors have grown at their ends, and have changed in few places. ok is false unless the files
+// have equally many tensors. Only nodes of protocol 4 can apply it.
+func Edits(from, to []byte) (difference []byte, ok bool) {
+	old, next := partsOf(from), partsOf(to)
+	if len(old) == 0 || len(old) != len(next) {
+		return nil, false
+	}
+	e := editor{out: []byte{versionEdits}}
+	for i := range old {
+		e.compare(old[i], next[i])
+	}
+	return append(e.out, 0, 0, 0), true
+}
+
+// partsOf cuts a file into its header and its tensors. It returns nil for any other file.
+func partsOf(file []byte) (parts [][]byte) {
+	f, err := safetensors.Read(file)
+	if err != nil {
+		return nil
+	}
+	parts, body := append(parts, file[:bodyStart(file)]), f.Body
+	for _, t := range f.Tensors {
+		parts, body = append(parts, body[:len(t.Body)]), body[len(t.Body):]
+	}
+	return parts
+}
+
+// editor writes edits.
+type editor struct {
+	out  []byte
+	kept int // bytes since the last edit
+}
+
+// leastKept is the shortest run of equal bytes that is worth the head of another edit.
+const leastKept = 4
+
+// compare writes the edits of one part, whose bytes do not move.
+func (e *editor) compare(old, next []byte) {
+	n := min(len(old), len(next))
+	for at := 0; at < n; {
+		if old[at] == next[at] {
+			at, e.kept = at+1, e.kept+1
+			continue
+		}
+		end := at + 1
+		for end < n && !bytes.HasPrefix(next[end:], old[end:min(end+leastKept, n)]) {
+			end++
+		}
+		e.replace(end-at, next[at:end])
+		at = end
+	}
+	if len(old) != len(next) {
+		e.replace(len(old)-n, next[n:])
+	}
+}
+
+func (e *editor) replace(dropped int, with []byte) {
+	for _, n := range []int{e.kept, dropped, len(with)} {
+		e.out = binary.AppendUvarint(e.out, uint64(n))
+	}
+	e.out, e.kept = append(e.out, with...), 0
+}
+
+// edit applies the next difference, a list of edits, and returns a new file. That is at most as
+// long as the old one and the difference together.
+func (a *applier) edit(file []byte) ([]byte, error) {
+	next := make([]byte, 0, len(file)+len(a.rest))
+	for a.rest = a.rest[1:]; ; {
+		kept, ok := a.cut(&file, 1)
+		dropped, ok2 := a.cut(&file, 1)
+		added, ok3 := a.cut(&a.rest, 1)
+		if !ok || !ok2 || !ok3 {
+			return nil, errCut
+		}
+		next = append(append(next, kept...), added...)
+		if len(dropped)+len(added) == 0 {
+			return append(next, file...), nil
+		}
+	}
+}

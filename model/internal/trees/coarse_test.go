@@ -1,0 +1,103 @@
+package trees
+
+import (
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+func (r *run) coarsely() *run {
+	r.Ensemble = r.Coarse()
+	return r
+}
+
+func TestCoarseTreesDoNotDependOnWhoHoldsTheRows(t *testing.T) {
+	for o, label := range objectives {
+		all := draw(1, 600, label)
+		one := start(t, o, 6, 12).coarsely().train(8, all)
+		several := start(t, o, 6, 12).coarsely().train(8, all.rows(400, 600), all.rows(0, 1),
+			all.rows(1, 400))
+		exact := start(t, o, 6, 12).train(8, all)
+		if !slices.Equal(one.params, several.params) || slices.Equal(one.params, exact.params) {
+			t.Errorf("%T: three nodes have another model than one, or it is the exact one", o)
+		}
+	}
+}
+
+// Even a gradient of a twentieth of a unit counts in full, on average.
+func TestDitherHasNoBias(t *testing.T) {
+	const rows = 100_000
+	e := start(t, Softmax(3), 2, 2).coarsely().Ensemble
+	var w workspace
+	b := block{rows, make([]uint16, rows*len(usual))}
+	for i := range rows {
+		b.column(0)[i], b.column(4)[i], b.column(5)[i] = uint16(i%50), uint16(i/50%50), uint16(i/2500)
+	}
+	w.hashRows(e, b, make([]float32, rows), 1)
+	want := []derivative{{200, 199}, {-50_000, 11_000}, {49_800, 11_100}}
+	var sums [3]moments
+	for _, hash := range w.hashes {
+		row := slices.Clone(want)
+		e.units.dither(row, hash)
+		for k, d := range row {
+			sums[k] = sums[k].plus(moments{float64(d.g) / rows, float64(d.h) / rows})
+		}
+	}
+	for k, d := range want { // a mean's standard error is at most 6.5
+		if math.Abs(sums[k].g-float64(d.g)) > 20 || math.Abs(sums[k].h-float64(d.h)) > 20 {
+			t.Errorf("%v becomes %v on average", d, sums[k])
+		}
+	}
+}
+
+// Whatever a step draws, its histograms fit the vector, and a split of a merged cell divides the
+// bins as the cells did.
+func TestMergedCellsFitAndKeepTheirThresholds(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	for range 60 {
+		s := Shape{Objective: Logistic{}, Trees: 20, Depth: 1 + rng.IntN(8), Bins: 2 + rng.IntN(254)}
+		for range 1 + rng.IntN(60) {
+			s.Inputs = append(s.Inputs, []Input{{255, true}, {255, true}, {2, true},
+				{1 + rng.IntN(300), false}}[rng.IntN(4)])
+		}
+		e := New(s).Coarse()
+		params := make([]float32, e.ends[3])
+		e.Init(params, rng.Uint64())
+		p := e.model(params).plan()
+		for level, histograms := range p.levels {
+			for _, h := range histograms {
+				if end := h.to + h.sent<<level; end > e.allCells {
+					t.Fatalf("%+v: a histogram ends at cell %d of %d", s, end, e.allCells)
+				}
+				for bin := 1; s.Inputs[h.input].Ordered && bin <= s.Inputs[h.input].Bins; bin++ {
+					cell := h.merge.cell(p.grouping[h.input].cell(bin))
+					if bin > p.threshold(h, cell) || cell > 1 && bin <= p.threshold(h, cell-1) {
+						t.Fatalf("%+v: bin %d is not between the thresholds of its cell %d", h, bin, cell)
+					}
+				}
+			}
+		}
+	}
+}
+
+// Equal rows share their dither. Here 200 kinds of rows come 100 times each, and 2 % are positive.
+func TestCoarseTreesLearnFromRepeatedRows(t *testing.T) {
+	chance := func(row []float32) float64 { return .005 + .06*truth(row[0] > 128 && row[4] > 128) }
+	kinds, rng := draw(1, 200, mixed), rand.New(rand.NewPCG(1, 2))
+	all := table{inputs: usual, x: slices.Repeat(kinds.x, 100)}
+	for row := range slices.Chunk(all.x, len(usual)) {
+		all.y = append(all.y, float32(truth(rng.Float64() < chance(row))))
+	}
+	loss := func(r *run) (mean float64) {
+		for i, z := range r.train(20, all).predict(kinds.x) {
+			p := chance(kinds.rows(i, i+1).x)
+			mean += (math.Log1p(math.Exp(float64(z))) - p*float64(z)) / 200
+		}
+		return mean
+	}
+	exact, coarse := loss(start(t, Logistic{}, 4, 30)), loss(start(t, Logistic{}, 4, 30).coarsely())
+	if coarse > 1.02*exact {
+		t.Errorf("loss %v, and %v with exact histograms", coarse, exact)
+	}
+}
