@@ -211,7 +211,9 @@ def main() -> int:
         if args.trees or args.masked:
             parser.error("--epsilon goes with neither --trees nor --masked")
         keys = f"privacy: {{protect: example, epsilon: {args.epsilon}}}\npersonalise: true\n"
-    keys += f"compression: {{codec: {args.codec}}}\n"  # a default of jobs, but not of experiments
+    # defaults of jobs, but not of experiments
+    coarse = ", histograms: coarse" * (args.trees and args.codec == "adaptive")
+    keys += f"compression: {{codec: {args.codec}{coarse}}}\n"
     known = list(TREES_BOUNDS) if args.trees else list(TABLES)
     if args.worse:  # the others have no column node
         known = [*WORSE_TABLES, "loans"]

@@ -11,6 +11,11 @@ const NoCodec = "none"
 // HasCodec reports whether settings have the adaptive codec.
 func HasCodec(s *fedavg.Settings) bool { return s.Compression.Codec == fedavg.CodecAdaptive }
 
+// NamesCompression reports whether the job chooses between the codec and fixed grids.
+func (d *Description) NamesCompression() bool {
+	return d.Compression != fedavg.Compression{Histograms: d.Compression.Histograms}
+}
+
 // IsPrivateAndMasked reports whether a job has both differential privacy and masks. Such a job gets
 // the codec only by name: a round whose sum wraps is void, and its budget is spent all the same.
 func IsPrivateAndMasked(s *fedavg.Settings) bool {

@@ -27,6 +27,8 @@ type Basis struct {
 	SharedOnly bool
 	// give a job that names no compression the adaptive codec, if that suits it; experiments do not
 	Codec bool
+	// give trees with the codec coarse histograms, unless they name others; experiments do not
+	Coarse bool
 }
 
 func (b Basis) names(key string) bool { return b.Lines[key] > 0 }
@@ -41,7 +43,7 @@ func (d Description) Complete(b Basis) Description {
 	if d.Personalise == nil && d.personalisesByDefault(b) {
 		d.Personalise = new(true)
 	}
-	namesCompression := d.Compression != fedavg.Compression{}
+	namesCompression := d.NamesCompression()
 	l := d.completeSettings(b)
 	if d.Rounds == 0 && !b.names("rounds") {
 		d.completeLength(b, l)
@@ -50,7 +52,11 @@ func (d Description) Complete(b Basis) Description {
 		d.Rounds = min(d.Rounds, most)
 	}
 	if b.Codec && !b.Earlier && !namesCompression && d.suitsCodec() {
-		d.Compression = fedavg.Compression{Codec: fedavg.CodecAdaptive}
+		d.Compression = fedavg.Compression{Codec: fedavg.CodecAdaptive,
+			Histograms: d.Compression.Histograms}
+	}
+	if b.Coarse && HasCodec(&d.Settings) && d.Architecture.Name == model.TreesName {
+		d.Compression.Histograms = cmp.Or(d.Compression.Histograms, family.CoarseHistograms)
 	}
 	d.completeCohort(b)
 	if d.GateAnswers == nil && b.Schema != nil && !b.Earlier && !b.SharedOnly &&

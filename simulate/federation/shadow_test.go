@@ -329,16 +329,18 @@ func TestMillionParametersOnASlowLine(t *testing.T) {
 	})
 }
 
-// A node fetches the newest trees, and not the forest, whose file is some ten times as large.
+// A node fetches the newest tree, so its download does not grow with the forest.
 func TestNodesGetOnlyTheNewTrees(t *testing.T) {
 	withShops(t, 1, 1, 3, func(s *shops) {
 		j := s.adaptive(0, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
-			a.Architecture, a.Compression = model.Architecture{Name: "trees"}, fedavg.Compression{}
+			a.Architecture = model.Architecture{Name: "trees", Trees: 50}
+			a.Compression, spec.Protocol = fedavg.Compression{Histograms: "coarse"}, protocol.V4
 			noRelease(spec)
 		})
-		const round = 7000
-		j.wantDown("round 2", 1, round)
-		j.miss(2)
-		j.wantDown("after two missed rounds", 1, round+2000)
+		_, first, _ := j.round(3)
+		for range 12 { // 6 kB of trees
+			j.round(3)
+		}
+		j.wantDown("round 15", 1, first+1000)
 	})
 }

@@ -24,11 +24,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Encode returns the only valid encoding of an algorithm's settings. It leaves out codec: none,
-// which older programs would refuse.
+// Encode returns the only valid encoding of an algorithm's settings. It leaves out codec: none and
+// histograms: exact, which older programs would refuse.
 func Encode(s *fedavg.Settings) ([]byte, error) {
 	plain := *s
 	plain.Compression.Codec = s.Compression.WithDefaults().Codec
+	if plain.Compression.Histograms == family.ExactHistograms {
+		plain.Compression.Histograms = ""
+	}
 	b, err := json.Marshal(&plain)
 	if err != nil {
 		return nil, fmt.Errorf("encode algorithm: %w", err)
@@ -39,7 +42,8 @@ func Encode(s *fedavg.Settings) ([]byte, error) {
 // Needs returns the oldest protocol version that has all keys of an algorithm's settings.
 func Needs(s *fedavg.Settings) uint32 {
 	least := max(s.Architecture.Protocol(), family.Part(s.Family(s.Architecture)).Protocol)
-	if s.Privacy.Clipping != "" || s.Compression.Histograms != "" || least == protocol.V4 {
+	if s.Privacy.Clipping != "" || s.Compression.Histograms == family.CoarseHistograms ||
+		least == protocol.V4 {
 		return protocol.V4
 	}
 	layers := s.Architecture.Layers

@@ -22,6 +22,8 @@ func Of(j jobspec.Job) Cost {
 	c := Cost{First: j.ModelBytes(), Down: j.ModelBytes(), Up: j.UpdateBytes(), AtMost: j.Sparse}
 	if shadow.Follows(j.Algorithm, 2) {
 		c.Down += int64(shadow.Budget(j.Size())) - 4*int64(j.Network.Size())
+	} else if shadow.Grows(j.Algorithm) { // of a hundred trees, one is new, and one's splits change
+		c.Down /= 50
 	} else {
 		c.Down -= 4 * int64(j.Network.Frozen())
 	}

@@ -28,7 +28,7 @@ func (s *source) withDefaultCodec(b job.Basis) (_ *choirv1.JobSpec, ok bool) {
 	return spec, err == nil
 }
 
-func (s *source) namesCompression() bool { return s.file.Compression != fedavg.Compression{} }
+func (s *source) namesCompression() bool { return s.file.NamesCompression() }
 
 // protectRunning keeps a trainer's running statistics off the codec's coarse grids, and reports
 // whether it could.

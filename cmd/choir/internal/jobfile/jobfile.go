@@ -80,6 +80,7 @@ type source struct {
 	external *model.External // nil unless the file names an external model's
 	imported bool            // choir runs the job's external model, so its releases have variants
 	codec    bool            // the codec may be a default
+	coarse   bool            // and so may coarse histograms
 }
 
 // Read reads a job's file or an experiment's, and the files that it names. Their paths are relative
@@ -119,7 +120,8 @@ func ReadContext(
 	if j.Model == "" {
 		j.Model = j.Name
 	}
-	s, err := newSubmission(ctx, &j, source{path: path, lines: lines, codec: key == ""}, talk)
+	from := source{path: path, lines: lines, codec: key == "", coarse: key == ""}
+	s, err := newSubmission(ctx, &j, from, talk)
 	if key != "" {
 		err = withExperimentKeys(err)
 	}

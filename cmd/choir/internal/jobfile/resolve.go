@@ -24,7 +24,8 @@ func (s *source) resolve() (*choirv1.JobSpec, error) { return s.resolveFor(proto
 // resolveFor is resolve with the defaults of a protocol version.
 func (s *source) resolveFor(version uint32) (*choirv1.JobSpec, error) {
 	basis := job.Basis{Schema: s.schema, Start: s.start, Lines: s.lines,
-		Earlier: version < protocol.V3, SharedOnly: version < protocol.V4}
+		Earlier: version < protocol.V3, SharedOnly: version < protocol.V4,
+		Coarse: s.coarse && (s.file.Protocol == 0 || s.file.Protocol >= protocol.V4)}
 	if spec, ok := s.withDefaultCodec(basis); ok {
 		return spec, nil
 	}
@@ -78,6 +79,9 @@ func (s *Submission) Fit(ctx context.Context, to Federation, talk io.Writer) err
 		return err
 	}
 	if err := s.fitCodec(ctx, to, talk); err != nil {
+		return err
+	}
+	if err := s.fitHistograms(ctx, to, talk); err != nil {
 		return err
 	}
 	if err := s.fitProtocol(ctx, to, talk); err != nil {

@@ -31,6 +31,7 @@ func (s *Submission) FitUpdate(
 	if err := s.keepClipping(present); err != nil {
 		return err
 	}
+	s.keepHistograms(present)
 	if err := s.keepCodec(present); err != nil {
 		return err
 	}

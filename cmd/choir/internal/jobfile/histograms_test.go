@@ -1,0 +1,83 @@
+package jobfile
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"choir.example/internal/job"
+	"choir.example/internal/protocol"
+	"google.golang.org/protobuf/proto"
+)
+
+const (
+	exactHistograms  = "compression: {histograms: exact}\n"
+	coarseHistograms = "compression: {histograms: coarse}\n"
+)
+
+func TestWhichNewJobsGetCoarseHistograms(t *testing.T) {
+	for keys, want := range map[string]struct{ coarse, codec bool }{
+		trees:                                    {true, true},
+		trees + "privacy: {updates: masked}":     {true, true},
+		trees + "compression: {codec: adaptive}": {true, true},
+		trees + coarseHistograms:                 {true, true},
+		trees + exactHistograms:                  {false, true},
+		trees + "protocol: 3":                    {false, true},
+		trees + noCodec:                          {false, false},
+		logistic:                                 {false, true},
+	} {
+		s, settings, _ := submitted(t, keys+"\n", current)
+		if isCoarse(s.Spec) != want.coarse || job.HasCodec(settings) != want.codec ||
+			(s.Spec.Protocol == protocol.V4) != want.coarse {
+			t.Errorf("%q: %+v in protocol %d", keys, settings.Compression, s.Spec.Protocol)
+		}
+	}
+	for keys, want := range map[string]string{logistic + coarseHistograms: "is for trees",
+		trees + "compression: {histograms: rough}\n": "want coarse or exact"} {
+		_, err := Read(jobFile(t, keys), Overrides{}, io.Discard)
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: %v, want %q", keys, err, want)
+		}
+	}
+}
+
+func TestCoarseHistogramsKeepOlderMembersOutOnlyByName(t *testing.T) {
+	to := federation{protocol: protocol.V3}
+	s, _, note := submitted(t, trees, to)
+	if s.Spec.Protocol != protocol.V3 || !strings.Contains(note, "histograms are exact") {
+		t.Errorf("%s in protocol %d: %s", s.Spec.Algorithm, s.Spec.Protocol, note)
+	}
+	s, _, note = submitted(t, trees+coarseHistograms, to)
+	if !isCoarse(s.Spec) || !strings.Contains(note, "older programs cannot take part") {
+		t.Errorf("%s: %s", s.Spec.Algorithm, note)
+	}
+}
+
+func TestAnUpdateKeepsTheHistograms(t *testing.T) {
+	for _, c := range []struct {
+		before, after string
+		changes       bool
+	}{
+		{"", "", false},
+		{exactHistograms, "", false},
+		{exactHistograms, "compression: {codec: adaptive}\n", false},
+		{"compression: {codec: none, histograms: coarse}\n", "", false},
+		{exactHistograms, coarseHistograms, true},
+		{"", exactHistograms, true},
+		{"", noCodec, true},
+	} {
+		present, _, _ := submitted(t, trees+c.before, current)
+		s, err := Read(jobFile(t, trees+c.after), Overrides{}, io.Discard)
+		if err == nil {
+			err = s.FitUpdate(t.Context(), current, present.Spec, io.Discard)
+		}
+		if err != nil {
+			t.Fatalf("%+v: %v", c, err)
+		}
+		if (isCoarse(s.Spec) != isCoarse(present.Spec)) != c.changes ||
+			proto.Equal(s.Spec, present.Spec) == c.changes {
+			t.Errorf("%+v: from %s to %s", c, present.Spec.Algorithm, s.Spec.Algorithm)
+		}
+	}
+}
