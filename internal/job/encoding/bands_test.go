@@ -40,8 +40,11 @@ func TestCoarseTreesUnderMasks(t *testing.T) {
 			updates = append(updates, u)
 		}
 		masked, plain := newGroup(t, r, updates...).sum(4), plainSum(t, r.Shape, updates[:4]...)
-		if !slices.Equal(masked.Vectors[0], plain.Vectors[0]) {
-			t.Error("the masked histograms are not the plain ones")
+		next := func(sum *fedavg.Sum) []float32 {
+			return must(j.Combine(j.model.Params, nil, fedavg.Counted{Sum: sum, Round: 1}))(t)
+		}
+		if !slices.Equal(next(masked), next(plain)) {
+			t.Error("the masked sum gives another model than the plain one")
 		}
 		got, want := masked.Evaluations[0].AUC(), plain.Evaluations[0].AUC()
 		if !(math.Abs(got-want) < 5e-4) || want < .7 {

@@ -12,20 +12,21 @@ import (
 )
 
 const (
+	boosted          = trees + "\n"
 	exactHistograms  = "compression: {histograms: exact}\n"
 	coarseHistograms = "compression: {histograms: coarse}\n"
 )
 
 func TestWhichNewJobsGetCoarseHistograms(t *testing.T) {
 	for keys, want := range map[string]struct{ coarse, codec bool }{
-		trees:                                    {true, true},
-		trees + "privacy: {updates: masked}":     {true, true},
-		trees + "compression: {codec: adaptive}": {true, true},
-		trees + coarseHistograms:                 {true, true},
-		trees + exactHistograms:                  {false, true},
-		trees + "protocol: 3":                    {false, true},
-		trees + noCodec:                          {false, false},
-		logistic:                                 {false, true},
+		trees:                                  {true, true},
+		boosted + "privacy: {updates: masked}": {true, true},
+		boosted + "compression: {codec: adaptive}": {true, true},
+		boosted + coarseHistograms:                 {true, true},
+		boosted + exactHistograms:                  {false, true},
+		boosted + "protocol: 3":                    {false, true},
+		boosted + noCodec:                          {false, false},
+		logistic:                                   {false, true},
 	} {
 		s, settings, _ := submitted(t, keys+"\n", current)
 		if isCoarse(s.Spec) != want.coarse || job.HasCodec(settings) != want.codec ||
@@ -34,7 +35,7 @@ func TestWhichNewJobsGetCoarseHistograms(t *testing.T) {
 		}
 	}
 	for keys, want := range map[string]string{logistic + coarseHistograms: "is for trees",
-		trees + "compression: {histograms: rough}\n": "want coarse or exact"} {
+		boosted + "compression: {histograms: rough}\n": "want coarse or exact"} {
 		_, err := Read(jobFile(t, keys), Overrides{}, io.Discard)
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: %v, want %q", keys, err, want)
@@ -48,7 +49,7 @@ func TestCoarseHistogramsKeepOlderMembersOutOnlyByName(t *testing.T) {
 	if s.Spec.Protocol != protocol.V3 || !strings.Contains(note, "histograms are exact") {
 		t.Errorf("%s in protocol %d: %s", s.Spec.Algorithm, s.Spec.Protocol, note)
 	}
-	s, _, note = submitted(t, trees+coarseHistograms, to)
+	s, _, note = submitted(t, boosted+coarseHistograms, to)
 	if !isCoarse(s.Spec) || !strings.Contains(note, "older programs cannot take part") {
 		t.Errorf("%s: %s", s.Spec.Algorithm, note)
 	}
@@ -67,8 +68,8 @@ func TestAnUpdateKeepsTheHistograms(t *testing.T) {
 		{"", exactHistograms, true},
 		{"", noCodec, true},
 	} {
-		present, _, _ := submitted(t, trees+c.before, current)
-		s, err := Read(jobFile(t, trees+c.after), Overrides{}, io.Discard)
+		present, _, _ := submitted(t, boosted+c.before, current)
+		s, err := Read(jobFile(t, boosted+c.after), Overrides{}, io.Discard)
 		if err == nil {
 			err = s.FitUpdate(t.Context(), current, present.Spec, io.Discard)
 		}
