@@ -124,7 +124,7 @@ func TestNotesAboutMasks(t *testing.T) {
 	for keys, want := range map[string]string{
 		"": could, trees: could, "privacy: {updates: plain}": "", "robust: {rule: median}": "",
 		"canary: 10%": "", "compression: {sparse: true}": "", "minimum_cohort: 2": "", "goal: 2": "",
-		masked: dense, masked + "\n" + trees: dense,
+		masked: dense, masked + "\n" + trees: "", masked + "\n" + boosted + exactHistograms: dense,
 		masked + "\narchitecture: {name: trees, depth: 2}": "",
 	} {
 		s, err := readWide(t, keys)
