@@ -131,8 +131,15 @@ func TestNodesGetDifferences(t *testing.T) {
 		}
 		j.wantDown("with a damaged file", modelBytes, modelBytes+fifteenth)
 		j.wantDown("the round after", 1, fifteenth)
-		if kept := s.files(far + "/kept/*/*/????????*"); len(kept) != 1 {
-			t.Errorf("the node keeps %v, want one model", kept)
+		kept := s.files(far + "/kept/*/*/????????*")
+		for _, r := range s.records() {
+			if closed, ok := r.(*audit.RoundClosed); ok {
+				statistics := fmt.Sprintf("%x", closed.Statistics)
+				kept = slices.DeleteFunc(kept, func(p string) bool { return filepath.Base(p) == statistics })
+			}
+		}
+		if len(kept) != 1 {
+			t.Errorf("the node keeps %v beside the statistics, want one model", kept)
 		}
 		closed := last[*audit.RoundClosed](s.records())
 		if name := fmt.Sprintf("%s/kept/*/*/%x", far, closed.Model); len(s.files(name)) > 0 ||
