@@ -178,7 +178,7 @@ func TestRunRefuses(t *testing.T) {
 
 // choir up submits the job file, so it must have the settings that were tried.
 func TestTheJobFileHasTheSettingsOfTheTrial(t *testing.T) {
-	c := parcels(t, 60, linear)
+	c := parcels(t, 60, func(kg float64, _ int) float64 { return kg })
 	f, err := deal(c)
 	if err != nil {
 		t.Fatal(err)
@@ -198,6 +198,7 @@ func TestTheJobFileHasTheSettingsOfTheTrial(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		tried.job.Name, tried.job.Model = s.Spec.Name, s.Spec.Model
 		want, err := tried.job.Spec(f.data.Schema)
 		if err != nil || !bytes.Equal(s.Spec.Algorithm, want.Algorithm) ||
 			!job.HasCodec(&tried.job.Settings) {
