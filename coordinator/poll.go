@@ -14,6 +14,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/rpc"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -44,7 +45,15 @@ func (c nodesService) Poll(
 			return nil, status.Errorf(codes.Unavailable, "poll: %v", doubt)
 		}
 		news := c.rounds.News.Next()
-		reply, err := c.answer(c.replica.State(), node, req, ctx.Err() != nil)
+		var changed <-chan struct{}
+		if req.Onward {
+			changed = c.replica.Changed()
+		}
+		s := c.replica.State()
+		if req.Onward && isCounted(s, req.Working.GetKey(), node) {
+			req.Onward, req.Working = false, nil
+		}
+		reply, err := c.answer(s, node, req, ctx.Err() != nil)
 		if err != nil {
 			return nil, status.Errorf(codes.Internal, "poll: %v", err)
 		}
@@ -52,11 +61,19 @@ func (c nodesService) Poll(
 			t.Regrouping = c.attester.prove(context.WithoutCancel(ctx),
 				func(held *attested) (uint64, bool) { return t.Grouping, t.Grouping < held.Size })
 		}
+		if t := reply.GetTask(); t != nil {
+			reply.TakesOnward, reply.Enclosure = true, c.enclosure(ctx, s, t, req)
+			reply.Omitted = rpc.OmitParts(t, req.Parts)
+		}
 		if reply != nil {
 			return reply, nil
 		}
+		if !req.Onward || !isWantedElsewhere(s, req.Working.GetKey().GetJob(), node) {
+			changed = nil // a counted update is no news, unless another task waits for that
+		}
 		select {
 		case <-news:
+		case <-changed:
 		case <-turned:
 		case <-ctx.Done():
 		case <-c.stopping:
@@ -95,6 +112,26 @@ func (c nodesService) answer(
 	reply.ProtectedModels = monitor.ProtectedModels(s, req.Versions, reply.Releases)
 	reply.BusyMs = uint32(c.presence.Busy() / time.Millisecond)
 	return reply, nil
+}
+
+// isCounted reports whether an attempt has accepted an update of a node.
+func isCounted(s *state.State, key *choirv1.RoundKey, node string) bool {
+	r := attempt.Of(key).In(s)
+	if r == nil {
+		return false
+	}
+	_, counted := r.Accepted[node]
+	return counted
+}
+
+// isWantedElsewhere reports whether a round of another job wants a node.
+func isWantedElsewhere(s *state.State, job, node string) bool {
+	for name, j := range s.Jobs {
+		if r := j.Active(); name != job && r != nil && !j.Ended() && r.Wants(node) {
+			return true
+		}
+	}
+	return false
 }
 
 // isOver reports whether an attempt takes no update of a node any more. One that this replica does

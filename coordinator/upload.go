@@ -1,12 +1,14 @@
 package coordinator
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
+	"choir.example/internal/rpc"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -59,6 +61,10 @@ func (c nodesService) Upload(stream choirv1.Nodes_UploadServer) error {
 		if err := c.rounds.RecordConflict(stream, s, key, node, h); err != nil {
 			return c.rounds.Reject(key, node, err)
 		}
+	}
+	if r := out.GetReceipt(); r != nil && len(h.Chain) > 0 &&
+		bytes.Equal(h.Chain, rpc.ChainDigest(r.Chain)) {
+		r.Chain = nil
 	}
 	return stream.Send(&choirv1.UploadReply{Body: &choirv1.UploadReply_Outcome{Outcome: out}})
 }

@@ -59,7 +59,7 @@ func TestNodeKeepsItsHours(t *testing.T) {
 		}
 		time.Sleep(time.Until(time.Date(2000, 1, 3, 12, 0, 0, 0, time.Local)))
 		task := p.StatisticsTask(p.Certify("coordinator", "c1"), "c1")
-		if n.worker.Do(t.Context(), task) || p.Log.Count("outside this node's hours, 22-6") != 1 {
+		if n.worker.Do(t.Context(), task, nil) || p.Log.Count("outside this node's hours, 22-6") != 1 {
 			t.Errorf("it has not declined a task at noon:\n%s", p.Log)
 		}
 	})
@@ -79,7 +79,7 @@ func TestDeclinesAreVisible(t *testing.T) {
 	task.Job.MinimumExamples = 6
 	for i := range worker.MaxDeclined + 5 {
 		task.Key.Attempt = uint32(i)
-		if n.worker.Do(t.Context(), task) {
+		if n.worker.Do(t.Context(), task, nil) {
 			t.Fatal("the task was done")
 		}
 	}

@@ -88,7 +88,7 @@ func TestNodeRefusesTheOtherHistoryAndGoesOnServing(t *testing.T) {
 			t.Errorf("status: %+v, %v", status, err)
 		}
 		if !n.request(nil).Resting ||
-			n.worker.Do(t.Context(), p.StatisticsTask(f.Coordinators["c1"], "c1")) ||
+			n.worker.Do(t.Context(), p.StatisticsTask(f.Coordinators["c1"], "c1"), nil) ||
 			p.Log.Count("task not done", "choir node head") != 1 {
 			t.Error("the node trains")
 		}

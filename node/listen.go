@@ -18,35 +18,57 @@ const (
 	progressEvery = 5 * time.Second        // in a long task; at first more often
 )
 
-// work does a task, and reports whether to poll again at once.
-func (n *Node) work(ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey) bool {
+// answeredPoll is a poll with its reply.
+type answeredPoll struct {
+	req   *choirv1.PollRequest
+	reply *choirv1.PollReply
+}
+
+// work does a task, and reports whether to poll again at once. If next is not nil, that poll has
+// been made already.
+func (n *Node) work(
+	ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey,
+) (again bool, next *answeredPoll) {
 	defer n.client.NoteTaskEnd()
 	return n.env.work(n, ctx, t, finished)
 }
 
 // workWhilePolling is work in a deployment. The node tells its progress, follows releases, sends
-// the masked updates of other rounds, and stops the task when its round is over.
+// the masked updates of other rounds, and stops the task when its round is over. On a long line it
+// polls for the next task while its update travels.
 func (n *Node) workWhilePolling(
 	ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey,
-) (ok bool) {
-	unfit := n.worker.Unfit()
+) (ok bool, next *answeredPoll) {
+	l := &listener{node: n, key: t.Key, finished: finished, unfit: n.worker.Unfit()}
 	task, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	working, done := context.WithCancel(ctx)
-	var wg sync.WaitGroup
+	telling, told := context.WithCancel(working) // of its progress
+	defer told()
+	onward, holdBack := context.WithCancel(ctx)
+	defer holdBack()
+	sent := make(chan *choirv1.PollRequest, 1)
+	var sending func(*choirv1.PollRequest)
+	if n.client.PollsOnward() {
+		sending = func(left *choirv1.PollRequest) { sent <- left; told() }
+	}
+	var wg, meanwhile sync.WaitGroup
 	uploaded := false
 	if !t.Grouped {
-		wg.Go(func() { uploaded = n.worker.UploadMeanwhile(working) })
+		meanwhile.Go(func() { uploaded = n.worker.UploadMeanwhile(working) })
 	}
 	wg.Go(func() {
-		defer done()
-		ok = n.worker.Do(task, t)
+		ok = n.worker.Do(task, t, sending)
+		done()
+		meanwhile.Wait()
+		if !ok || uploaded || n.outbox.Unanswered || n.worker.HasNews() || n.schedule.Rests() != "" {
+			holdBack()
+		}
 	})
-	over := n.listen(ctx, working, t.Key, func() *choirv1.PollRequest {
-		req := n.requestDuringTask(finished)
-		req.Unfit = unfit
-		return req
-	})
+	over := l.tellProgress(ctx, telling)
+	if !over && len(sent) > 0 {
+		next, over = l.pollOnward(ctx, onward, working, <-sent)
+	}
 	if over {
 		if n.worker.Progress.Of(t.Key).Stage == choirv1.Stage_STAGE_UPLOADING {
 			_ = pause.For(working, transport.AnswerTimeout) // its update may have closed the round
@@ -59,37 +81,86 @@ func (n *Node) workWhilePolling(
 			n.deps.Log.Warn("spooled updates not settled", "error", err)
 		}
 	}
-	return ok || over
+	if onward.Err() != nil { // coordinators offer the task again
+		next = nil
+	}
+	return ok || over, next
 }
 
-// listen polls until working ends or the attempt is over, and reports whether it is.
-func (n *Node) listen(
-	ctx, working context.Context, key *choirv1.RoundKey, request func() *choirv1.PollRequest,
-) (over bool) {
-	began := time.Now()
+// listener polls during a task.
+type listener struct {
+	node     *Node
+	key      *choirv1.RoundKey
+	finished []*choirv1.RoundKey
+	unfit    []*choirv1.Unfit
+}
+
+// tellProgress polls until telling ends or the attempt is over, and reports whether it is.
+func (l *listener) tellProgress(ctx, telling context.Context) (over bool) {
+	n, began := l.node, time.Now()
 	busy := n.client.Busy()
-	for wait := listenAfter + busy/2; pause.For(working, wait) == nil && working.Err() == nil; {
-		current, cancel := n.beforePoll(ctx)
-		release := context.AfterFunc(working, cancel)
-		req, hold := request(), min(max(time.Since(began), time.Second), progressEvery)+busy/2
-		req.Working, req.WaitMs = n.worker.Progress.Of(key), uint64(hold.Milliseconds())
-		reply, err := n.client.Poll(current, req)
-		release()
-		cancel()
+	for wait := listenAfter + busy/2; pause.For(telling, wait) == nil && telling.Err() == nil; {
+		hold := min(max(time.Since(began), time.Second), progressEvery) + busy/2
+		p := l.poll(ctx, telling, func(req *choirv1.PollRequest) {
+			req.WaitMs = uint64(hold.Milliseconds())
+		})
 		wait = transport.FirstBackoff
-		if err != nil {
+		if p == nil {
 			continue
 		}
-		n.hear(ctx, req, reply)
 		// Older coordinators do not say that an attempt is over, but offer the next task at once.
-		if reply.Over || reply.Task != nil && reply.Task.Key.GetJob() == key.GetJob() &&
-			!proto.Equal(reply.Task.Key, key) {
+		next := p.reply.Task
+		if p.reply.Over || next != nil && next.Key.GetJob() == l.key.GetJob() &&
+			!proto.Equal(next.Key, l.key) {
 			return true
 		}
-		wait = idle(reply)
-		if reply.Task != nil {
+		wait = idle(p.reply)
+		if next != nil {
 			wait = n.cfg.Poll
 		}
 	}
 	return false
+}
+
+// pollOnward polls for the next task while an update travels, until onward ends. Its last poll may
+// outlast the task. left is what the task leaves for a poll. over says that the update is counted,
+// or never will be.
+func (l *listener) pollOnward(
+	ctx, onward, working context.Context, left *choirv1.PollRequest,
+) (next *answeredPoll, over bool) {
+	for working.Err() == nil {
+		p := l.poll(ctx, onward, func(req *choirv1.PollRequest) {
+			req.Onward, req.Uncertain, req.Keeps = true, left.Uncertain, l.node.keeps()
+		})
+		switch {
+		case p == nil:
+			_ = pause.For(working, transport.FirstBackoff) // the loop checks it
+		case p.reply.Over:
+			return nil, true
+		case p.reply.Task != nil || working.Err() != nil:
+			return p, true
+		default:
+			_ = pause.For(working, idle(p.reply)) // likewise
+		}
+	}
+	return nil, false
+}
+
+// poll makes one poll with the task's progress. It returns nil if that was interrupted.
+func (l *listener) poll(
+	ctx, until context.Context, change func(*choirv1.PollRequest),
+) *answeredPoll {
+	n := l.node
+	current, cancel := n.beforePoll(ctx)
+	defer cancel()
+	defer context.AfterFunc(until, cancel)()
+	req := n.requestDuringTask(l.finished)
+	req.Unfit, req.Working = l.unfit, n.worker.Progress.Of(l.key)
+	change(req)
+	reply, err := n.client.Poll(current, req)
+	if err != nil {
+		return nil
+	}
+	n.hear(ctx, req, reply)
+	return &answeredPoll{req, reply}
 }

@@ -72,7 +72,7 @@ func TestHealthAndMetrics(t *testing.T) {
 	}
 	task := p.StatisticsTask(p.Certify("coordinator", "c1"), "c1")
 	task.Job.MinimumExamples = 6
-	n.worker.Do(t.Context(), task)
+	n.worker.Do(t.Context(), task, nil)
 	predict(t, n)
 	_, body := get(t, base+"/metrics")
 	for _, line := range []string{

@@ -83,7 +83,8 @@ func (n *Node) openClient() error {
 		return err
 	}
 	n.client = transport.New(n.id, transport.Options{Log: n.deps.Log, Dial: n.deps.Dial,
-		Now: n.deps.Now, Bandwidth: bandwidth, IgnoreSilence: !n.env.probeSilence})
+		Now: n.deps.Now, Bandwidth: bandwidth, IgnoreSilence: !n.env.probeSilence,
+		PlainPolls: !n.env.shortenTasks})
 	n.member, err = membership.Open(n.id, n.client, n.deps.membership(n.cfg.Dir, n.box))
 	return err
 }

@@ -20,10 +20,15 @@ import (
 func (n *Node) request(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 	req := n.requestDuringTask(finished)
 	n.worker.AddToPoll(req)
-	req.Keeps = slices.Concat(n.cache.Jobs(), n.trainer.Columns.Running(), n.encoders.Jobs())
-	slices.Sort(req.Keeps)
-	req.Keeps = slices.Compact(req.Keeps)
+	req.Keeps = n.keeps()
 	return req
+}
+
+// keeps returns the jobs of which the node keeps something.
+func (n *Node) keeps() []string {
+	jobs := slices.Concat(n.cache.Jobs(), n.trainer.Columns.Running(), n.encoders.Jobs())
+	slices.Sort(jobs)
+	return slices.Compact(jobs)
 }
 
 // requestDuringTask returns a request without the state that a task changes.
@@ -41,23 +46,24 @@ func (n *Node) requestDuringTask(finished []*choirv1.RoundKey) *choirv1.PollRequ
 	return req
 }
 
-// poll asks for work until there is an answer, the request is no longer true, or ctx ends.
-func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) (*choirv1.PollReply, error) {
+// poll asks for work until there is an answer, the request is no longer true, or ctx ends. In the
+// last two cases it returns nil.
+func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) *answeredPoll {
 	current, cancel := n.beforePoll(ctx)
 	defer cancel()
 	req := n.request(finished)
 	if n.sessions.Upload() != nil { // it came before the poll could be ended
-		return nil, context.Canceled
+		return nil
 	}
 	current, stop := n.worker.UntilDataChange(current, req.Unfit)
 	reply, err := n.client.Poll(current, req)
 	stop()
-	if err == nil {
-		n.worker.PollAnswered()
-		n.hear(ctx, req, reply)
-		n.forgetEnded(req, reply)
+	if err != nil {
+		return nil
 	}
-	return reply, err
+	n.worker.PollAnswered()
+	n.hear(ctx, req, reply)
+	return &answeredPoll{req, reply}
 }
 
 // forgetEnded removes the kept blobs of jobs that have ended. While the node has a release to take

@@ -71,18 +71,24 @@ func (n *Node) takeTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ e
 	// coordinators that replay their log offer old rounds again
 	finished = n.outbox.Journal.Finished(n.id.Root.NotBefore)
 	queries := n.outbox.Journal.Queries()
+	var next *answeredPoll // made during the last task
 	for ctx.Err() == nil {
-		finished = queries.Forget(finished, n.deps.Now())
+		p := next
+		next, finished = nil, queries.Forget(finished, n.deps.Now())
 		if t := n.sessions.Upload(); t != nil {
 			n.work(ctx, t, finished)
 			n.sessions.Uploaded(t)
 			continue
 		}
 		sameMode := n.schedule.Unchanged()
-		reply, err := n.poll(ctx, finished)
-		if err != nil {
-			continue // ctx ended, or the request is out of date; poll retries all other errors
+		if p == nil {
+			p = n.poll(ctx, finished)
 		}
+		if p == nil {
+			continue
+		}
+		reply := p.reply
+		n.forgetEnded(p.req, reply)
 		if err := n.worker.SettleStrategyState(reply.Ended); store.IsDiskFull(err) {
 			// coordinators report the end of the attempt again
 			n.deps.Log.Warn("state of a strategy not saved", "error", err)
@@ -97,7 +103,7 @@ func (n *Node) takeTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ e
 				queries[reply.Task.Key.GetJob()] = n.deps.Now()
 			}
 			release := n.sessions.Claim(reply.Task)
-			busy = n.work(ctx, reply.Task, finished)
+			busy, next = n.work(ctx, reply.Task, finished)
 			release()
 		}
 		if !busy {

@@ -64,8 +64,8 @@ type environment struct {
 	// enterStep returns an error if the node leaves a masked round at this step.
 	enterStep func(round uint64, step string) error
 
-	// work does a task, and reports whether to poll again at once.
-	work func(n *Node, ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey) bool
+	// work is Node.work.
+	work func(*Node, context.Context, *choirv1.Task, []*choirv1.RoundKey) (bool, *answeredPoll)
 	// keepRows and startBackground look after the node's rows until stop is called.
 	keepRows, startBackground func(n *Node, ctx context.Context) (stop func())
 	sayGoodbye                func(n *Node, ctx context.Context, finished []*choirv1.RoundKey)
@@ -75,6 +75,7 @@ type environment struct {
 	keepTransfers   bool // transfers resume after a restart
 	keepAllBlobs    bool // keep fetched blobs even where no differences need them
 	probeSilence    bool // leave a coordinator that falls silent
+	shortenTasks    bool // tasks leave out what the node has, and enclose small models
 	reportCondition bool // polls tell live quality, imports and disk
 	reportUnfit     bool // polls name the jobs that the node's data do not suit
 }
@@ -90,7 +91,7 @@ func deployed(now func() time.Time) environment {
 		sayGoodbye:      (*Node).sayGoodbye,
 
 		durable: true, keepTransfers: true, keepAllBlobs: true, probeSilence: true, reportUnfit: true,
-		reportCondition: true,
+		reportCondition: true, shortenTasks: true,
 	}
 }
 
@@ -107,8 +108,10 @@ func simulated(s Simulation, node string) environment {
 		host:      &simulatedHost{simulation: s, node: node},
 		tensors:   func(job string, round uint64) (int, string) { return s.Part(node, job, round) },
 		enterStep: neverLeave,
-		work: func(n *Node, ctx context.Context, t *choirv1.Task, _ []*choirv1.RoundKey) bool {
-			return n.worker.Do(ctx, t)
+		work: func(
+			n *Node, ctx context.Context, t *choirv1.Task, _ []*choirv1.RoundKey,
+		) (bool, *answeredPoll) {
+			return n.worker.Do(ctx, t, nil), nil
 		},
 		keepRows:        noRows,
 		startBackground: noRows,

@@ -122,6 +122,10 @@ func (f *Fetcher) fetchKept(
 		if d.IsOnDisk() {
 			from = d.Disk
 		}
+		if len(t.Candidates) > 1 && bytes.Equal(id, t.Candidates[0]) && len(body) <= smallCandidate &&
+			len(f.Cache.FrozenTensors(t.Key.GetJob())) == 0 && f.Client.IsFar() {
+			f.prefetchCandidates(ctx, t)
+		}
 	}
 	to := f.Cache.keptFor(t)
 	if isModel || len(t.Candidates) > 0 {

@@ -31,17 +31,21 @@ type Client struct {
 	now  func() time.Time
 
 	ignoreSilence bool // see Options
+	plainPolls    bool // likewise
+	enclosed      atomic.Pointer[enclosure]
 	line          line
 	probes        sync.WaitGroup // they end when their links close
 	jitters       atomic.Uint64  // counts the draws of jitter
 
 	reachability  reachability
 	OnPollFailure PollFailure // set before the first poll
-	// when the last task ended; only for the goroutine that polls, like the next three fields
+	// when the last task ended; only for the goroutine that polls, like the next fields
 	worked                  time.Time
 	polled                  string // the last polled address
 	reported, conditionSent carried
 	polls                   route
+	known                   known
+	takesOnward             bool // the coordinator of the last task does
 
 	mu        sync.Mutex // guards the fields below
 	chain     [][]byte   // the node's certificate
@@ -59,6 +63,8 @@ type Options struct {
 	Bandwidth float64
 	// never probe a quiet coordinator, because it shares its processor with the node
 	IgnoreSilence bool
+	// ask for whole tasks without enclosures, because many nodes share the memory and have no line
+	PlainPolls bool
 }
 
 // New returns a client. It uses the network only at the first call. Close releases it.
@@ -66,7 +72,7 @@ func New(id *identity.Identity, o Options) *Client {
 	c := &Client{
 		id: id, log: o.Log, now: o.Now, chain: id.Chain,
 		addresses: firstAddresses(id), links: map[string]*link{},
-		ignoreSilence: o.IgnoreSilence,
+		ignoreSilence: o.IgnoreSilence, plainPolls: o.PlainPolls,
 	}
 	c.line.limit(o.Bandwidth)
 	c.dial = c.line.over(o.Dial)

@@ -53,8 +53,12 @@ func (c *Client) Fetch(ctx context.Context, d *Download) ([]byte, error) {
 	if len(d.ID) != 32 {
 		return nil, fmt.Errorf("fetch blob: id of %d bytes", len(d.ID))
 	}
+	if d.body = c.takeEnclosed(d); d.body != nil {
+		return d.body, nil
+	}
 	d.body = d.Disk.Read(d.File())
 	if d.isComplete() {
+		d.written = len(d.body)
 		return d.body, nil
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -116,7 +120,8 @@ func (d *Download) receive(ctx context.Context, w *watchdog) error {
 	if err != nil {
 		return err
 	}
-	var total uint64
+	var total, brought uint64
+	began := time.Now()
 	for first := true; first || uint64(len(d.body))+omit < total; first = false {
 		m := &choirv1.BlobChunk{Data: d.body[len(d.body):]} // so the chunk arrives in its place
 		err := stream.RecvMsg(m)
@@ -138,8 +143,10 @@ func (d *Download) receive(ctx context.Context, w *watchdog) error {
 		if err := d.add(m.Data, total); err != nil {
 			return err
 		}
+		brought += uint64(len(m.Data))
 		w.expect(stallTimeout, "the coordinator stopped sending")
 	}
+	w.link.client.line.noteDownload(int(brought), time.Since(began))
 	if missing := int(total) - len(d.body); missing > 0 && !d.addTail(missing) {
 		return d.receive(ctx, w)
 	}

@@ -25,6 +25,12 @@ const (
 	longestRoundTrip = 15 * time.Second
 	longestBusy      = 2 * time.Minute // most of a coordinator's busy_ms that is believed
 	tlsRecord        = 16 << 10        // bytes that must arrive before the other end can read any
+
+	farRoundTrip = 20 * time.Millisecond // from which a saved round trip is worth more work
+	// Until an enclosure has come, the node cannot tell its progress. So it takes what its line
+	// carries in encloseTime, but at least leastEnclosed bytes.
+	encloseTime   = 250 * time.Millisecond
+	leastEnclosed = 8 << 10
 )
 
 // line is what a node has measured of its way to the coordinators. All timeouts follow from it.
@@ -38,6 +44,9 @@ type line struct {
 	roundTrip time.Duration
 	record    time.Duration // to send a TLS record
 	busy      time.Duration // as the last coordinator said
+	fetched   float64       // bytes of the last download in encloseTime
+	carried   uint64        // bytes that the last upload's window has earned
+	carriedAt time.Time
 }
 
 // noteRoundTrip records the time of an answer. The estimate rises at once and falls by halves.
@@ -52,6 +61,31 @@ func (l *line) noteUpload(bytes uint64, d time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.record = min(time.Duration(float64(d)*tlsRecord/float64(bytes)), longestRoundTrip)
+}
+
+// noteDownload records how long some bytes took down the line, with their request.
+func (l *line) noteDownload(bytes int, d time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.fetched = float64(bytes) * float64(encloseTime) / float64(max(d, time.Microsecond))
+}
+
+func (l *line) forgetDownloads() { l.noteDownload(0, 0) }
+
+// enclosable returns how many bytes of a model may come with a task.
+func (l *line) enclosable() uint32 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.roundTrip > encloseTime {
+		return leastEnclosed
+	}
+	return uint32(min(max(l.fetched, leastEnclosed), rpc.MaxEnclosed))
+}
+
+// IsFar reports whether a round trip to the coordinators takes long enough to matter.
+func (c *Client) IsFar() bool {
+	roundTrip, _ := c.line.state()
+	return roundTrip >= farRoundTrip
 }
 
 // noteBusy records how long a coordinator says that its answers may take.

@@ -31,9 +31,10 @@ type link struct {
 	conn    *grpc.ClientConn
 	client  *Client
 
-	dials    atomic.Int64 // counts its connections
-	cuts     atomic.Int64 // counts those that ended after they had lasted
-	received atomic.Int64 // bytes
+	dials    atomic.Int64           // counts its connections
+	cuts     atomic.Int64           // counts those that ended after they had lasted
+	received atomic.Int64           // bytes
+	signer   atomic.Pointer[signer] // never nil
 
 	mu     sync.Mutex // guards the fields below
 	heard  time.Time  // when data last arrived
@@ -47,6 +48,7 @@ var errSilent = status.Error(codes.DeadlineExceeded, "the coordinator has fallen
 // connect returns a link. It uses the network only at the first call.
 func (c *Client) connect(address string) (*link, error) {
 	l := &link{address: address, client: c}
+	l.signer.Store(&signer{})
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := c.dial(ctx, address)
 		if err != nil {

@@ -88,12 +88,19 @@ func (c *Client) pollAt(
 	}
 	roundTrip, _ := c.line.state()
 	c.polled, c.reported, req.RoundTripMs = l.address, carried{}, uint32(roundTrip.Milliseconds())
+	c.askForLess(req)
 	within := time.Duration(req.WaitMs)*time.Millisecond + CallTimeout
 	err = l.call(ctx, within, attended, func(ctx context.Context, _ *watchdog) error {
 		reply, err = l.Poll(ctx, req)
 		return err
 	})
+	if err == nil && reply.Task != nil {
+		err = c.noteTask(reply)
+	}
 	if err != nil {
+		if ctx.Err() == nil { // an enclosure cannot resume
+			c.line.forgetDownloads()
+		}
 		return nil, err
 	}
 	c.reported = sent
@@ -107,6 +114,24 @@ func (c *Client) pollAt(
 	c.reachability.noteAnswer()
 	return reply, nil
 }
+
+// askForLess tells a poll what its task need not bring, and what it may enclose. An idle node says
+// nothing of that: it would cost each poll, and the line may have changed.
+func (c *Client) askForLess(req *choirv1.PollRequest) {
+	req.Parts, req.Models, req.EncloseBytes = nil, nil, 0
+	switch {
+	case c.plainPolls || req.Working != nil && !req.Onward:
+	case req.Onward || time.Since(c.worked) < EagerTime:
+		c.known.tell(req)
+		req.EncloseBytes = c.line.enclosable()
+	default:
+		c.line.forgetDownloads()
+	}
+}
+
+// PollsOnward reports whether the poll for the next task should leave with the present one's
+// update. Only the polling goroutine may call it.
+func (c *Client) PollsOnward() bool { return c.takesOnward && c.IsFar() }
 
 // GoodbyeTimeout is how long a stopping node waits for one coordinator. It tries two.
 const GoodbyeTimeout = 250 * time.Millisecond

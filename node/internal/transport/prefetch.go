@@ -19,9 +19,12 @@ import (
 type Prefetch struct {
 	ID   []byte
 	Disk partial.Dir
-	Size int // of the blob
+	Size int // of the blob; 0 if it is unknown
+	Most int // without Size: a larger blob is left to Fetch
 	Has  int // bytes that are on the disk
 	Omit int // bytes at the end that are not needed
+	// hears of each chunk, and with the first of the bytes to come; may be nil
+	Progress func(more, ofMore int)
 
 	route  route
 	giveUp *time.Timer
@@ -43,7 +46,7 @@ func (c *Client) Prefetch(ctx context.Context, p *Prefetch) error {
 }
 
 // IsDone reports whether the disk has all that is needed.
-func (p *Prefetch) IsDone() bool { return p.Has+p.Omit >= p.Size }
+func (p *Prefetch) IsDone() bool { return p.Size > 0 && p.Has+p.Omit >= p.Size }
 
 func (p *Prefetch) receive(ctx context.Context, w *watchdog) error {
 	stream, err := w.link.GetBlob(ctx,
@@ -53,6 +56,13 @@ func (p *Prefetch) receive(ctx context.Context, w *watchdog) error {
 	}
 	for first, most := true, p.Has; !p.IsDone(); first = false {
 		m, err := stream.Recv()
+		ofMore := 0
+		if err == nil && p.Size == 0 {
+			if m.Total > uint64(p.Most) || m.Offset >= m.Total {
+				return nil
+			}
+			p.Size, ofMore = int(m.Total), int(m.Total-m.Offset)
+		}
 		switch {
 		case status.Code(err) == codes.OutOfRange:
 			return nil
@@ -65,6 +75,9 @@ func (p *Prefetch) receive(ctx context.Context, w *watchdog) error {
 		}
 		if !p.Disk.Write(hex.EncodeToString(p.ID), p.Has, m.Data) {
 			return nil
+		}
+		if p.Progress != nil {
+			p.Progress(len(m.Data), ofMore)
 		}
 		if p.Has += len(m.Data); p.Has > most {
 			p.route.advanced = true

@@ -93,9 +93,14 @@ func (u *Upload) send(ctx context.Context, l *link) (out *choirv1.Outcome, err e
 		if err != nil {
 			return err
 		}
-		s := &uploadStream{Upload: u, stream: stream, watchdog: w, size: uint64(len(u.envelope))}
+		s := &uploadStream{Upload: u, stream: stream, watchdog: w, size: uint64(len(u.envelope)),
+			window: l.client.line.takeWindow(), signer: l.signer.Load()}
 		out, err = s.run()
 		u.lent = u.lent || s.arrived < s.next
+		if r := out.GetReceipt(); r != nil {
+			l.signer.Store(s.signer.complete(r))
+			l.client.line.leaveWindow(&s.window)
+		}
 		return err
 	})
 	if err != nil {
@@ -110,6 +115,7 @@ type uploadStream struct {
 	stream   choirv1.Nodes_UploadClient
 	watchdog *watchdog
 	window   window
+	signer   *signer
 
 	size, next, arrived uint64 // bytes: of the envelope, sent, acknowledged
 }
@@ -120,7 +126,7 @@ func (s *uploadStream) run() (*choirv1.Outcome, error) {
 	asking := s.sent && s.Resumes
 	_ = s.stream.Send(&choirv1.UploadRequest{Body: &choirv1.UploadRequest_Header{
 		Header: &choirv1.UploadHeader{Key: s.Key, Update: s.Update[:], Size: s.size,
-			Envelope: s.digest[:], Resume: asking}}})
+			Envelope: s.digest[:], Resume: asking, Chain: s.signer.digest}}})
 	s.sent = true
 	for s.expect(); ; {
 		if !asking {

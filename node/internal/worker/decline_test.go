@@ -43,7 +43,7 @@ func TestGoodbyeDeclinesNothingDone(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.Outbox.Unanswered = true
-		w.Do(ctx, p.StatisticsTask(p.Certify("coordinator", "c1"), "c1"))
+		w.Do(ctx, p.StatisticsTask(p.Certify("coordinator", "c1"), "c1"), nil)
 		if len(got) != 1 || len(w.declined) > 0 {
 			t.Errorf("%d updates counted, declined %v", len(got), w.declined)
 		}

@@ -21,7 +21,12 @@ var ErrRoundOver = errors.New("the round ended before this node was done")
 
 // Do does a task and reports whether it succeeded. If earlier updates have no answer yet,
 // it asks for them afterwards.
-func (w *Worker) Do(ctx context.Context, arrived *choirv1.Task) bool {
+//
+// When a plain update leaves, Do calls sending with what AddToPoll would add once that is counted,
+// unless there are declines or unsuitable jobs to tell. sending may be nil.
+func (w *Worker) Do(
+	ctx context.Context, arrived *choirv1.Task, sending func(*choirv1.PollRequest),
+) bool {
 	t := training.NewTask(arrived)
 	w.forgetOutdated(t)
 	defer w.Progress.begin(t)()
@@ -29,7 +34,7 @@ func (w *Worker) Do(ctx context.Context, arrived *choirv1.Task) bool {
 	whole, err := w.Fetcher.Begin(ctx, arrived)
 	if err == nil {
 		t = t.With(whole)
-		err = w.perform(ctx, t)
+		err = w.perform(ctx, t, sending)
 		w.Fetcher.End()
 	} else {
 		w.Decline(ctx, t, err)
@@ -67,7 +72,9 @@ func (w *Worker) Do(ctx context.Context, arrived *choirv1.Task) bool {
 }
 
 // perform does a task.
-func (w *Worker) perform(ctx context.Context, t training.Task) error {
+func (w *Worker) perform(
+	ctx context.Context, t training.Task, sending func(*choirv1.PollRequest),
+) error {
 	h, to, err := w.Outbox.VerifyTask(t.Task)
 	if err != nil {
 		return err
@@ -90,7 +97,14 @@ func (w *Worker) perform(ctx context.Context, t training.Task) error {
 		return err
 	}
 	defer memory.Release(len(payload))
-	got, err := w.send(ctx, t, h, payload, to, w.Progress.in(choirv1.Stage_STAGE_UPLOADING))
+	progress := w.Progress.in(choirv1.Stage_STAGE_UPLOADING)
+	if sending != nil && !t.Grouped && len(w.declined)+len(w.unfitJobs)+len(w.inDoubt) == 0 {
+		left := &choirv1.PollRequest{}
+		w.AddToPoll(left)
+		progress(0, 0)
+		sending(left)
+	}
+	got, err := w.send(ctx, t, h, payload, to, progress)
 	if err != nil {
 		w.Outbox.Unanswered = true
 		if store.IsDiskFull(err) {

@@ -68,7 +68,7 @@ func TestAnUpdatedJobIsJudgedAnew(t *testing.T) {
 	storetest.Import(t, w.Store(), store.Train, nodetest.CSV(6))
 	task := toyTask(p).Task
 	task.Job.MinimumExamples, task.Terms = 100, []byte("old")
-	w.Do(t.Context(), task)
+	w.Do(t.Context(), task, nil)
 	if told := w.Unfit(); len(told) != 1 || string(told[0].Terms) != "old" {
 		t.Fatalf("before the update it tells %v", told)
 	}
@@ -76,7 +76,7 @@ func TestAnUpdatedJobIsJudgedAnew(t *testing.T) {
 	task.Terms = []byte("new")
 	ended, cancel := context.WithCancel(t.Context())
 	cancel() // no coordinator would take the update
-	w.Do(ended, task)
+	w.Do(ended, task, nil)
 	if told := w.Unfit(); len(told) > 0 {
 		t.Errorf("after the update it tells %v", told)
 	}

@@ -1744,10 +1744,15 @@ type PollRequest struct {
 	Report      *NodeReport `protobuf:"bytes,13,opt,name=report,proto3" json:"report,omitempty"`                                 // may be absent if it is as in the last poll on this connection
 	RoundTripMs uint32      `protobuf:"varint,14,opt,name=round_trip_ms,json=roundTripMs,proto3" json:"round_trip_ms,omitempty"` // of the node's line, as measured
 	// how the node's releases do, for the models in the last reply's canaries
-	Serving       []*Serving `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"`
-	Keeps         []string   `protobuf:"bytes,21,rep,name=keeps,proto3" json:"keeps,omitempty"`                           // jobs whose models the node keeps on disk
-	LastOrder     uint64     `protobuf:"varint,55,opt,name=last_order,json=lastOrder,proto3" json:"last_order,omitempty"` // as in the last reply's orders; the reply comes at once if it changes
-	Condition     *Condition `protobuf:"bytes,120,opt,name=condition,proto3" json:"condition,omitempty"`                  // may be absent if it is as in the last poll on this connection
+	Serving   []*Serving `protobuf:"bytes,20,rep,name=serving,proto3" json:"serving,omitempty"`
+	Keeps     []string   `protobuf:"bytes,21,rep,name=keeps,proto3" json:"keeps,omitempty"`                           // jobs whose models the node keeps on disk
+	LastOrder uint64     `protobuf:"varint,55,opt,name=last_order,json=lastOrder,proto3" json:"last_order,omitempty"` // as in the last reply's orders; the reply comes at once if it changes
+	Condition *Condition `protobuf:"bytes,120,opt,name=condition,proto3" json:"condition,omitempty"`                  // may be absent if it is as in the last poll on this connection
+	// with working: the update is on its way. Once the attempt has counted it, the poll waits for a task.
+	Onward        bool     `protobuf:"varint,140,opt,name=onward,proto3" json:"onward,omitempty"`
+	Parts         [][]byte `protobuf:"bytes,141,rep,name=parts,proto3" json:"parts,omitempty"`                                    // digests of the parts of earlier tasks that the node has; at most 8
+	Models        [][]byte `protobuf:"bytes,142,rep,name=models,proto3" json:"models,omitempty"`                                  // blob ids of the models of its latest tasks; at most 8
+	EncloseBytes  uint32   `protobuf:"varint,143,opt,name=enclose_bytes,json=encloseBytes,proto3" json:"enclose_bytes,omitempty"` // most bytes of an enclosure; at most 65,536
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1906,6 +1911,34 @@ func (x *PollRequest) GetCondition() *Condition {
 		return x.Condition
 	}
 	return nil
+}
+
+func (x *PollRequest) GetOnward() bool {
+	if x != nil {
+		return x.Onward
+	}
+	return false
+}
+
+func (x *PollRequest) GetParts() [][]byte {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+func (x *PollRequest) GetModels() [][]byte {
+	if x != nil {
+		return x.Models
+	}
+	return nil
+}
+
+func (x *PollRequest) GetEncloseBytes() uint32 {
+	if x != nil {
+		return x.EncloseBytes
+	}
+	return 0
 }
 
 // Progress says how far a node is with a task. It has no count of rows or training steps.
@@ -2532,7 +2565,10 @@ type PollReply struct {
 	// No officer's cap or demand of masks forbids figures about rows. Without it a node sends none.
 	Figures bool `protobuf:"varint,120,opt,name=figures,proto3" json:"figures,omitempty"`
 	// the models in the request's versions that a masked or private job has made, or one that is unknown
-	ProtectedModels []string `protobuf:"bytes,121,rep,name=protected_models,json=protectedModels,proto3" json:"protected_models,omitempty"`
+	ProtectedModels []string   `protobuf:"bytes,121,rep,name=protected_models,json=protectedModels,proto3" json:"protected_models,omitempty"`
+	TakesOnward     bool       `protobuf:"varint,140,opt,name=takes_onward,json=takesOnward,proto3" json:"takes_onward,omitempty"` // with a task: this coordinator knows PollRequest.onward
+	Omitted         [][]byte   `protobuf:"bytes,141,rep,name=omitted,proto3" json:"omitted,omitempty"`                             // those of the request's parts that the task leaves out
+	Enclosure       *Enclosure `protobuf:"bytes,142,opt,name=enclosure,proto3" json:"enclosure,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -2686,6 +2722,80 @@ func (x *PollReply) GetProtectedModels() []string {
 	return nil
 }
 
+func (x *PollReply) GetTakesOnward() bool {
+	if x != nil {
+		return x.TakesOnward
+	}
+	return false
+}
+
+func (x *PollReply) GetOmitted() [][]byte {
+	if x != nil {
+		return x.Omitted
+	}
+	return nil
+}
+
+func (x *PollReply) GetEnclosure() *Enclosure {
+	if x != nil {
+		return x.Enclosure
+	}
+	return nil
+}
+
+// Enclosure is what Nodes.GetBlob would send for a task's model.
+type Enclosure struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Base          []byte                 `protobuf:"bytes,1,opt,name=base,proto3" json:"base,omitempty"` // one of the request's models; data then has the differences from it
+	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Enclosure) Reset() {
+	*x = Enclosure{}
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Enclosure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Enclosure) ProtoMessage() {}
+
+func (x *Enclosure) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Enclosure.ProtoReflect.Descriptor instead.
+func (*Enclosure) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *Enclosure) GetBase() []byte {
+	if x != nil {
+		return x.Base
+	}
+	return nil
+}
+
+func (x *Enclosure) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
 type ProveHeadRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sizes         []uint64               `protobuf:"varint,1,rep,packed,name=sizes,proto3" json:"sizes,omitempty"` // of at most two heads that the node has
@@ -2697,7 +2807,7 @@ type ProveHeadRequest struct {
 
 func (x *ProveHeadRequest) Reset() {
 	*x = ProveHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2709,7 +2819,7 @@ func (x *ProveHeadRequest) String() string {
 func (*ProveHeadRequest) ProtoMessage() {}
 
 func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2722,7 +2832,7 @@ func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadRequest.ProtoReflect.Descriptor instead.
 func (*ProveHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ProveHeadRequest) GetSizes() []uint64 {
@@ -2759,7 +2869,7 @@ type ProveHeadReply struct {
 
 func (x *ProveHeadReply) Reset() {
 	*x = ProveHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2771,7 +2881,7 @@ func (x *ProveHeadReply) String() string {
 func (*ProveHeadReply) ProtoMessage() {}
 
 func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2784,7 +2894,7 @@ func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadReply.ProtoReflect.Descriptor instead.
 func (*ProveHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ProveHeadReply) GetHead() []byte {
@@ -2827,7 +2937,7 @@ type LogPrefix struct {
 
 func (x *LogPrefix) Reset() {
 	*x = LogPrefix{}
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2839,7 +2949,7 @@ func (x *LogPrefix) String() string {
 func (*LogPrefix) ProtoMessage() {}
 
 func (x *LogPrefix) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2852,7 +2962,7 @@ func (x *LogPrefix) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPrefix.ProtoReflect.Descriptor instead.
 func (*LogPrefix) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *LogPrefix) GetSize() uint64 {
@@ -2888,7 +2998,7 @@ type RoundEnd struct {
 
 func (x *RoundEnd) Reset() {
 	*x = RoundEnd{}
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2900,7 +3010,7 @@ func (x *RoundEnd) String() string {
 func (*RoundEnd) ProtoMessage() {}
 
 func (x *RoundEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2913,7 +3023,7 @@ func (x *RoundEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundEnd.ProtoReflect.Descriptor instead.
 func (*RoundEnd) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RoundEnd) GetKey() *RoundKey {
@@ -2940,7 +3050,7 @@ type UploadAddress struct {
 
 func (x *UploadAddress) Reset() {
 	*x = UploadAddress{}
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2952,7 +3062,7 @@ func (x *UploadAddress) String() string {
 func (*UploadAddress) ProtoMessage() {}
 
 func (x *UploadAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2965,7 +3075,7 @@ func (x *UploadAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAddress.ProtoReflect.Descriptor instead.
 func (*UploadAddress) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *UploadAddress) GetName() string {
@@ -2992,7 +3102,7 @@ type ReleaseRef struct {
 
 func (x *ReleaseRef) Reset() {
 	*x = ReleaseRef{}
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3004,7 +3114,7 @@ func (x *ReleaseRef) String() string {
 func (*ReleaseRef) ProtoMessage() {}
 
 func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3017,7 +3127,7 @@ func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRef.ProtoReflect.Descriptor instead.
 func (*ReleaseRef) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ReleaseRef) GetModel() string {
@@ -3082,7 +3192,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3094,7 +3204,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3107,7 +3217,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Task) GetKey() *RoundKey {
@@ -3314,7 +3424,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3326,7 +3436,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3339,7 +3449,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ExchangeRequest) GetKey() *RoundKey {
@@ -3400,7 +3510,7 @@ type ExchangeReply struct {
 
 func (x *ExchangeReply) Reset() {
 	*x = ExchangeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3412,7 +3522,7 @@ func (x *ExchangeReply) String() string {
 func (*ExchangeReply) ProtoMessage() {}
 
 func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3425,7 +3535,7 @@ func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReply.ProtoReflect.Descriptor instead.
 func (*ExchangeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ExchangeReply) GetStep() Step {
@@ -3480,7 +3590,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3492,7 +3602,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3505,7 +3615,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RelayRequest) GetNode() string {
@@ -3530,7 +3640,7 @@ type RelayReply struct {
 
 func (x *RelayReply) Reset() {
 	*x = RelayReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3542,7 +3652,7 @@ func (x *RelayReply) String() string {
 func (*RelayReply) ProtoMessage() {}
 
 func (x *RelayReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3555,7 +3665,7 @@ func (x *RelayReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayReply.ProtoReflect.Descriptor instead.
 func (*RelayReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
 }
 
 // JobSpec says what to train and how. A field must not be zero unless its comment says what zero
@@ -3658,7 +3768,7 @@ type JobSpec struct {
 
 func (x *JobSpec) Reset() {
 	*x = JobSpec{}
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3670,7 +3780,7 @@ func (x *JobSpec) String() string {
 func (*JobSpec) ProtoMessage() {}
 
 func (x *JobSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3683,7 +3793,7 @@ func (x *JobSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSpec.ProtoReflect.Descriptor instead.
 func (*JobSpec) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *JobSpec) GetName() string {
@@ -4118,7 +4228,7 @@ type Examples struct {
 
 func (x *Examples) Reset() {
 	*x = Examples{}
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4130,7 +4240,7 @@ func (x *Examples) String() string {
 func (*Examples) ProtoMessage() {}
 
 func (x *Examples) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4143,7 +4253,7 @@ func (x *Examples) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Examples.ProtoReflect.Descriptor instead.
 func (*Examples) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Examples) GetInput() []uint32 {
@@ -4178,7 +4288,7 @@ type LabelMatch struct {
 
 func (x *LabelMatch) Reset() {
 	*x = LabelMatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4190,7 +4300,7 @@ func (x *LabelMatch) String() string {
 func (*LabelMatch) ProtoMessage() {}
 
 func (x *LabelMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4203,7 +4313,7 @@ func (x *LabelMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelMatch.ProtoReflect.Descriptor instead.
 func (*LabelMatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LabelMatch) GetLabel() string {
@@ -4233,7 +4343,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4245,7 +4355,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4258,7 +4368,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *UploadRequest) GetBody() isUploadRequest_Body {
@@ -4309,13 +4419,14 @@ type UploadHeader struct {
 	Size          uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`        // of the envelope, in bytes
 	Envelope      []byte                 `protobuf:"bytes,5,opt,name=envelope,proto3" json:"envelope,omitempty"` // SHA-256 of the envelope; with it the coordinator keeps a partial upload
 	Resume        bool                   `protobuf:"varint,6,opt,name=resume,proto3" json:"resume,omitempty"`    // the node sends no chunk before the reply offset, and goes on from there
+	Chain         []byte                 `protobuf:"bytes,7,opt,name=chain,proto3" json:"chain,omitempty"`       // digest of a coordinator's chain that the node has; a receipt may leave it out
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UploadHeader) Reset() {
 	*x = UploadHeader{}
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4327,7 +4438,7 @@ func (x *UploadHeader) String() string {
 func (*UploadHeader) ProtoMessage() {}
 
 func (x *UploadHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4340,7 +4451,7 @@ func (x *UploadHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadHeader.ProtoReflect.Descriptor instead.
 func (*UploadHeader) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *UploadHeader) GetKey() *RoundKey {
@@ -4378,6 +4489,13 @@ func (x *UploadHeader) GetResume() bool {
 	return false
 }
 
+func (x *UploadHeader) GetChain() []byte {
+	if x != nil {
+		return x.Chain
+	}
+	return nil
+}
+
 type UploadReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Body:
@@ -4393,7 +4511,7 @@ type UploadReply struct {
 
 func (x *UploadReply) Reset() {
 	*x = UploadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4405,7 +4523,7 @@ func (x *UploadReply) String() string {
 func (*UploadReply) ProtoMessage() {}
 
 func (x *UploadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4418,7 +4536,7 @@ func (x *UploadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadReply.ProtoReflect.Descriptor instead.
 func (*UploadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *UploadReply) GetBody() isUploadReply_Body {
@@ -4502,7 +4620,7 @@ type OutcomeRequest struct {
 
 func (x *OutcomeRequest) Reset() {
 	*x = OutcomeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4514,7 +4632,7 @@ func (x *OutcomeRequest) String() string {
 func (*OutcomeRequest) ProtoMessage() {}
 
 func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4527,7 +4645,7 @@ func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeRequest.ProtoReflect.Descriptor instead.
 func (*OutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *OutcomeRequest) GetKey() *RoundKey {
@@ -4559,7 +4677,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4571,7 +4689,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4584,7 +4702,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Outcome) GetBody() isOutcome_Body {
@@ -4655,7 +4773,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4667,7 +4785,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4680,7 +4798,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Receipt) GetBody() []byte {
@@ -4716,7 +4834,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4728,7 +4846,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4741,7 +4859,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Refusal) GetBody() []byte {
@@ -4780,7 +4898,7 @@ type BlobRequest struct {
 
 func (x *BlobRequest) Reset() {
 	*x = BlobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4792,7 +4910,7 @@ func (x *BlobRequest) String() string {
 func (*BlobRequest) ProtoMessage() {}
 
 func (x *BlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4805,7 +4923,7 @@ func (x *BlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobRequest.ProtoReflect.Descriptor instead.
 func (*BlobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *BlobRequest) GetId() []byte {
@@ -4848,7 +4966,7 @@ type BlobChunk struct {
 
 func (x *BlobChunk) Reset() {
 	*x = BlobChunk{}
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4860,7 +4978,7 @@ func (x *BlobChunk) String() string {
 func (*BlobChunk) ProtoMessage() {}
 
 func (x *BlobChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4873,7 +4991,7 @@ func (x *BlobChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobChunk.ProtoReflect.Descriptor instead.
 func (*BlobChunk) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *BlobChunk) GetData() []byte {
@@ -4912,7 +5030,7 @@ type PutBlobReply struct {
 
 func (x *PutBlobReply) Reset() {
 	*x = PutBlobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4924,7 +5042,7 @@ func (x *PutBlobReply) String() string {
 func (*PutBlobReply) ProtoMessage() {}
 
 func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4937,7 +5055,7 @@ func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBlobReply.ProtoReflect.Descriptor instead.
 func (*PutBlobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
 }
 
 type ReleaseRequest struct {
@@ -4954,7 +5072,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4966,7 +5084,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4979,7 +5097,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ReleaseRequest) GetModel() string {
@@ -5050,7 +5168,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5062,7 +5180,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5075,7 +5193,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Release) GetHead() *ProveHeadReply {
@@ -5233,7 +5351,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5245,7 +5363,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5258,7 +5376,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Canary) GetPercent() uint32 {
@@ -5314,7 +5432,7 @@ type ServingSum struct {
 
 func (x *ServingSum) Reset() {
 	*x = ServingSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5326,7 +5444,7 @@ func (x *ServingSum) String() string {
 func (*ServingSum) ProtoMessage() {}
 
 func (x *ServingSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5339,7 +5457,7 @@ func (x *ServingSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSum.ProtoReflect.Descriptor instead.
 func (*ServingSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ServingSum) GetNodes() uint32 {
@@ -5407,7 +5525,7 @@ type Variant struct {
 
 func (x *Variant) Reset() {
 	*x = Variant{}
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5419,7 +5537,7 @@ func (x *Variant) String() string {
 func (*Variant) ProtoMessage() {}
 
 func (x *Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5432,7 +5550,7 @@ func (x *Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variant.ProtoReflect.Descriptor instead.
 func (*Variant) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Variant) GetName() string {
@@ -5514,7 +5632,7 @@ type EvaluationSum struct {
 
 func (x *EvaluationSum) Reset() {
 	*x = EvaluationSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5526,7 +5644,7 @@ func (x *EvaluationSum) String() string {
 func (*EvaluationSum) ProtoMessage() {}
 
 func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5539,7 +5657,7 @@ func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluationSum.ProtoReflect.Descriptor instead.
 func (*EvaluationSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *EvaluationSum) GetNodes() uint64 {
@@ -5646,7 +5764,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5658,7 +5776,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5671,7 +5789,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Figure) GetKey() string {
@@ -5716,7 +5834,7 @@ type Measurement struct {
 
 func (x *Measurement) Reset() {
 	*x = Measurement{}
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5728,7 +5846,7 @@ func (x *Measurement) String() string {
 func (*Measurement) ProtoMessage() {}
 
 func (x *Measurement) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5741,7 +5859,7 @@ func (x *Measurement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Measurement.ProtoReflect.Descriptor instead.
 func (*Measurement) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Measurement) GetTimeMs() int64 {
@@ -5794,7 +5912,7 @@ type TrafficReading struct {
 
 func (x *TrafficReading) Reset() {
 	*x = TrafficReading{}
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5806,7 +5924,7 @@ func (x *TrafficReading) String() string {
 func (*TrafficReading) ProtoMessage() {}
 
 func (x *TrafficReading) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5819,7 +5937,7 @@ func (x *TrafficReading) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficReading.ProtoReflect.Descriptor instead.
 func (*TrafficReading) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *TrafficReading) GetCoordinator() string {
@@ -5869,7 +5987,7 @@ type StepTime struct {
 
 func (x *StepTime) Reset() {
 	*x = StepTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5881,7 +5999,7 @@ func (x *StepTime) String() string {
 func (*StepTime) ProtoMessage() {}
 
 func (x *StepTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5894,7 +6012,7 @@ func (x *StepTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepTime.ProtoReflect.Descriptor instead.
 func (*StepTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *StepTime) GetStep() Step {
@@ -5924,7 +6042,7 @@ type Straggler struct {
 
 func (x *Straggler) Reset() {
 	*x = Straggler{}
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5936,7 +6054,7 @@ func (x *Straggler) String() string {
 func (*Straggler) ProtoMessage() {}
 
 func (x *Straggler) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5949,7 +6067,7 @@ func (x *Straggler) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Straggler.ProtoReflect.Descriptor instead.
 func (*Straggler) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Straggler) GetNode() string {
@@ -5994,7 +6112,7 @@ type RoundTime struct {
 
 func (x *RoundTime) Reset() {
 	*x = RoundTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6006,7 +6124,7 @@ func (x *RoundTime) String() string {
 func (*RoundTime) ProtoMessage() {}
 
 func (x *RoundTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6019,7 +6137,7 @@ func (x *RoundTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundTime.ProtoReflect.Descriptor instead.
 func (*RoundTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RoundTime) GetOpenedMs() int64 {
@@ -6073,7 +6191,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6085,7 +6203,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6098,7 +6216,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Usage) GetStartedMs() int64 {
@@ -6163,7 +6281,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6175,7 +6293,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6188,7 +6306,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *CreateTokenRequest) GetLifetimeMs() uint64 {
@@ -6237,7 +6355,7 @@ type CreateTokenReply struct {
 
 func (x *CreateTokenReply) Reset() {
 	*x = CreateTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6249,7 +6367,7 @@ func (x *CreateTokenReply) String() string {
 func (*CreateTokenReply) ProtoMessage() {}
 
 func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6262,7 +6380,7 @@ func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenReply.ProtoReflect.Descriptor instead.
 func (*CreateTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *CreateTokenReply) GetToken() string {
@@ -6298,7 +6416,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6310,7 +6428,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6323,7 +6441,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ListTokensRequest) GetPageSize() uint32 {
@@ -6350,7 +6468,7 @@ type ListTokensReply struct {
 
 func (x *ListTokensReply) Reset() {
 	*x = ListTokensReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6362,7 +6480,7 @@ func (x *ListTokensReply) String() string {
 func (*ListTokensReply) ProtoMessage() {}
 
 func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6375,7 +6493,7 @@ func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensReply.ProtoReflect.Descriptor instead.
 func (*ListTokensReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ListTokensReply) GetTokens() []*TokenStatus {
@@ -6409,7 +6527,7 @@ type TokenStatus struct {
 
 func (x *TokenStatus) Reset() {
 	*x = TokenStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6421,7 +6539,7 @@ func (x *TokenStatus) String() string {
 func (*TokenStatus) ProtoMessage() {}
 
 func (x *TokenStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6434,7 +6552,7 @@ func (x *TokenStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenStatus.ProtoReflect.Descriptor instead.
 func (*TokenStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *TokenStatus) GetId() string {
@@ -6509,7 +6627,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6521,7 +6639,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6534,7 +6652,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -6552,7 +6670,7 @@ type RevokeTokenReply struct {
 
 func (x *RevokeTokenReply) Reset() {
 	*x = RevokeTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6564,7 +6682,7 @@ func (x *RevokeTokenReply) String() string {
 func (*RevokeTokenReply) ProtoMessage() {}
 
 func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6577,7 +6695,7 @@ func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenReply.ProtoReflect.Descriptor instead.
 func (*RevokeTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
 }
 
 type ListNodesRequest struct {
@@ -6590,7 +6708,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6602,7 +6720,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6615,7 +6733,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -6642,7 +6760,7 @@ type ListNodesReply struct {
 
 func (x *ListNodesReply) Reset() {
 	*x = ListNodesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6654,7 +6772,7 @@ func (x *ListNodesReply) String() string {
 func (*ListNodesReply) ProtoMessage() {}
 
 func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6667,7 +6785,7 @@ func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesReply.ProtoReflect.Descriptor instead.
 func (*ListNodesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListNodesReply) GetNodes() []*NodeStatus {
@@ -6715,7 +6833,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6727,7 +6845,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6740,7 +6858,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -6895,7 +7013,7 @@ type SpentPeriod struct {
 
 func (x *SpentPeriod) Reset() {
 	*x = SpentPeriod{}
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6907,7 +7025,7 @@ func (x *SpentPeriod) String() string {
 func (*SpentPeriod) ProtoMessage() {}
 
 func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6920,7 +7038,7 @@ func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpentPeriod.ProtoReflect.Descriptor instead.
 func (*SpentPeriod) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SpentPeriod) GetFromDay() int32 {
@@ -6962,7 +7080,7 @@ type Uptake struct {
 
 func (x *Uptake) Reset() {
 	*x = Uptake{}
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6974,7 +7092,7 @@ func (x *Uptake) String() string {
 func (*Uptake) ProtoMessage() {}
 
 func (x *Uptake) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6987,7 +7105,7 @@ func (x *Uptake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Uptake.ProtoReflect.Descriptor instead.
 func (*Uptake) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Uptake) GetModel() string {
@@ -7052,7 +7170,7 @@ type UptakeGroup struct {
 
 func (x *UptakeGroup) Reset() {
 	*x = UptakeGroup{}
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7064,7 +7182,7 @@ func (x *UptakeGroup) String() string {
 func (*UptakeGroup) ProtoMessage() {}
 
 func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7077,7 +7195,7 @@ func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UptakeGroup.ProtoReflect.Descriptor instead.
 func (*UptakeGroup) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *UptakeGroup) GetUptake() *Uptake {
@@ -7118,7 +7236,7 @@ type JobDecline struct {
 
 func (x *JobDecline) Reset() {
 	*x = JobDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7130,7 +7248,7 @@ func (x *JobDecline) String() string {
 func (*JobDecline) ProtoMessage() {}
 
 func (x *JobDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7143,7 +7261,7 @@ func (x *JobDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDecline.ProtoReflect.Descriptor instead.
 func (*JobDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *JobDecline) GetJob() string {
@@ -7169,7 +7287,7 @@ type RevokeNodeRequest struct {
 
 func (x *RevokeNodeRequest) Reset() {
 	*x = RevokeNodeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7181,7 +7299,7 @@ func (x *RevokeNodeRequest) String() string {
 func (*RevokeNodeRequest) ProtoMessage() {}
 
 func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7194,7 +7312,7 @@ func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RevokeNodeRequest) GetName() string {
@@ -7212,7 +7330,7 @@ type RevokeNodeReply struct {
 
 func (x *RevokeNodeReply) Reset() {
 	*x = RevokeNodeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7224,7 +7342,7 @@ func (x *RevokeNodeReply) String() string {
 func (*RevokeNodeReply) ProtoMessage() {}
 
 func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7237,7 +7355,7 @@ func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeReply.ProtoReflect.Descriptor instead.
 func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
 }
 
 type RevokePersonRequest struct {
@@ -7250,7 +7368,7 @@ type RevokePersonRequest struct {
 
 func (x *RevokePersonRequest) Reset() {
 	*x = RevokePersonRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7262,7 +7380,7 @@ func (x *RevokePersonRequest) String() string {
 func (*RevokePersonRequest) ProtoMessage() {}
 
 func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7275,7 +7393,7 @@ func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonRequest.ProtoReflect.Descriptor instead.
 func (*RevokePersonRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RevokePersonRequest) GetFingerprint() string {
@@ -7300,7 +7418,7 @@ type RevokePersonReply struct {
 
 func (x *RevokePersonReply) Reset() {
 	*x = RevokePersonReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7312,7 +7430,7 @@ func (x *RevokePersonReply) String() string {
 func (*RevokePersonReply) ProtoMessage() {}
 
 func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7325,7 +7443,7 @@ func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonReply.ProtoReflect.Descriptor instead.
 func (*RevokePersonReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
 }
 
 type ListJoinsRequest struct {
@@ -7336,7 +7454,7 @@ type ListJoinsRequest struct {
 
 func (x *ListJoinsRequest) Reset() {
 	*x = ListJoinsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7348,7 +7466,7 @@ func (x *ListJoinsRequest) String() string {
 func (*ListJoinsRequest) ProtoMessage() {}
 
 func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7361,7 +7479,7 @@ func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
 }
 
 type ListJoinsReply struct {
@@ -7373,7 +7491,7 @@ type ListJoinsReply struct {
 
 func (x *ListJoinsReply) Reset() {
 	*x = ListJoinsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7385,7 +7503,7 @@ func (x *ListJoinsReply) String() string {
 func (*ListJoinsReply) ProtoMessage() {}
 
 func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7398,7 +7516,7 @@ func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsReply.ProtoReflect.Descriptor instead.
 func (*ListJoinsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ListJoinsReply) GetJoins() []*JoinStatus {
@@ -7421,7 +7539,7 @@ type JoinStatus struct {
 
 func (x *JoinStatus) Reset() {
 	*x = JoinStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7433,7 +7551,7 @@ func (x *JoinStatus) String() string {
 func (*JoinStatus) ProtoMessage() {}
 
 func (x *JoinStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7446,7 +7564,7 @@ func (x *JoinStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStatus.ProtoReflect.Descriptor instead.
 func (*JoinStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *JoinStatus) GetName() string {
@@ -7495,7 +7613,7 @@ type ApproveCoordinatorRequest struct {
 
 func (x *ApproveCoordinatorRequest) Reset() {
 	*x = ApproveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7507,7 +7625,7 @@ func (x *ApproveCoordinatorRequest) String() string {
 func (*ApproveCoordinatorRequest) ProtoMessage() {}
 
 func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7520,7 +7638,7 @@ func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ApproveCoordinatorRequest) GetName() string {
@@ -7552,7 +7670,7 @@ type ApproveCoordinatorReply struct {
 
 func (x *ApproveCoordinatorReply) Reset() {
 	*x = ApproveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7564,7 +7682,7 @@ func (x *ApproveCoordinatorReply) String() string {
 func (*ApproveCoordinatorReply) ProtoMessage() {}
 
 func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7577,7 +7695,7 @@ func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
 }
 
 type RemoveCoordinatorRequest struct {
@@ -7589,7 +7707,7 @@ type RemoveCoordinatorRequest struct {
 
 func (x *RemoveCoordinatorRequest) Reset() {
 	*x = RemoveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7601,7 +7719,7 @@ func (x *RemoveCoordinatorRequest) String() string {
 func (*RemoveCoordinatorRequest) ProtoMessage() {}
 
 func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7614,7 +7732,7 @@ func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *RemoveCoordinatorRequest) GetName() string {
@@ -7632,7 +7750,7 @@ type RemoveCoordinatorReply struct {
 
 func (x *RemoveCoordinatorReply) Reset() {
 	*x = RemoveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7644,7 +7762,7 @@ func (x *RemoveCoordinatorReply) String() string {
 func (*RemoveCoordinatorReply) ProtoMessage() {}
 
 func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7657,7 +7775,7 @@ func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 type ListCertificatesRequest struct {
@@ -7668,7 +7786,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7680,7 +7798,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7693,7 +7811,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 type ListCertificatesReply struct {
@@ -7710,7 +7828,7 @@ type ListCertificatesReply struct {
 
 func (x *ListCertificatesReply) Reset() {
 	*x = ListCertificatesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7722,7 +7840,7 @@ func (x *ListCertificatesReply) String() string {
 func (*ListCertificatesReply) ProtoMessage() {}
 
 func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7735,7 +7853,7 @@ func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesReply.ProtoReflect.Descriptor instead.
 func (*ListCertificatesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ListCertificatesReply) GetRoots() []*RootStatus {
@@ -7778,7 +7896,7 @@ type RootStatus struct {
 
 func (x *RootStatus) Reset() {
 	*x = RootStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7790,7 +7908,7 @@ func (x *RootStatus) String() string {
 func (*RootStatus) ProtoMessage() {}
 
 func (x *RootStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7803,7 +7921,7 @@ func (x *RootStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootStatus.ProtoReflect.Descriptor instead.
 func (*RootStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *RootStatus) GetCertificate() []byte {
@@ -7838,7 +7956,7 @@ type OfficerStatus struct {
 
 func (x *OfficerStatus) Reset() {
 	*x = OfficerStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7850,7 +7968,7 @@ func (x *OfficerStatus) String() string {
 func (*OfficerStatus) ProtoMessage() {}
 
 func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7863,7 +7981,7 @@ func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfficerStatus.ProtoReflect.Descriptor instead.
 func (*OfficerStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *OfficerStatus) GetKey() []byte {
@@ -7900,7 +8018,7 @@ type RotateRootRequest struct {
 
 func (x *RotateRootRequest) Reset() {
 	*x = RotateRootRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7912,7 +8030,7 @@ func (x *RotateRootRequest) String() string {
 func (*RotateRootRequest) ProtoMessage() {}
 
 func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7925,7 +8043,7 @@ func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
 func (*RotateRootRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *RotateRootRequest) GetOld() []byte {
@@ -7971,7 +8089,7 @@ type RotateRootReply struct {
 
 func (x *RotateRootReply) Reset() {
 	*x = RotateRootReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7983,7 +8101,7 @@ func (x *RotateRootReply) String() string {
 func (*RotateRootReply) ProtoMessage() {}
 
 func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7996,7 +8114,7 @@ func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootReply.ProtoReflect.Descriptor instead.
 func (*RotateRootReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 type RenewCoordinatorRequest struct {
@@ -8008,7 +8126,7 @@ type RenewCoordinatorRequest struct {
 
 func (x *RenewCoordinatorRequest) Reset() {
 	*x = RenewCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8020,7 +8138,7 @@ func (x *RenewCoordinatorRequest) String() string {
 func (*RenewCoordinatorRequest) ProtoMessage() {}
 
 func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8033,7 +8151,7 @@ func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *RenewCoordinatorRequest) GetCoordinator() *CertifiedCoordinator {
@@ -8051,7 +8169,7 @@ type RenewCoordinatorReply struct {
 
 func (x *RenewCoordinatorReply) Reset() {
 	*x = RenewCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8063,7 +8181,7 @@ func (x *RenewCoordinatorReply) String() string {
 func (*RenewCoordinatorReply) ProtoMessage() {}
 
 func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8076,7 +8194,7 @@ func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 type AdmitOfficerRequest struct {
@@ -8091,7 +8209,7 @@ type AdmitOfficerRequest struct {
 
 func (x *AdmitOfficerRequest) Reset() {
 	*x = AdmitOfficerRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8103,7 +8221,7 @@ func (x *AdmitOfficerRequest) String() string {
 func (*AdmitOfficerRequest) ProtoMessage() {}
 
 func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8116,7 +8234,7 @@ func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerRequest.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *AdmitOfficerRequest) GetKey() []byte {
@@ -8155,7 +8273,7 @@ type AdmitOfficerReply struct {
 
 func (x *AdmitOfficerReply) Reset() {
 	*x = AdmitOfficerReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8167,7 +8285,7 @@ func (x *AdmitOfficerReply) String() string {
 func (*AdmitOfficerReply) ProtoMessage() {}
 
 func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8180,7 +8298,7 @@ func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerReply.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 type ListJobsRequest struct {
@@ -8193,7 +8311,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8205,7 +8323,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8218,7 +8336,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ListJobsRequest) GetPageSize() uint32 {
@@ -8245,7 +8363,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8257,7 +8375,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8270,7 +8388,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ListJobsReply) GetJobs() []*JobStatus {
@@ -8299,7 +8417,7 @@ type ControlJobRequest struct {
 
 func (x *ControlJobRequest) Reset() {
 	*x = ControlJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8311,7 +8429,7 @@ func (x *ControlJobRequest) String() string {
 func (*ControlJobRequest) ProtoMessage() {}
 
 func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8324,7 +8442,7 @@ func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobRequest.ProtoReflect.Descriptor instead.
 func (*ControlJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ControlJobRequest) GetName() string {
@@ -8365,7 +8483,7 @@ type ControlJobReply struct {
 
 func (x *ControlJobReply) Reset() {
 	*x = ControlJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8377,7 +8495,7 @@ func (x *ControlJobReply) String() string {
 func (*ControlJobReply) ProtoMessage() {}
 
 func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8390,7 +8508,7 @@ func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobReply.ProtoReflect.Descriptor instead.
 func (*ControlJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ControlJobReply) GetRounds() uint64 {
@@ -8416,7 +8534,7 @@ type DeleteJobRequest struct {
 
 func (x *DeleteJobRequest) Reset() {
 	*x = DeleteJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8428,7 +8546,7 @@ func (x *DeleteJobRequest) String() string {
 func (*DeleteJobRequest) ProtoMessage() {}
 
 func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8441,7 +8559,7 @@ func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *DeleteJobRequest) GetName() string {
@@ -8459,7 +8577,7 @@ type DeleteJobReply struct {
 
 func (x *DeleteJobReply) Reset() {
 	*x = DeleteJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8471,7 +8589,7 @@ func (x *DeleteJobReply) String() string {
 func (*DeleteJobReply) ProtoMessage() {}
 
 func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8484,7 +8602,7 @@ func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobReply.ProtoReflect.Descriptor instead.
 func (*DeleteJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 type DeleteReleaseRequest struct {
@@ -8497,7 +8615,7 @@ type DeleteReleaseRequest struct {
 
 func (x *DeleteReleaseRequest) Reset() {
 	*x = DeleteReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8509,7 +8627,7 @@ func (x *DeleteReleaseRequest) String() string {
 func (*DeleteReleaseRequest) ProtoMessage() {}
 
 func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8522,7 +8640,7 @@ func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *DeleteReleaseRequest) GetModel() string {
@@ -8547,7 +8665,7 @@ type DeleteReleaseReply struct {
 
 func (x *DeleteReleaseReply) Reset() {
 	*x = DeleteReleaseReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8559,7 +8677,7 @@ func (x *DeleteReleaseReply) String() string {
 func (*DeleteReleaseReply) ProtoMessage() {}
 
 func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8572,7 +8690,7 @@ func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseReply.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 type PushRequest struct {
@@ -8590,7 +8708,7 @@ type PushRequest struct {
 
 func (x *PushRequest) Reset() {
 	*x = PushRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8602,7 +8720,7 @@ func (x *PushRequest) String() string {
 func (*PushRequest) ProtoMessage() {}
 
 func (x *PushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8615,7 +8733,7 @@ func (x *PushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushRequest.ProtoReflect.Descriptor instead.
 func (*PushRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *PushRequest) GetBody() isPushRequest_Body {
@@ -8700,7 +8818,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8712,7 +8830,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8725,7 +8843,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *PromoteRequest) GetModel() string {
@@ -8753,7 +8871,7 @@ type RollBackRequest struct {
 
 func (x *RollBackRequest) Reset() {
 	*x = RollBackRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8765,7 +8883,7 @@ func (x *RollBackRequest) String() string {
 func (*RollBackRequest) ProtoMessage() {}
 
 func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8778,7 +8896,7 @@ func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *RollBackRequest) GetModel() string {
@@ -8812,7 +8930,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8824,7 +8942,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8837,7 +8955,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ListReleasesRequest) GetPageSize() uint32 {
@@ -8864,7 +8982,7 @@ type ListReleasesReply struct {
 
 func (x *ListReleasesReply) Reset() {
 	*x = ListReleasesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8876,7 +8994,7 @@ func (x *ListReleasesReply) String() string {
 func (*ListReleasesReply) ProtoMessage() {}
 
 func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8889,7 +9007,7 @@ func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesReply.ProtoReflect.Descriptor instead.
 func (*ListReleasesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ListReleasesReply) GetReleases() []*Release {
@@ -8925,7 +9043,7 @@ type SubmitJobRequest struct {
 
 func (x *SubmitJobRequest) Reset() {
 	*x = SubmitJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8937,7 +9055,7 @@ func (x *SubmitJobRequest) String() string {
 func (*SubmitJobRequest) ProtoMessage() {}
 
 func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8950,7 +9068,7 @@ func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobRequest.ProtoReflect.Descriptor instead.
 func (*SubmitJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SubmitJobRequest) GetSpec() *JobSpec {
@@ -9012,7 +9130,7 @@ type SubmitJobReply struct {
 
 func (x *SubmitJobReply) Reset() {
 	*x = SubmitJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9024,7 +9142,7 @@ func (x *SubmitJobReply) String() string {
 func (*SubmitJobReply) ProtoMessage() {}
 
 func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9037,7 +9155,7 @@ func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobReply.ProtoReflect.Descriptor instead.
 func (*SubmitJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *SubmitJobReply) GetName() string {
@@ -9069,7 +9187,7 @@ type JobUpdate struct {
 
 func (x *JobUpdate) Reset() {
 	*x = JobUpdate{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9081,7 +9199,7 @@ func (x *JobUpdate) String() string {
 func (*JobUpdate) ProtoMessage() {}
 
 func (x *JobUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9094,7 +9212,7 @@ func (x *JobUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobUpdate.ProtoReflect.Descriptor instead.
 func (*JobUpdate) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *JobUpdate) GetChanges() []*JobChange {
@@ -9149,7 +9267,7 @@ type JobChange struct {
 
 func (x *JobChange) Reset() {
 	*x = JobChange{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9161,7 +9279,7 @@ func (x *JobChange) String() string {
 func (*JobChange) ProtoMessage() {}
 
 func (x *JobChange) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9174,7 +9292,7 @@ func (x *JobChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobChange.ProtoReflect.Descriptor instead.
 func (*JobChange) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *JobChange) GetKey() string {
@@ -9204,7 +9322,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9216,7 +9334,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9229,7 +9347,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -9313,7 +9431,7 @@ type JobStatus struct {
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9325,7 +9443,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9338,7 +9456,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *JobStatus) GetName() string {
@@ -9626,7 +9744,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9638,7 +9756,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9651,7 +9769,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -9711,7 +9829,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9723,7 +9841,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9736,7 +9854,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -9879,7 +9997,7 @@ type MaskingStatus struct {
 
 func (x *MaskingStatus) Reset() {
 	*x = MaskingStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9891,7 +10009,7 @@ func (x *MaskingStatus) String() string {
 func (*MaskingStatus) ProtoMessage() {}
 
 func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9904,7 +10022,7 @@ func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingStatus.ProtoReflect.Descriptor instead.
 func (*MaskingStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *MaskingStatus) GetStep() Step {
@@ -9959,7 +10077,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9971,7 +10089,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9984,7 +10102,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *GroupStatus) GetThreshold() uint32 {
@@ -10061,7 +10179,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10073,7 +10191,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10086,7 +10204,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -10135,7 +10253,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10147,7 +10265,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10160,7 +10278,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -10280,7 +10398,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10292,7 +10410,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10305,7 +10423,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -10386,7 +10504,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10398,7 +10516,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10411,7 +10529,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 type PolicyRequest struct {
@@ -10422,7 +10540,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10434,7 +10552,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10447,7 +10565,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 type Policy struct {
@@ -10465,7 +10583,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10477,7 +10595,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10490,7 +10608,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -10551,7 +10669,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10563,7 +10681,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10576,7 +10694,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -10594,7 +10712,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10606,7 +10724,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10619,7 +10737,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 type ProposeRequest struct {
@@ -10631,7 +10749,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10643,7 +10761,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10656,7 +10774,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -10678,7 +10796,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10690,7 +10808,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10703,7 +10821,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -10751,7 +10869,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10763,7 +10881,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10776,7 +10894,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -10858,7 +10976,7 @@ type MaskingReport struct {
 
 func (x *MaskingReport) Reset() {
 	*x = MaskingReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10870,7 +10988,7 @@ func (x *MaskingReport) String() string {
 func (*MaskingReport) ProtoMessage() {}
 
 func (x *MaskingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10883,7 +11001,7 @@ func (x *MaskingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingReport.ProtoReflect.Descriptor instead.
 func (*MaskingReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *MaskingReport) GetTerm() uint64 {
@@ -10964,7 +11082,7 @@ type PresenceReply struct {
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10976,7 +11094,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10989,7 +11107,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -11136,7 +11254,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11148,7 +11266,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11161,7 +11279,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -11212,7 +11330,7 @@ type Sighting struct {
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11224,7 +11342,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11237,7 +11355,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *Sighting) GetNode() string {
@@ -11369,7 +11487,7 @@ type NodeDecline struct {
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11381,7 +11499,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11394,7 +11512,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -11421,7 +11539,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11433,7 +11551,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11446,7 +11564,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -11473,7 +11591,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11485,7 +11603,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11498,7 +11616,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -11523,7 +11641,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11535,7 +11653,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11548,7 +11666,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 type CommittedReply struct {
@@ -11560,7 +11678,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11572,7 +11690,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11585,7 +11703,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -11651,7 +11769,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11663,7 +11781,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11676,7 +11794,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -12343,7 +12461,7 @@ type Weights struct {
 
 func (x *Weights) Reset() {
 	*x = Weights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12355,7 +12473,7 @@ func (x *Weights) String() string {
 func (*Weights) ProtoMessage() {}
 
 func (x *Weights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12368,7 +12486,7 @@ func (x *Weights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Weights.ProtoReflect.Descriptor instead.
 func (*Weights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *Weights) GetFiles() []*FileWeights {
@@ -12388,7 +12506,7 @@ type FileWeights struct {
 
 func (x *FileWeights) Reset() {
 	*x = FileWeights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12400,7 +12518,7 @@ func (x *FileWeights) String() string {
 func (*FileWeights) ProtoMessage() {}
 
 func (x *FileWeights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12413,7 +12531,7 @@ func (x *FileWeights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileWeights.ProtoReflect.Descriptor instead.
 func (*FileWeights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *FileWeights) GetBlob() []byte {
@@ -12444,7 +12562,7 @@ type Act struct {
 
 func (x *Act) Reset() {
 	*x = Act{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12456,7 +12574,7 @@ func (x *Act) String() string {
 func (*Act) ProtoMessage() {}
 
 func (x *Act) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12469,7 +12587,7 @@ func (x *Act) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Act.ProtoReflect.Descriptor instead.
 func (*Act) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *Act) GetName() string {
@@ -12517,7 +12635,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12529,7 +12647,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12542,7 +12660,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -12565,7 +12683,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12577,7 +12695,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12590,7 +12708,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -12639,7 +12757,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12651,7 +12769,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12664,7 +12782,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -12697,7 +12815,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12709,7 +12827,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12722,7 +12840,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -12746,7 +12864,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12758,7 +12876,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12771,7 +12889,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *CreateToken) GetId() string {
@@ -12829,7 +12947,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12841,7 +12959,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12854,7 +12972,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -12910,7 +13028,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12922,7 +13040,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12935,7 +13053,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -13022,7 +13140,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13034,7 +13152,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13047,7 +13165,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *Reads) GetTable() string {
@@ -13097,7 +13215,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13109,7 +13227,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13122,7 +13240,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -13170,7 +13288,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13182,7 +13300,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13195,7 +13313,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -13312,7 +13430,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13324,7 +13442,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13337,7 +13455,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -13393,7 +13511,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13405,7 +13523,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13418,7 +13536,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *Share) GetNode() string {
@@ -13448,7 +13566,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13460,7 +13578,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13473,7 +13591,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -13524,7 +13642,7 @@ type SetEvaluation struct {
 
 func (x *SetEvaluation) Reset() {
 	*x = SetEvaluation{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13536,7 +13654,7 @@ func (x *SetEvaluation) String() string {
 func (*SetEvaluation) ProtoMessage() {}
 
 func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13549,7 +13667,7 @@ func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
 func (*SetEvaluation) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *SetEvaluation) GetGroup() uint32 {
@@ -13594,7 +13712,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13606,7 +13724,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13619,7 +13737,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -13665,7 +13783,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13677,7 +13795,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13690,7 +13808,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -13753,7 +13871,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13765,7 +13883,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13778,7 +13896,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *Accepted) GetNode() string {
@@ -13814,7 +13932,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13826,7 +13944,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13839,7 +13957,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -13883,7 +14001,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13895,7 +14013,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13908,7 +14026,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -13973,7 +14091,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13985,7 +14103,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13998,7 +14116,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -14112,7 +14230,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14124,7 +14242,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14137,7 +14255,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -14187,7 +14305,7 @@ type AbandonRound struct {
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14199,7 +14317,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14212,7 +14330,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -14290,7 +14408,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14302,7 +14420,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14315,7 +14433,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -14394,7 +14512,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14406,7 +14524,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14419,7 +14537,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -14466,7 +14584,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14478,7 +14596,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14491,7 +14609,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -14510,7 +14628,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14522,7 +14640,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14535,7 +14653,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -14555,7 +14673,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14567,7 +14685,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14580,7 +14698,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -14606,7 +14724,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14618,7 +14736,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14631,7 +14749,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -14650,7 +14768,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14662,7 +14780,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14675,7 +14793,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -14695,7 +14813,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14707,7 +14825,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14720,7 +14838,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -14752,7 +14870,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14764,7 +14882,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14777,7 +14895,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -14841,7 +14959,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14853,7 +14971,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14866,7 +14984,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -14907,7 +15025,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14919,7 +15037,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14932,7 +15050,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -14961,7 +15079,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14973,7 +15091,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14986,7 +15104,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -15026,7 +15144,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15038,7 +15156,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15051,7 +15169,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -15123,7 +15241,7 @@ type EndJob struct {
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15135,7 +15253,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15148,7 +15266,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *EndJob) GetJob() string {
@@ -15205,7 +15323,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15217,7 +15335,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15230,7 +15348,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -15287,7 +15405,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15299,7 +15417,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15312,7 +15430,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -15347,7 +15465,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15359,7 +15477,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15372,7 +15490,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -15401,7 +15519,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15413,7 +15531,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15426,7 +15544,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -15463,7 +15581,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15475,7 +15593,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15488,7 +15606,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -15530,7 +15648,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15542,7 +15660,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15555,7 +15673,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -15584,7 +15702,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15596,7 +15714,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15609,7 +15727,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -15646,7 +15764,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15658,7 +15776,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15671,7 +15789,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *RollBack) GetModel() string {
@@ -15715,7 +15833,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15727,7 +15845,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15740,7 +15858,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -15782,7 +15900,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15794,7 +15912,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15807,7 +15925,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -15834,7 +15952,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15846,7 +15964,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15859,7 +15977,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -15882,7 +16000,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15894,7 +16012,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15907,7 +16025,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -15937,7 +16055,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15949,7 +16067,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15962,7 +16080,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -15997,7 +16115,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16009,7 +16127,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16022,7 +16140,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -16049,7 +16167,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16061,7 +16179,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16074,7 +16192,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -16099,7 +16217,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16111,7 +16229,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16124,7 +16242,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 type ListOrdersRequest struct {
@@ -16137,7 +16255,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16149,7 +16267,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16162,7 +16280,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -16189,7 +16307,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16201,7 +16319,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16214,7 +16332,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -16243,7 +16361,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16255,7 +16373,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16268,7 +16386,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -16311,7 +16429,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16323,7 +16441,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16336,7 +16454,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -16380,7 +16498,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16392,7 +16510,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16405,7 +16523,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -16447,7 +16565,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16459,7 +16577,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16472,7 +16590,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -16506,7 +16624,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16518,7 +16636,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16531,7 +16649,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -16558,7 +16676,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16570,7 +16688,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16583,7 +16701,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -16609,7 +16727,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16621,7 +16739,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16634,7 +16752,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -16655,7 +16773,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16667,7 +16785,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16680,7 +16798,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -16700,7 +16818,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16712,7 +16830,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16725,7 +16843,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -16748,7 +16866,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16760,7 +16878,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16773,7 +16891,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -16816,7 +16934,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16828,7 +16946,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16841,7 +16959,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -16873,7 +16991,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16885,7 +17003,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16898,7 +17016,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -16963,7 +17081,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16975,7 +17093,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16988,7 +17106,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -17067,7 +17185,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17079,7 +17197,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17092,7 +17210,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -17142,7 +17260,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17154,7 +17272,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17167,7 +17285,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -17203,7 +17321,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17215,7 +17333,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17228,7 +17346,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -17272,7 +17390,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17284,7 +17402,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17297,7 +17415,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -17338,7 +17456,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17350,7 +17468,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17363,7 +17481,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *OddNode) GetNode() string {
@@ -17397,7 +17515,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17409,7 +17527,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17422,7 +17540,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -17479,7 +17597,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17491,7 +17609,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17504,7 +17622,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -17545,7 +17663,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17557,7 +17675,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17570,7 +17688,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -17641,7 +17759,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17653,7 +17771,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17666,7 +17784,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -17740,7 +17858,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17752,7 +17870,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17765,7 +17883,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -17811,7 +17929,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17823,7 +17941,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17836,7 +17954,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 type Overview struct {
@@ -17855,7 +17973,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17867,7 +17985,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17880,7 +17998,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *Overview) GetCluster() string {
@@ -17966,7 +18084,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17978,7 +18096,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17991,7 +18109,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -18132,7 +18250,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18144,7 +18262,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18157,7 +18275,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -18199,7 +18317,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18211,7 +18329,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18224,7 +18342,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -18265,7 +18383,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18277,7 +18395,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18290,7 +18408,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *Concern) GetKind() string {
@@ -18458,7 +18576,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\bRoundKey\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x18\n" +
-	"\aattempt\x18\x03 \x01(\rR\aattempt\"\x81\x06\n" +
+	"\aattempt\x18\x03 \x01(\rR\aattempt\"\xf0\x06\n" +
 	"\vPollRequest\x12&\n" +
 	"\x04done\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x04done\x12\x17\n" +
 	"\await_ms\x18\x02 \x01(\x04R\x06waitMs\x12?\n" +
@@ -18479,7 +18597,11 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05keeps\x18\x15 \x03(\tR\x05keeps\x12\x1d\n" +
 	"\n" +
 	"last_order\x187 \x01(\x04R\tlastOrder\x121\n" +
-	"\tcondition\x18x \x01(\v2\x13.choir.v1.ConditionR\tcondition\x1a;\n" +
+	"\tcondition\x18x \x01(\v2\x13.choir.v1.ConditionR\tcondition\x12\x17\n" +
+	"\x06onward\x18\x8c\x01 \x01(\bR\x06onward\x12\x15\n" +
+	"\x05parts\x18\x8d\x01 \x03(\fR\x05parts\x12\x17\n" +
+	"\x06models\x18\x8e\x01 \x03(\fR\x06models\x12$\n" +
+	"\renclose_bytes\x18\x8f\x01 \x01(\rR\fencloseBytes\x1a;\n" +
 	"\rVersionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x81\x01\n" +
@@ -18533,7 +18655,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x19\n" +
 	"\bheard_ms\x18\x03 \x01(\x03R\aheardMs\x12\x14\n" +
-	"\x05lines\x18\x04 \x03(\tR\x05lines\"\xca\x04\n" +
+	"\x05lines\x18\x04 \x03(\tR\x05lines\"\xbd\x05\n" +
 	"\tPollReply\x12\"\n" +
 	"\x04task\x18\x01 \x01(\v2\x0e.choir.v1.TaskR\x04task\x125\n" +
 	"\taddresses\x18\x02 \x03(\v2\x17.choir.v1.UploadAddressR\taddresses\x12 \n" +
@@ -18553,7 +18675,13 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06forget\x18\x15 \x03(\tR\x06forget\x12+\n" +
 	"\x06orders\x187 \x01(\v2\x13.choir.v1.OrderNewsR\x06orders\x12\x18\n" +
 	"\afigures\x18x \x01(\bR\afigures\x12)\n" +
-	"\x10protected_models\x18y \x03(\tR\x0fprotectedModels\"Z\n" +
+	"\x10protected_models\x18y \x03(\tR\x0fprotectedModels\x12\"\n" +
+	"\ftakes_onward\x18\x8c\x01 \x01(\bR\vtakesOnward\x12\x19\n" +
+	"\aomitted\x18\x8d\x01 \x03(\fR\aomitted\x122\n" +
+	"\tenclosure\x18\x8e\x01 \x01(\v2\x13.choir.v1.EnclosureR\tenclosure\"3\n" +
+	"\tEnclosure\x12\x12\n" +
+	"\x04base\x18\x01 \x01(\fR\x04base\x12\x12\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"Z\n" +
 	"\x10ProveHeadRequest\x12\x14\n" +
 	"\x05sizes\x18\x01 \x03(\x04R\x05sizes\x12\x16\n" +
 	"\x06newest\x18\x02 \x01(\bR\x06newest\x12\x18\n" +
@@ -18718,13 +18846,14 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\rUploadRequest\x120\n" +
 	"\x06header\x18\x01 \x01(\v2\x16.choir.v1.UploadHeaderH\x00R\x06header\x12\x16\n" +
 	"\x05chunk\x18\x02 \x01(\fH\x00R\x05chunkB\x06\n" +
-	"\x04body\"\x9a\x01\n" +
+	"\x04body\"\xb0\x01\n" +
 	"\fUploadHeader\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
 	"\x06update\x18\x02 \x01(\fR\x06update\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\x12\x1a\n" +
 	"\benvelope\x18\x05 \x01(\fR\benvelope\x12\x16\n" +
-	"\x06resume\x18\x06 \x01(\bR\x06resumeJ\x04\b\x04\x10\x05\"\x9a\x01\n" +
+	"\x06resume\x18\x06 \x01(\bR\x06resume\x12\x14\n" +
+	"\x05chain\x18\a \x01(\fR\x05chainJ\x04\b\x04\x10\x05\"\x9a\x01\n" +
 	"\vUploadReply\x12$\n" +
 	"\facknowledged\x18\x01 \x01(\x04H\x00R\facknowledged\x12-\n" +
 	"\aoutcome\x18\x02 \x01(\v2\x11.choir.v1.OutcomeH\x00R\aoutcome\x12\x18\n" +
@@ -20016,7 +20145,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 242)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 243)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -20056,226 +20185,227 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*Decline)(nil),                   // 35: choir.v1.Decline
 	(*TrainerFailure)(nil),            // 36: choir.v1.TrainerFailure
 	(*PollReply)(nil),                 // 37: choir.v1.PollReply
-	(*ProveHeadRequest)(nil),          // 38: choir.v1.ProveHeadRequest
-	(*ProveHeadReply)(nil),            // 39: choir.v1.ProveHeadReply
-	(*LogPrefix)(nil),                 // 40: choir.v1.LogPrefix
-	(*RoundEnd)(nil),                  // 41: choir.v1.RoundEnd
-	(*UploadAddress)(nil),             // 42: choir.v1.UploadAddress
-	(*ReleaseRef)(nil),                // 43: choir.v1.ReleaseRef
-	(*Task)(nil),                      // 44: choir.v1.Task
-	(*ExchangeRequest)(nil),           // 45: choir.v1.ExchangeRequest
-	(*ExchangeReply)(nil),             // 46: choir.v1.ExchangeReply
-	(*RelayRequest)(nil),              // 47: choir.v1.RelayRequest
-	(*RelayReply)(nil),                // 48: choir.v1.RelayReply
-	(*JobSpec)(nil),                   // 49: choir.v1.JobSpec
-	(*Examples)(nil),                  // 50: choir.v1.Examples
-	(*LabelMatch)(nil),                // 51: choir.v1.LabelMatch
-	(*UploadRequest)(nil),             // 52: choir.v1.UploadRequest
-	(*UploadHeader)(nil),              // 53: choir.v1.UploadHeader
-	(*UploadReply)(nil),               // 54: choir.v1.UploadReply
-	(*OutcomeRequest)(nil),            // 55: choir.v1.OutcomeRequest
-	(*Outcome)(nil),                   // 56: choir.v1.Outcome
-	(*Receipt)(nil),                   // 57: choir.v1.Receipt
-	(*Refusal)(nil),                   // 58: choir.v1.Refusal
-	(*BlobRequest)(nil),               // 59: choir.v1.BlobRequest
-	(*BlobChunk)(nil),                 // 60: choir.v1.BlobChunk
-	(*PutBlobReply)(nil),              // 61: choir.v1.PutBlobReply
-	(*ReleaseRequest)(nil),            // 62: choir.v1.ReleaseRequest
-	(*Release)(nil),                   // 63: choir.v1.Release
-	(*Canary)(nil),                    // 64: choir.v1.Canary
-	(*ServingSum)(nil),                // 65: choir.v1.ServingSum
-	(*Variant)(nil),                   // 66: choir.v1.Variant
-	(*EvaluationSum)(nil),             // 67: choir.v1.EvaluationSum
-	(*Figure)(nil),                    // 68: choir.v1.Figure
-	(*Measurement)(nil),               // 69: choir.v1.Measurement
-	(*TrafficReading)(nil),            // 70: choir.v1.TrafficReading
-	(*StepTime)(nil),                  // 71: choir.v1.StepTime
-	(*Straggler)(nil),                 // 72: choir.v1.Straggler
-	(*RoundTime)(nil),                 // 73: choir.v1.RoundTime
-	(*Usage)(nil),                     // 74: choir.v1.Usage
-	(*CreateTokenRequest)(nil),        // 75: choir.v1.CreateTokenRequest
-	(*CreateTokenReply)(nil),          // 76: choir.v1.CreateTokenReply
-	(*ListTokensRequest)(nil),         // 77: choir.v1.ListTokensRequest
-	(*ListTokensReply)(nil),           // 78: choir.v1.ListTokensReply
-	(*TokenStatus)(nil),               // 79: choir.v1.TokenStatus
-	(*RevokeTokenRequest)(nil),        // 80: choir.v1.RevokeTokenRequest
-	(*RevokeTokenReply)(nil),          // 81: choir.v1.RevokeTokenReply
-	(*ListNodesRequest)(nil),          // 82: choir.v1.ListNodesRequest
-	(*ListNodesReply)(nil),            // 83: choir.v1.ListNodesReply
-	(*NodeStatus)(nil),                // 84: choir.v1.NodeStatus
-	(*SpentPeriod)(nil),               // 85: choir.v1.SpentPeriod
-	(*Uptake)(nil),                    // 86: choir.v1.Uptake
-	(*UptakeGroup)(nil),               // 87: choir.v1.UptakeGroup
-	(*JobDecline)(nil),                // 88: choir.v1.JobDecline
-	(*RevokeNodeRequest)(nil),         // 89: choir.v1.RevokeNodeRequest
-	(*RevokeNodeReply)(nil),           // 90: choir.v1.RevokeNodeReply
-	(*RevokePersonRequest)(nil),       // 91: choir.v1.RevokePersonRequest
-	(*RevokePersonReply)(nil),         // 92: choir.v1.RevokePersonReply
-	(*ListJoinsRequest)(nil),          // 93: choir.v1.ListJoinsRequest
-	(*ListJoinsReply)(nil),            // 94: choir.v1.ListJoinsReply
-	(*JoinStatus)(nil),                // 95: choir.v1.JoinStatus
-	(*ApproveCoordinatorRequest)(nil), // 96: choir.v1.ApproveCoordinatorRequest
-	(*ApproveCoordinatorReply)(nil),   // 97: choir.v1.ApproveCoordinatorReply
-	(*RemoveCoordinatorRequest)(nil),  // 98: choir.v1.RemoveCoordinatorRequest
-	(*RemoveCoordinatorReply)(nil),    // 99: choir.v1.RemoveCoordinatorReply
-	(*ListCertificatesRequest)(nil),   // 100: choir.v1.ListCertificatesRequest
-	(*ListCertificatesReply)(nil),     // 101: choir.v1.ListCertificatesReply
-	(*RootStatus)(nil),                // 102: choir.v1.RootStatus
-	(*OfficerStatus)(nil),             // 103: choir.v1.OfficerStatus
-	(*RotateRootRequest)(nil),         // 104: choir.v1.RotateRootRequest
-	(*RotateRootReply)(nil),           // 105: choir.v1.RotateRootReply
-	(*RenewCoordinatorRequest)(nil),   // 106: choir.v1.RenewCoordinatorRequest
-	(*RenewCoordinatorReply)(nil),     // 107: choir.v1.RenewCoordinatorReply
-	(*AdmitOfficerRequest)(nil),       // 108: choir.v1.AdmitOfficerRequest
-	(*AdmitOfficerReply)(nil),         // 109: choir.v1.AdmitOfficerReply
-	(*ListJobsRequest)(nil),           // 110: choir.v1.ListJobsRequest
-	(*ListJobsReply)(nil),             // 111: choir.v1.ListJobsReply
-	(*ControlJobRequest)(nil),         // 112: choir.v1.ControlJobRequest
-	(*ControlJobReply)(nil),           // 113: choir.v1.ControlJobReply
-	(*DeleteJobRequest)(nil),          // 114: choir.v1.DeleteJobRequest
-	(*DeleteJobReply)(nil),            // 115: choir.v1.DeleteJobReply
-	(*DeleteReleaseRequest)(nil),      // 116: choir.v1.DeleteReleaseRequest
-	(*DeleteReleaseReply)(nil),        // 117: choir.v1.DeleteReleaseReply
-	(*PushRequest)(nil),               // 118: choir.v1.PushRequest
-	(*PromoteRequest)(nil),            // 119: choir.v1.PromoteRequest
-	(*RollBackRequest)(nil),           // 120: choir.v1.RollBackRequest
-	(*ListReleasesRequest)(nil),       // 121: choir.v1.ListReleasesRequest
-	(*ListReleasesReply)(nil),         // 122: choir.v1.ListReleasesReply
-	(*SubmitJobRequest)(nil),          // 123: choir.v1.SubmitJobRequest
-	(*SubmitJobReply)(nil),            // 124: choir.v1.SubmitJobReply
-	(*JobUpdate)(nil),                 // 125: choir.v1.JobUpdate
-	(*JobChange)(nil),                 // 126: choir.v1.JobChange
-	(*GetJobRequest)(nil),             // 127: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 128: choir.v1.JobStatus
-	(*SlowNode)(nil),                  // 129: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 130: choir.v1.RoundStatus
-	(*MaskingStatus)(nil),             // 131: choir.v1.MaskingStatus
-	(*GroupStatus)(nil),               // 132: choir.v1.GroupStatus
-	(*StatusRequest)(nil),             // 133: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 134: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 135: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 136: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 137: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 138: choir.v1.Policy
-	(*DecideRequest)(nil),             // 139: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 140: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 141: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 142: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 143: choir.v1.PresenceRequest
-	(*MaskingReport)(nil),             // 144: choir.v1.MaskingReport
-	(*PresenceReply)(nil),             // 145: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 146: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 147: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 148: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 149: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 150: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 151: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 152: choir.v1.CommittedReply
-	(*Command)(nil),                   // 153: choir.v1.Command
-	(*Weights)(nil),                   // 154: choir.v1.Weights
-	(*FileWeights)(nil),               // 155: choir.v1.FileWeights
-	(*Act)(nil),                       // 156: choir.v1.Act
-	(*RestoreCluster)(nil),            // 157: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 158: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 159: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 160: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 161: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 162: choir.v1.Enrol
-	(*SubmitJob)(nil),                 // 163: choir.v1.SubmitJob
-	(*Reads)(nil),                     // 164: choir.v1.Reads
-	(*Prices)(nil),                    // 165: choir.v1.Prices
-	(*OpenRound)(nil),                 // 166: choir.v1.OpenRound
-	(*FixGroups)(nil),                 // 167: choir.v1.FixGroups
-	(*Share)(nil),                     // 168: choir.v1.Share
-	(*GroupTerms)(nil),                // 169: choir.v1.GroupTerms
-	(*SetEvaluation)(nil),             // 170: choir.v1.SetEvaluation
-	(*FixSharers)(nil),                // 171: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 172: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 173: choir.v1.Accepted
-	(*CutRound)(nil),                  // 174: choir.v1.CutRound
-	(*Charge)(nil),                    // 175: choir.v1.Charge
-	(*CloseRound)(nil),                // 176: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 177: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 178: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 179: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 180: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 181: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 182: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 183: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 184: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 185: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 186: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 187: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 188: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 189: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 190: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 191: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 192: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 193: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 194: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 195: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 196: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 197: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 198: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 199: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 200: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 201: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 202: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 203: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 204: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 205: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 206: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 207: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 208: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 209: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 210: choir.v1.ListOrdersReply
-	(*OrderStatus)(nil),               // 211: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 212: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 213: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 214: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 215: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 216: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 217: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 218: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 219: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 220: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 221: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 222: choir.v1.RunPlan
-	(*Review)(nil),                    // 223: choir.v1.Review
-	(*ModelReview)(nil),               // 224: choir.v1.ModelReview
-	(*Moments)(nil),                   // 225: choir.v1.Moments
-	(*ColumnReview)(nil),              // 226: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 227: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 228: choir.v1.OddNode
-	(*Condition)(nil),                 // 229: choir.v1.Condition
-	(*NodeCondition)(nil),             // 230: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 231: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 232: choir.v1.ModelCondition
-	(*DriftedColumn)(nil),             // 233: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 234: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 235: choir.v1.Overview
-	(*ModelOverview)(nil),             // 236: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 237: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 238: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 239: choir.v1.Concern
-	nil,                               // 240: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 241: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 242: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 243: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 244: choir.v1.CreateToken.LabelsEntry
+	(*Enclosure)(nil),                 // 38: choir.v1.Enclosure
+	(*ProveHeadRequest)(nil),          // 39: choir.v1.ProveHeadRequest
+	(*ProveHeadReply)(nil),            // 40: choir.v1.ProveHeadReply
+	(*LogPrefix)(nil),                 // 41: choir.v1.LogPrefix
+	(*RoundEnd)(nil),                  // 42: choir.v1.RoundEnd
+	(*UploadAddress)(nil),             // 43: choir.v1.UploadAddress
+	(*ReleaseRef)(nil),                // 44: choir.v1.ReleaseRef
+	(*Task)(nil),                      // 45: choir.v1.Task
+	(*ExchangeRequest)(nil),           // 46: choir.v1.ExchangeRequest
+	(*ExchangeReply)(nil),             // 47: choir.v1.ExchangeReply
+	(*RelayRequest)(nil),              // 48: choir.v1.RelayRequest
+	(*RelayReply)(nil),                // 49: choir.v1.RelayReply
+	(*JobSpec)(nil),                   // 50: choir.v1.JobSpec
+	(*Examples)(nil),                  // 51: choir.v1.Examples
+	(*LabelMatch)(nil),                // 52: choir.v1.LabelMatch
+	(*UploadRequest)(nil),             // 53: choir.v1.UploadRequest
+	(*UploadHeader)(nil),              // 54: choir.v1.UploadHeader
+	(*UploadReply)(nil),               // 55: choir.v1.UploadReply
+	(*OutcomeRequest)(nil),            // 56: choir.v1.OutcomeRequest
+	(*Outcome)(nil),                   // 57: choir.v1.Outcome
+	(*Receipt)(nil),                   // 58: choir.v1.Receipt
+	(*Refusal)(nil),                   // 59: choir.v1.Refusal
+	(*BlobRequest)(nil),               // 60: choir.v1.BlobRequest
+	(*BlobChunk)(nil),                 // 61: choir.v1.BlobChunk
+	(*PutBlobReply)(nil),              // 62: choir.v1.PutBlobReply
+	(*ReleaseRequest)(nil),            // 63: choir.v1.ReleaseRequest
+	(*Release)(nil),                   // 64: choir.v1.Release
+	(*Canary)(nil),                    // 65: choir.v1.Canary
+	(*ServingSum)(nil),                // 66: choir.v1.ServingSum
+	(*Variant)(nil),                   // 67: choir.v1.Variant
+	(*EvaluationSum)(nil),             // 68: choir.v1.EvaluationSum
+	(*Figure)(nil),                    // 69: choir.v1.Figure
+	(*Measurement)(nil),               // 70: choir.v1.Measurement
+	(*TrafficReading)(nil),            // 71: choir.v1.TrafficReading
+	(*StepTime)(nil),                  // 72: choir.v1.StepTime
+	(*Straggler)(nil),                 // 73: choir.v1.Straggler
+	(*RoundTime)(nil),                 // 74: choir.v1.RoundTime
+	(*Usage)(nil),                     // 75: choir.v1.Usage
+	(*CreateTokenRequest)(nil),        // 76: choir.v1.CreateTokenRequest
+	(*CreateTokenReply)(nil),          // 77: choir.v1.CreateTokenReply
+	(*ListTokensRequest)(nil),         // 78: choir.v1.ListTokensRequest
+	(*ListTokensReply)(nil),           // 79: choir.v1.ListTokensReply
+	(*TokenStatus)(nil),               // 80: choir.v1.TokenStatus
+	(*RevokeTokenRequest)(nil),        // 81: choir.v1.RevokeTokenRequest
+	(*RevokeTokenReply)(nil),          // 82: choir.v1.RevokeTokenReply
+	(*ListNodesRequest)(nil),          // 83: choir.v1.ListNodesRequest
+	(*ListNodesReply)(nil),            // 84: choir.v1.ListNodesReply
+	(*NodeStatus)(nil),                // 85: choir.v1.NodeStatus
+	(*SpentPeriod)(nil),               // 86: choir.v1.SpentPeriod
+	(*Uptake)(nil),                    // 87: choir.v1.Uptake
+	(*UptakeGroup)(nil),               // 88: choir.v1.UptakeGroup
+	(*JobDecline)(nil),                // 89: choir.v1.JobDecline
+	(*RevokeNodeRequest)(nil),         // 90: choir.v1.RevokeNodeRequest
+	(*RevokeNodeReply)(nil),           // 91: choir.v1.RevokeNodeReply
+	(*RevokePersonRequest)(nil),       // 92: choir.v1.RevokePersonRequest
+	(*RevokePersonReply)(nil),         // 93: choir.v1.RevokePersonReply
+	(*ListJoinsRequest)(nil),          // 94: choir.v1.ListJoinsRequest
+	(*ListJoinsReply)(nil),            // 95: choir.v1.ListJoinsReply
+	(*JoinStatus)(nil),                // 96: choir.v1.JoinStatus
+	(*ApproveCoordinatorRequest)(nil), // 97: choir.v1.ApproveCoordinatorRequest
+	(*ApproveCoordinatorReply)(nil),   // 98: choir.v1.ApproveCoordinatorReply
+	(*RemoveCoordinatorRequest)(nil),  // 99: choir.v1.RemoveCoordinatorRequest
+	(*RemoveCoordinatorReply)(nil),    // 100: choir.v1.RemoveCoordinatorReply
+	(*ListCertificatesRequest)(nil),   // 101: choir.v1.ListCertificatesRequest
+	(*ListCertificatesReply)(nil),     // 102: choir.v1.ListCertificatesReply
+	(*RootStatus)(nil),                // 103: choir.v1.RootStatus
+	(*OfficerStatus)(nil),             // 104: choir.v1.OfficerStatus
+	(*RotateRootRequest)(nil),         // 105: choir.v1.RotateRootRequest
+	(*RotateRootReply)(nil),           // 106: choir.v1.RotateRootReply
+	(*RenewCoordinatorRequest)(nil),   // 107: choir.v1.RenewCoordinatorRequest
+	(*RenewCoordinatorReply)(nil),     // 108: choir.v1.RenewCoordinatorReply
+	(*AdmitOfficerRequest)(nil),       // 109: choir.v1.AdmitOfficerRequest
+	(*AdmitOfficerReply)(nil),         // 110: choir.v1.AdmitOfficerReply
+	(*ListJobsRequest)(nil),           // 111: choir.v1.ListJobsRequest
+	(*ListJobsReply)(nil),             // 112: choir.v1.ListJobsReply
+	(*ControlJobRequest)(nil),         // 113: choir.v1.ControlJobRequest
+	(*ControlJobReply)(nil),           // 114: choir.v1.ControlJobReply
+	(*DeleteJobRequest)(nil),          // 115: choir.v1.DeleteJobRequest
+	(*DeleteJobReply)(nil),            // 116: choir.v1.DeleteJobReply
+	(*DeleteReleaseRequest)(nil),      // 117: choir.v1.DeleteReleaseRequest
+	(*DeleteReleaseReply)(nil),        // 118: choir.v1.DeleteReleaseReply
+	(*PushRequest)(nil),               // 119: choir.v1.PushRequest
+	(*PromoteRequest)(nil),            // 120: choir.v1.PromoteRequest
+	(*RollBackRequest)(nil),           // 121: choir.v1.RollBackRequest
+	(*ListReleasesRequest)(nil),       // 122: choir.v1.ListReleasesRequest
+	(*ListReleasesReply)(nil),         // 123: choir.v1.ListReleasesReply
+	(*SubmitJobRequest)(nil),          // 124: choir.v1.SubmitJobRequest
+	(*SubmitJobReply)(nil),            // 125: choir.v1.SubmitJobReply
+	(*JobUpdate)(nil),                 // 126: choir.v1.JobUpdate
+	(*JobChange)(nil),                 // 127: choir.v1.JobChange
+	(*GetJobRequest)(nil),             // 128: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 129: choir.v1.JobStatus
+	(*SlowNode)(nil),                  // 130: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 131: choir.v1.RoundStatus
+	(*MaskingStatus)(nil),             // 132: choir.v1.MaskingStatus
+	(*GroupStatus)(nil),               // 133: choir.v1.GroupStatus
+	(*StatusRequest)(nil),             // 134: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 135: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 136: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 137: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 138: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 139: choir.v1.Policy
+	(*DecideRequest)(nil),             // 140: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 141: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 142: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 143: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 144: choir.v1.PresenceRequest
+	(*MaskingReport)(nil),             // 145: choir.v1.MaskingReport
+	(*PresenceReply)(nil),             // 146: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 147: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 148: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 149: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 150: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 151: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 152: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 153: choir.v1.CommittedReply
+	(*Command)(nil),                   // 154: choir.v1.Command
+	(*Weights)(nil),                   // 155: choir.v1.Weights
+	(*FileWeights)(nil),               // 156: choir.v1.FileWeights
+	(*Act)(nil),                       // 157: choir.v1.Act
+	(*RestoreCluster)(nil),            // 158: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 159: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 160: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 161: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 162: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 163: choir.v1.Enrol
+	(*SubmitJob)(nil),                 // 164: choir.v1.SubmitJob
+	(*Reads)(nil),                     // 165: choir.v1.Reads
+	(*Prices)(nil),                    // 166: choir.v1.Prices
+	(*OpenRound)(nil),                 // 167: choir.v1.OpenRound
+	(*FixGroups)(nil),                 // 168: choir.v1.FixGroups
+	(*Share)(nil),                     // 169: choir.v1.Share
+	(*GroupTerms)(nil),                // 170: choir.v1.GroupTerms
+	(*SetEvaluation)(nil),             // 171: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 172: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 173: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 174: choir.v1.Accepted
+	(*CutRound)(nil),                  // 175: choir.v1.CutRound
+	(*Charge)(nil),                    // 176: choir.v1.Charge
+	(*CloseRound)(nil),                // 177: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 178: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 179: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 180: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 181: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 182: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 183: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 184: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 185: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 186: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 187: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 188: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 189: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 190: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 191: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 192: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 193: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 194: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 195: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 196: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 197: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 198: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 199: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 200: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 201: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 202: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 203: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 204: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 205: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 206: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 207: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 208: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 209: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 210: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 211: choir.v1.ListOrdersReply
+	(*OrderStatus)(nil),               // 212: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 213: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 214: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 215: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 216: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 217: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 218: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 219: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 220: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 221: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 222: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 223: choir.v1.RunPlan
+	(*Review)(nil),                    // 224: choir.v1.Review
+	(*ModelReview)(nil),               // 225: choir.v1.ModelReview
+	(*Moments)(nil),                   // 226: choir.v1.Moments
+	(*ColumnReview)(nil),              // 227: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 228: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 229: choir.v1.OddNode
+	(*Condition)(nil),                 // 230: choir.v1.Condition
+	(*NodeCondition)(nil),             // 231: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 232: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 233: choir.v1.ModelCondition
+	(*DriftedColumn)(nil),             // 234: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 235: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 236: choir.v1.Overview
+	(*ModelOverview)(nil),             // 237: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 238: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 239: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 240: choir.v1.Concern
+	nil,                               // 241: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 242: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 243: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 244: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 245: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
-	49,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
-	49,  // 1: choir.v1.GetAnswerReply.spec:type_name -> choir.v1.JobSpec
+	50,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
+	50,  // 1: choir.v1.GetAnswerReply.spec:type_name -> choir.v1.JobSpec
 	11,  // 2: choir.v1.LearntReply.releases:type_name -> choir.v1.LearntRelease
 	11,  // 3: choir.v1.LearntReply.doubtful:type_name -> choir.v1.LearntRelease
 	10,  // 4: choir.v1.LearntReply.jobs:type_name -> choir.v1.LearntJob
 	12,  // 5: choir.v1.LearntJob.lessons:type_name -> choir.v1.Lesson
 	12,  // 6: choir.v1.LearntRelease.lessons:type_name -> choir.v1.Lesson
 	23,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	159, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	160, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	28,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	240, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	241, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	28,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
 	35,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	28,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
@@ -20283,349 +20413,350 @@ var file_choir_v1_choir_proto_depIdxs = []int32{
 	30,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	31,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	33,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	229, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	230, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	28,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	32,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	227, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	228, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
 	28,  // 23: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
-	44,  // 24: choir.v1.PollReply.task:type_name -> choir.v1.Task
-	42,  // 25: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
-	43,  // 26: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
-	41,  // 27: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
-	43,  // 28: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	213, // 29: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	40,  // 30: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
-	28,  // 31: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
-	28,  // 32: choir.v1.Task.key:type_name -> choir.v1.RoundKey
-	0,   // 33: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
-	49,  // 34: choir.v1.Task.job:type_name -> choir.v1.JobSpec
-	27,  // 35: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
-	26,  // 36: choir.v1.Task.signatures:type_name -> choir.v1.Signature
-	28,  // 37: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	221, // 38: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	221, // 39: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
-	28,  // 40: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
-	2,   // 41: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
-	2,   // 42: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
-	45,  // 43: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
-	51,  // 44: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	50,  // 45: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	43,  // 46: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	53,  // 47: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
-	28,  // 48: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	56,  // 49: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
-	28,  // 50: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	57,  // 51: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	58,  // 52: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
-	26,  // 53: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
-	26,  // 54: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	38,  // 55: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
-	39,  // 56: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
-	66,  // 57: choir.v1.Release.variants:type_name -> choir.v1.Variant
-	26,  // 58: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	64,  // 59: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	87,  // 60: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	221, // 61: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	221, // 62: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
-	65,  // 63: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	65,  // 64: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	67,  // 65: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	68,  // 66: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	68,  // 67: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	70,  // 68: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
-	71,  // 69: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
-	72,  // 70: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
-	2,   // 71: choir.v1.StepTime.step:type_name -> choir.v1.Step
-	71,  // 72: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
-	72,  // 73: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	241, // 74: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	79,  // 75: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	242, // 76: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	84,  // 77: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	243, // 78: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	88,  // 79: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	31,  // 80: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	86,  // 81: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	85,  // 82: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	86,  // 83: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	95,  // 84: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	102, // 85: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	194, // 86: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	103, // 87: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	194, // 88: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	194, // 89: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	128, // 90: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	123, // 91: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	60,  // 92: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	63,  // 93: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	49,  // 94: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	49,  // 95: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
-	125, // 96: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
-	126, // 97: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
-	130, // 98: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	148, // 99: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	66,  // 100: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	129, // 101: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	222, // 102: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	223, // 103: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	228, // 104: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
-	49,  // 105: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
-	125, // 106: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
-	36,  // 107: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
-	74,  // 108: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
-	74,  // 109: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
-	30,  // 110: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 111: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	67,  // 112: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	131, // 113: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	73,  // 114: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
-	2,   // 115: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	132, // 116: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	168, // 117: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	135, // 118: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	28,  // 119: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	43,  // 120: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	28,  // 121: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 122: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	148, // 123: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	148, // 124: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	147, // 125: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	146, // 126: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	144, // 127: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	230, // 128: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	36,  // 129: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
-	70,  // 130: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
-	33,  // 131: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	30,  // 132: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	31,  // 133: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	26,  // 134: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	158, // 135: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	160, // 136: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	161, // 137: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	162, // 138: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	163, // 139: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	166, // 140: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	172, // 141: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	174, // 142: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	175, // 143: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	176, // 144: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	178, // 145: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	179, // 146: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	180, // 147: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	192, // 148: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	181, // 149: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	182, // 150: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	186, // 151: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	187, // 152: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	188, // 153: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	189, // 154: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	191, // 155: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	193, // 156: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	195, // 157: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	197, // 158: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	204, // 159: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	198, // 160: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	199, // 161: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	157, // 162: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	200, // 163: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	201, // 164: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	202, // 165: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	203, // 166: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	15,  // 167: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	190, // 168: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	167, // 169: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	171, // 170: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	205, // 171: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	206, // 172: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	183, // 173: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	196, // 174: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	154, // 175: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	156, // 176: choir.v1.Command.act:type_name -> choir.v1.Act
-	154, // 177: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	69,  // 178: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	155, // 179: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	159, // 180: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	27,  // 181: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	244, // 182: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	49,  // 183: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	165, // 184: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	220, // 185: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	164, // 186: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	28,  // 187: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 188: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	167, // 189: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	28,  // 190: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	169, // 191: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	168, // 192: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	28,  // 193: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	28,  // 194: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	173, // 195: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	28,  // 196: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	28,  // 197: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	28,  // 198: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	67,  // 199: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	177, // 200: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	170, // 201: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	223, // 202: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	28,  // 203: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	28,  // 204: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	66,  // 205: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	67,  // 206: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	28,  // 207: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	220, // 208: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	222, // 209: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	194, // 210: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	194, // 211: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	211, // 212: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	212, // 213: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	19,  // 214: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	216, // 215: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	213, // 216: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	221, // 217: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	221, // 218: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	224, // 219: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	226, // 220: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	225, // 221: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	225, // 222: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	227, // 223: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	231, // 224: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	232, // 225: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	233, // 226: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	236, // 227: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	239, // 228: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	68,  // 229: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	68,  // 230: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	237, // 231: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	238, // 232: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	68,  // 233: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	16,  // 234: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	18,  // 235: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	24,  // 236: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	19,  // 237: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	29,  // 238: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	52,  // 239: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	55,  // 240: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	59,  // 241: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	62,  // 242: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	45,  // 243: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	75,  // 244: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	77,  // 245: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	80,  // 246: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	82,  // 247: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	89,  // 248: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	91,  // 249: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	93,  // 250: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	96,  // 251: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	100, // 252: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	104, // 253: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	106, // 254: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	108, // 255: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	98,  // 256: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	110, // 257: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	112, // 258: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	121, // 259: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	123, // 260: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	127, // 261: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	127, // 262: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	62,  // 263: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	59,  // 264: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	133, // 265: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	136, // 266: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	114, // 267: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	116, // 268: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	217, // 269: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	120, // 270: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	119, // 271: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	118, // 272: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	60,  // 273: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	137, // 274: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	139, // 275: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	207, // 276: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	209, // 277: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	214, // 278: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 279: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 280: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 281: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	184, // 282: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	218, // 283: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	21,  // 284: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	13,  // 285: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	38,  // 286: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	141, // 287: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	60,  // 288: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	59,  // 289: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	143, // 290: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	149, // 291: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	151, // 292: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	47,  // 293: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	234, // 294: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	17,  // 295: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	17,  // 296: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	25,  // 297: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	20,  // 298: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	37,  // 299: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	54,  // 300: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	56,  // 301: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	60,  // 302: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	63,  // 303: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	46,  // 304: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	76,  // 305: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	78,  // 306: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	81,  // 307: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	83,  // 308: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	90,  // 309: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	92,  // 310: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	94,  // 311: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	97,  // 312: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	101, // 313: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	105, // 314: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	107, // 315: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	109, // 316: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	99,  // 317: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	111, // 318: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	113, // 319: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	122, // 320: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	124, // 321: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	128, // 322: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	128, // 323: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	63,  // 324: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	60,  // 325: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	134, // 326: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	60,  // 327: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	115, // 328: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	117, // 329: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	60,  // 330: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	63,  // 331: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	63,  // 332: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	124, // 333: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 334: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	138, // 335: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	140, // 336: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	208, // 337: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	210, // 338: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	215, // 339: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 340: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 341: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 342: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	185, // 343: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	219, // 344: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	22,  // 345: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	14,  // 346: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	39,  // 347: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	142, // 348: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	61,  // 349: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	60,  // 350: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	145, // 351: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	150, // 352: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	152, // 353: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	48,  // 354: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	235, // 355: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	295, // [295:356] is the sub-list for method output_type
-	234, // [234:295] is the sub-list for method input_type
-	234, // [234:234] is the sub-list for extension type_name
-	234, // [234:234] is the sub-list for extension extendee
-	0,   // [0:234] is the sub-list for field type_name
+	45,  // 24: choir.v1.PollReply.task:type_name -> choir.v1.Task
+	43,  // 25: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
+	44,  // 26: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
+	42,  // 27: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
+	44,  // 28: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
+	214, // 29: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	38,  // 30: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
+	41,  // 31: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
+	28,  // 32: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
+	28,  // 33: choir.v1.Task.key:type_name -> choir.v1.RoundKey
+	0,   // 34: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
+	50,  // 35: choir.v1.Task.job:type_name -> choir.v1.JobSpec
+	27,  // 36: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
+	26,  // 37: choir.v1.Task.signatures:type_name -> choir.v1.Signature
+	28,  // 38: choir.v1.Task.next:type_name -> choir.v1.RoundKey
+	222, // 39: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	222, // 40: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	28,  // 41: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
+	2,   // 42: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
+	2,   // 43: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
+	46,  // 44: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
+	52,  // 45: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	51,  // 46: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	44,  // 47: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	54,  // 48: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	28,  // 49: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
+	57,  // 50: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	28,  // 51: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
+	58,  // 52: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	59,  // 53: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	26,  // 54: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
+	26,  // 55: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
+	39,  // 56: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
+	40,  // 57: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
+	67,  // 58: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	26,  // 59: choir.v1.Release.signatures:type_name -> choir.v1.Signature
+	65,  // 60: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	88,  // 61: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	222, // 62: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	222, // 63: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	66,  // 64: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	66,  // 65: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	68,  // 66: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	69,  // 67: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	69,  // 68: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
+	71,  // 69: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
+	72,  // 70: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
+	73,  // 71: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
+	2,   // 72: choir.v1.StepTime.step:type_name -> choir.v1.Step
+	72,  // 73: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
+	73,  // 74: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
+	242, // 75: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	80,  // 76: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	243, // 77: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	85,  // 78: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	244, // 79: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	89,  // 80: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	31,  // 81: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	87,  // 82: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	86,  // 83: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	87,  // 84: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	96,  // 85: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	103, // 86: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	195, // 87: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	104, // 88: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	195, // 89: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	195, // 90: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	129, // 91: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	124, // 92: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	61,  // 93: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	64,  // 94: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	50,  // 95: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	50,  // 96: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
+	126, // 97: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
+	127, // 98: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
+	131, // 99: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	149, // 100: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	67,  // 101: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	130, // 102: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	223, // 103: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	224, // 104: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	229, // 105: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	50,  // 106: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
+	126, // 107: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	36,  // 108: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
+	75,  // 109: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
+	75,  // 110: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
+	30,  // 111: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 112: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	68,  // 113: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	132, // 114: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	74,  // 115: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
+	2,   // 116: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	133, // 117: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	169, // 118: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	136, // 119: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	28,  // 120: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	44,  // 121: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	28,  // 122: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 123: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	149, // 124: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	149, // 125: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	148, // 126: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	147, // 127: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	145, // 128: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	231, // 129: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	36,  // 130: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	71,  // 131: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
+	33,  // 132: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	30,  // 133: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	31,  // 134: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	26,  // 135: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	159, // 136: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	161, // 137: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	162, // 138: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	163, // 139: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	164, // 140: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	167, // 141: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	173, // 142: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	175, // 143: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	176, // 144: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	177, // 145: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	179, // 146: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	180, // 147: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	181, // 148: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	193, // 149: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	182, // 150: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	183, // 151: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	187, // 152: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	188, // 153: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	189, // 154: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	190, // 155: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	192, // 156: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	194, // 157: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	196, // 158: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	198, // 159: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	205, // 160: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	199, // 161: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	200, // 162: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	158, // 163: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	201, // 164: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	202, // 165: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	203, // 166: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	204, // 167: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	15,  // 168: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	191, // 169: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	168, // 170: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	172, // 171: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	206, // 172: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	207, // 173: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	184, // 174: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	197, // 175: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	155, // 176: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	157, // 177: choir.v1.Command.act:type_name -> choir.v1.Act
+	155, // 178: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	70,  // 179: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	156, // 180: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	160, // 181: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	27,  // 182: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	245, // 183: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	50,  // 184: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	166, // 185: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	221, // 186: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	165, // 187: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	28,  // 188: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 189: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	168, // 190: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	28,  // 191: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	170, // 192: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	169, // 193: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	28,  // 194: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	28,  // 195: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	174, // 196: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	28,  // 197: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	28,  // 198: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	28,  // 199: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	68,  // 200: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	178, // 201: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	171, // 202: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	224, // 203: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	28,  // 204: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	28,  // 205: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	67,  // 206: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	68,  // 207: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	28,  // 208: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	221, // 209: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	223, // 210: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	195, // 211: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	195, // 212: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	212, // 213: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	213, // 214: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	19,  // 215: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	217, // 216: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	214, // 217: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	222, // 218: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	222, // 219: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	225, // 220: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	227, // 221: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	226, // 222: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	226, // 223: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	228, // 224: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	232, // 225: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	233, // 226: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	234, // 227: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	237, // 228: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	240, // 229: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	69,  // 230: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	69,  // 231: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	238, // 232: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	239, // 233: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	69,  // 234: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	16,  // 235: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	18,  // 236: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	24,  // 237: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	19,  // 238: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	29,  // 239: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	53,  // 240: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	56,  // 241: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	60,  // 242: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	63,  // 243: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	46,  // 244: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	76,  // 245: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	78,  // 246: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	81,  // 247: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	83,  // 248: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	90,  // 249: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	92,  // 250: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	94,  // 251: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	97,  // 252: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	101, // 253: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	105, // 254: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	107, // 255: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	109, // 256: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	99,  // 257: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	111, // 258: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	113, // 259: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	122, // 260: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	124, // 261: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	128, // 262: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	128, // 263: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	63,  // 264: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	60,  // 265: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	134, // 266: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	137, // 267: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	115, // 268: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	117, // 269: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	218, // 270: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	121, // 271: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	120, // 272: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	119, // 273: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	61,  // 274: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	138, // 275: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	140, // 276: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	208, // 277: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	210, // 278: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	215, // 279: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 280: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 281: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 282: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	185, // 283: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	219, // 284: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	21,  // 285: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	13,  // 286: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	39,  // 287: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	142, // 288: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	61,  // 289: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	60,  // 290: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	144, // 291: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	150, // 292: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	152, // 293: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	48,  // 294: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	235, // 295: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	17,  // 296: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	17,  // 297: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	25,  // 298: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	20,  // 299: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	37,  // 300: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	55,  // 301: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	57,  // 302: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	61,  // 303: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	64,  // 304: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	47,  // 305: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	77,  // 306: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	79,  // 307: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	82,  // 308: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	84,  // 309: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	91,  // 310: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	93,  // 311: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	95,  // 312: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	98,  // 313: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	102, // 314: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	106, // 315: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	108, // 316: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	110, // 317: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	100, // 318: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	112, // 319: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	114, // 320: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	123, // 321: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	125, // 322: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	129, // 323: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	129, // 324: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	64,  // 325: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	61,  // 326: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	135, // 327: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	61,  // 328: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	116, // 329: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	118, // 330: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	61,  // 331: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	64,  // 332: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	64,  // 333: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	125, // 334: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 335: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	139, // 336: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	141, // 337: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	209, // 338: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	211, // 339: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	216, // 340: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 341: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 342: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 343: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	186, // 344: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	220, // 345: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	22,  // 346: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	14,  // 347: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	40,  // 348: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	143, // 349: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	62,  // 350: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	61,  // 351: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	146, // 352: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	151, // 353: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	153, // 354: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	49,  // 355: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	236, // 356: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	296, // [296:357] is the sub-list for method output_type
+	235, // [235:296] is the sub-list for method input_type
+	235, // [235:235] is the sub-list for extension type_name
+	235, // [235:235] is the sub-list for extension extendee
+	0,   // [0:235] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -20633,28 +20764,28 @@ func file_choir_v1_choir_proto_init() {
 	if File_choir_v1_choir_proto != nil {
 		return
 	}
-	file_choir_v1_choir_proto_msgTypes[49].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[50].OneofWrappers = []any{
 		(*UploadRequest_Header)(nil),
 		(*UploadRequest_Chunk)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[51].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[52].OneofWrappers = []any{
 		(*UploadReply_Acknowledged)(nil),
 		(*UploadReply_Outcome)(nil),
 		(*UploadReply_Offset)(nil),
 		(*UploadReply_Wait)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[53].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[54].OneofWrappers = []any{
 		(*Outcome_Receipt)(nil),
 		(*Outcome_Refusal)(nil),
 		(*Outcome_Pending)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[115].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[116].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 		(*PushRequest_Validation)(nil),
 		(*PushRequest_Public)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[150].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[151].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -20703,7 +20834,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   242,
+			NumMessages:   243,
 			NumExtensions: 0,
 			NumServices:   19,
 		},

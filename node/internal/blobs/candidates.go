@@ -1,0 +1,54 @@
+package blobs
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"slices"
+	"sync"
+
+	"choir.example/fedavg"
+	"choir.example/node/internal/transport"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// smallCandidate is the size in bytes up to which a round trip for each candidate matters.
+const smallCandidate = 1 << 20
+
+// prefetchCandidates writes the candidates after a task's first to the disk, all in one round trip.
+// Fetch finds them there, and fetches whatever is missing.
+func (f *Fetcher) prefetchCandidates(ctx context.Context, t *choirv1.Task) {
+	var (
+		wg          sync.WaitGroup
+		mu          sync.Mutex // guards done and total
+		done, total uint64
+	)
+	disk := f.Cache.Transfers(ofTask)
+	f.Progress.Computing() // the first download has ended
+	f.Progress.Downloading(0, 0)
+	for i, id := range t.Candidates[:min(len(t.Candidates), fedavg.MaxParts)] {
+		same := func(other []byte) bool { return bytes.Equal(other, id) }
+		if i == 0 || slices.ContainsFunc(t.Candidates[:i], same) || f.has(t, id) {
+			continue
+		}
+		p := &transport.Prefetch{ID: id, Disk: disk, Most: smallCandidate,
+			Has: len(disk.Read(hex.EncodeToString(id)))}
+		p.Progress = func(more, ofMore int) {
+			mu.Lock()
+			defer mu.Unlock()
+			done, total = done+uint64(more), total+uint64(ofMore)
+			f.Progress.Downloading(done, total)
+		}
+		wg.Go(func() { _ = f.Client.Prefetch(ctx, p) }) // Fetch reports what fails again
+	}
+	wg.Wait()
+}
+
+// has reports whether a blob of a task needs no download.
+func (f *Fetcher) has(t *choirv1.Task, id []byte) bool {
+	if len(id) != 32 { // Fetch refuses it
+		return true
+	}
+	kept, _ := f.Cache.Find(id)
+	return kept != nil || f.Releases.SavedBlob(t.Job.GetModel(), [32]byte(id)) != nil
+}
