@@ -55,7 +55,7 @@ func (n *Node) workWhilePolling(
 	var wg, meanwhile sync.WaitGroup
 	uploaded := false
 	if !t.Grouped {
-		meanwhile.Go(func() { uploaded = n.worker.UploadMeanwhile(working) })
+		meanwhile.Go(func() { uploaded = n.worker.UploadMeanwhile(working, t.Key) })
 	}
 	wg.Go(func() {
 		ok = n.worker.Do(task, t, sending)

@@ -14,6 +14,8 @@ import (
 	"choir.example/node/store"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
 )
 
 // errSecretsLost declines an attempt whose session has ended, or whose payload is lost. To mask a
@@ -168,8 +170,11 @@ func (w *Worker) SettleDoubts(t *choirv1.Task) {
 
 // UploadMeanwhile sends masked updates while the node works on a task, until ctx ends. The rounds
 // of other jobs then need not wait for that task. It reports whether it left answers to be fetched.
-func (w *Worker) UploadMeanwhile(ctx context.Context) (sent bool) {
+func (w *Worker) UploadMeanwhile(ctx context.Context, task *choirv1.RoundKey) (sent bool) {
 	for t := w.Sessions.AwaitUpload(ctx); t != nil; t = w.Sessions.AwaitUpload(ctx) {
+		if proto.Equal(t.Key, task) {
+			break // the task is about to end, and to interrupt its upload would cost a round trip
+		}
 		err := w.uploadSpooled(ctx, t)
 		sent = true
 		if err != nil && ctx.Err() != nil {
