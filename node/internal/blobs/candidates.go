@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/jobspec"
 	"choir.example/node/internal/transport"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -17,7 +18,7 @@ const smallCandidate = 1 << 20
 
 // prefetchCandidates writes the candidates after a task's first to the disk, all in one round trip.
 // Fetch finds them there, and fetches whatever is missing.
-func (f *Fetcher) prefetchCandidates(ctx context.Context, t *choirv1.Task) {
+func (f *Fetcher) prefetchCandidates(ctx context.Context, t *choirv1.Task, job *jobspec.Job) {
 	var (
 		wg          sync.WaitGroup
 		mu          sync.Mutex // guards done and total
@@ -28,7 +29,8 @@ func (f *Fetcher) prefetchCandidates(ctx context.Context, t *choirv1.Task) {
 	f.Progress.Downloading(0, 0)
 	for i, id := range t.Candidates[:min(len(t.Candidates), fedavg.MaxParts)] {
 		same := func(other []byte) bool { return bytes.Equal(other, id) }
-		if i == 0 || slices.ContainsFunc(t.Candidates[:i], same) || f.has(t, id) {
+		if i == 0 || slices.ContainsFunc(t.Candidates[:i], same) || isDerived(t, i, job) ||
+			f.has(t, id) {
 			continue
 		}
 		p := &transport.Prefetch{ID: id, Disk: disk, Most: smallCandidate,

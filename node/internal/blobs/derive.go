@@ -62,14 +62,20 @@ func (f *Fetcher) firstModel(ctx context.Context, t *choirv1.Task, job *jobspec.
 	return job.FirstModel(t.Job, statistics, nil)
 }
 
+// isDerived reports whether a node tries to make a task's candidate from the one before.
+func isDerived(t *choirv1.Task, i int, job *jobspec.Job) bool {
+	if job == nil || !job.Adaptive || i < 1 {
+		return false
+	}
+	names := job.Declared.Variants(t.Job)
+	name := names[i%len(names)]
+	return name == model.VariantInt8 || name == model.VariantStudentInt8
+}
+
 // int8Candidate returns the int8 form of the candidate before id, or nil if id is no such variant.
 func (f *Fetcher) int8Candidate(t *choirv1.Task, id []byte, job *jobspec.Job) *model.Model {
-	names := job.Declared.Variants(t.Job)
 	i := slices.IndexFunc(t.Candidates, func(c []byte) bool { return bytes.Equal(c, id) })
-	if i < 1 {
-		return nil
-	}
-	if name := names[i%len(names)]; name != model.VariantInt8 && name != model.VariantStudentInt8 {
+	if !isDerived(t, i, job) {
 		return nil
 	}
 	// quantising takes a further copy of the parameters

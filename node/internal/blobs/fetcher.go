@@ -124,7 +124,7 @@ func (f *Fetcher) fetchKept(
 		}
 		if len(t.Candidates) > 1 && bytes.Equal(id, t.Candidates[0]) && len(body) <= smallCandidate &&
 			len(f.Cache.FrozenTensors(t.Key.GetJob())) == 0 && f.Client.IsFar() {
-			f.prefetchCandidates(ctx, t)
+			f.prefetchCandidates(ctx, t, job)
 		}
 	}
 	to := f.Cache.keptFor(t)

@@ -58,7 +58,8 @@ func (k *known) complete(reply *choirv1.PollReply) error {
 			k.keep(part{rpc.Digest(p), proto.CloneOf(p)})
 		}
 	}
-	if job := t.Key.GetJob(); len(t.Model) == 32 {
+	if len(t.Model) == 32 {
+		job := t.Key.GetJob()
 		others := slices.DeleteFunc(k.models, func(m jobModel) bool { return m.job == job })
 		k.models = append(others[max(0, len(others)-rpc.MaxKnown+1):], jobModel{job, t.Model})
 	}
