@@ -51,7 +51,7 @@ func (f *Fetcher) firstModel(ctx context.Context, t *choirv1.Task, job *jobspec.
 	if job.Schema == nil {
 		return job.FirstModel(t.Job, nil, nil)
 	}
-	body, err := f.fetchKept(ctx, t, t.Statistics, job)
+	body, err := f.Client.Fetch(ctx, f.downloadForTask(t.Statistics)) // not kept: the model has them
 	if err != nil {
 		return nil
 	}
