@@ -40,8 +40,9 @@ func (t *tracker) report(s *choirv1.JobStatus) {
 		t.run.Settings(plan)
 	}
 	t.reportRounds(s.Rounds)
+	// A tag stays until it is replaced, so each digest comes with its release, or with 0.
 	tags := map[string]any{"federation": t.cluster, "job": s.Name, "state": s.State,
-		"model_digest": hex.EncodeToString(t.model)}
+		"release": 0, "model_digest": hex.EncodeToString(t.model)}
 	if s.Epsilon > 0 {
 		tags["epsilon"] = s.Epsilon
 	}
@@ -66,25 +67,42 @@ func (t *tracker) report(s *choirv1.JobStatus) {
 
 func (t *tracker) reportRounds(rounds []*choirv1.RoundStatus) {
 	for _, r := range rounds {
-		if r.Round <= t.round || r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN ||
-			r.State != state.PhaseClosed {
+		if r.Round <= t.round || !madeModel(r) {
 			continue
 		}
 		t.round, t.model = r.Round, r.Model
-		t.run.Metrics("", int64(r.Round), time.Time{}, quality.Of(r.Evaluation))
-		t.run.Metrics("updates", int64(r.Round), time.Time{}, r.Accepted)
+		t.run.Metrics("", int64(r.Round), closedAt(r), quality.Of(r.Evaluation))
+		t.run.Metrics("updates", int64(r.Round), closedAt(r), r.Accepted)
 	}
 }
 
 // reportVariants reports the figures of a release at the round that made its model.
 func (t *tracker) reportVariants(s *choirv1.JobStatus, variants []view.Variant) {
+	var at time.Time
+	for _, r := range s.Rounds {
+		if r.Round == s.ReleasedRound && madeModel(r) {
+			at = closedAt(r)
+		}
+	}
 	for _, v := range variants {
 		prefix := "release."
 		if v.Synthetic {
 			prefix = "made_up."
 		}
-		t.run.Metrics(prefix+v.Name, int64(s.ReleasedRound), time.Time{}, v.Metrics)
+		t.run.Metrics(prefix+v.Name, int64(s.ReleasedRound), at, v.Metrics)
 	}
+}
+
+func madeModel(r *choirv1.RoundStatus) bool {
+	return r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && r.State == state.PhaseClosed
+}
+
+// closedAt is the same for all who watch a job. It is zero if the round's time was not measured.
+func closedAt(r *choirv1.RoundStatus) time.Time {
+	if r.Time == nil {
+		return time.Time{}
+	}
+	return time.UnixMilli(r.Time.OpenedMs + int64(r.Time.Ms))
 }
 
 func (t *tracker) end() {
