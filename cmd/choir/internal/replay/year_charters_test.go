@@ -26,7 +26,8 @@ func pricesCharters(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		schema, job := readJob(t, yearSchema("car, bus"),
-			"rounds: 2\narchitecture: {name: linear}\nlocal: {epochs: 20, learning_rate: 0.05}")
+			"rounds: 2\narchitecture: {name: linear}\nlocal: {epochs: 20, learning_rate: 0.05}\n"+
+				"compression: {codec: none}") // the codec needs more rounds for such precision
 		p, err := newPlayer(t.Context(), newTable(schema), yearNodes[:shops], Config{Job: job})
 		must(t, err)
 		defer func() { must(t, p.close()) }()
