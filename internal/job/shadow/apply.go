@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"choir.example/internal/intcodec/entropy"
 	"choir.example/internal/raw"
@@ -21,7 +22,7 @@ var errCut = errors.New("it is cut short, or longer than the model")
 // result. Unless the chain has edits, that is file itself. After an error file is spoilt. A chain
 // for another shadow need not be an error: check the digest of the result.
 func Apply(file, chain []byte) (_ []byte, err error) {
-	a := applier{steps: make([]int32, min(block, len(file)/4)), rest: chain}
+	a := applier{rest: chain}
 	for i := 1; len(a.rest) > 0; i++ {
 		switch from := bodyStart(file); {
 		case i > MaxChain:
@@ -100,7 +101,9 @@ func (a *applier) cut(from *[]byte, width uint64) (front []byte, ok bool) {
 // add moves each number of a span by the steps that the chain has for it.
 func (a *applier) add(span []byte, step float32) (err error) {
 	for len(span) > 0 {
-		steps := a.steps[:min(block, len(span)/4)]
+		n := min(block, len(span)/4)
+		a.steps = slices.Grow(a.steps[:0], n)
+		steps := a.steps[:n]
 		if a.rest, err = entropy.Decode(steps, a.rest); err != nil {
 			return err
 		}

@@ -48,3 +48,12 @@ func TestEditsAreExactAndSmall(t *testing.T) {
 		}
 	}
 }
+
+// A coordinator may send any chain, also one whose edits make room for a longer difference.
+func TestDifferenceAfterEditsThatLengthenTheFile(t *testing.T) {
+	edits := slices.Concat([]byte{versionEdits, 12, 0, 20}, make([]byte, 20), []byte{0, 0, 0})
+	got, err := Apply(fileOf(0), append(edits, differenceOf(1, 1, 2, 3, 4, 5, 6)...))
+	if err != nil || !bytes.Equal(got, fileOf(1, 2, 3, 4, 5, 6)) {
+		t.Errorf("%v, %v", got, err)
+	}
+}
