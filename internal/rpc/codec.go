@@ -15,8 +15,11 @@ import (
 )
 
 // codec is gRPC's codec for protobuf messages with fewer copies of the chunks of models and
-// updates. The bytes on the wire are the same. It sends a chunk out of the slice in which it is, so
-// the sender must not change that slice afterwards, and copies it only once when it arrives.
+// updates. The bytes on the wire are the same. It sends a blob's chunk out of the slice in which it
+// is, so the sender must not change that slice afterwards. It copies a chunk once when it arrives.
+//
+// An upload's chunk is copied before it is sent, because the node reuses its memory. gRPC may still
+// read a chunk after the call has ended, and a coordinator's acknowledgement proves nothing.
 type codec struct {
 	encoding.CodecV2
 	copies buffers
@@ -38,7 +41,7 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	}
 	switch m := v.(type) {
 	case *choirv1.UploadRequest:
-		field, chunk = 2, m.GetChunk()
+		field, chunk, copied = 2, m.GetChunk(), true
 	case *choirv1.BlobChunk:
 		field, chunk = 1, m.GetData()
 		rest, err = proto.Marshal(&choirv1.BlobChunk{Total: m.GetTotal(), Id: m.GetId(),

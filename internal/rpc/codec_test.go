@@ -151,3 +151,18 @@ func TestCopiedChunkMayBeOverwritten(t *testing.T) {
 		t.Error("the chunk is not in the room that the receiver gave")
 	}
 }
+
+// What a node later keeps in an envelope's memory must not leave with a chunk that is still queued.
+func TestUploadedChunkMayBeOverwritten(t *testing.T) {
+	envelope := bytes.Repeat([]byte{5}, 20_000)
+	m := &choirv1.UploadRequest{Body: &choirv1.UploadRequest_Chunk{Chunk: envelope}}
+	want, got := proto.Clone(m), &choirv1.UploadRequest{}
+	out, err := newCodec().Marshal(m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	clear(envelope)
+	if err := newCodec().Unmarshal(out, got); err != nil || !proto.Equal(got, want) {
+		t.Errorf("another chunk has arrived (%v)", err)
+	}
+}

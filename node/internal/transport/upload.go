@@ -44,7 +44,6 @@ type Upload struct {
 	most     map[string]uint64 // by address: bytes that it has acknowledged
 	saved    string            // the holder on disk; empty: the envelope is not there
 	wentBack bool              // since the last progress
-	lent     bool              // gRPC may still read a chunk that was not acknowledged
 }
 
 // Seal makes the envelope, or takes the one that an earlier process began to send.
@@ -96,7 +95,6 @@ func (u *Upload) send(ctx context.Context, l *link) (out *choirv1.Outcome, err e
 		s := &uploadStream{Upload: u, stream: stream, watchdog: w, size: uint64(len(u.envelope)),
 			window: l.client.line.takeWindow(), signer: l.signer.Load()}
 		out, err = s.run()
-		u.lent = u.lent || s.arrived < s.next
 		if r := out.GetReceipt(); r != nil {
 			l.signer.Store(s.signer.complete(r))
 			l.client.line.leaveWindow(&s.window)
@@ -201,11 +199,9 @@ func (s *uploadStream) fill() {
 	}
 }
 
-// Close frees the envelope.
+// Close frees the envelope. gRPC has only copies of its chunks.
 func (u *Upload) Close() {
-	if !u.lent {
-		memory.Reuse(u.envelope)
-	}
+	memory.Reuse(u.envelope)
 	u.envelope = nil
 }
 
