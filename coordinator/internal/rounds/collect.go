@@ -219,6 +219,9 @@ func (k *Collector) next(ctx context.Context, ahead *headStart) (batch []*intake
 		if !open && !busy {
 			return nil, false
 		}
+		if longer > 0 {
+			longer = min(longer, k.timeToSpare())
+		}
 		if n > 0 && late == nil {
 			timer := time.NewTimer(k.rounds.Config.BatchDelay + longer)
 			defer timer.Stop()

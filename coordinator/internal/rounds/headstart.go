@@ -7,6 +7,7 @@ import (
 
 	"choir.example/coordinator/internal/intake"
 	"choir.example/internal/job/encoding"
+	"choir.example/internal/protocol"
 )
 
 // A batch costs about as much as three of its updates: its sum is hashed, sealed and stored, and
@@ -60,6 +61,8 @@ const (
 	batchPace = 10 << 20
 	// mostLonger leaves time for the commit before a node takes its upload elsewhere.
 	mostLonger = 3 * time.Second
+	// commitTime is the end of an attempt, in which no batch waits longer.
+	commitTime = 5 * time.Second
 )
 
 // longer returns how much longer than usual the pending updates wait for others. k.mu must be held.
@@ -69,6 +72,16 @@ func (k *Collector) longer() time.Duration {
 	}
 	wait := time.Duration(k.pending[0].PayloadSize()) * time.Second / batchPace
 	return min(wait.Truncate(batchQuiet), mostLonger)
+}
+
+// timeToSpare returns how much longer a batch may wait, and still count before the deadline.
+func (k *Collector) timeToSpare() time.Duration {
+	j, ok := k.rounds.Replica.State().Jobs[k.key.Job]
+	if !ok {
+		return 0
+	}
+	left := k.rounds.RemainingMs(j.MustSpec(), k.key.Key(), protocol.Current)
+	return max(time.Duration(left)*time.Millisecond-commitTime, 0)
 }
 
 // usualUpdates estimates how many updates this coordinator gets in the attempt: as many as in the

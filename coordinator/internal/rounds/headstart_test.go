@@ -49,3 +49,13 @@ func TestLargeUpdatesDoNotWaitForAStraggler(t *testing.T) {
 		l.closedWith(r, u, u, u)
 	})
 }
+
+func TestLargeUpdatesDoNotWaitBeyondTheDeadline(t *testing.T) {
+	withLargeUpdates(t, func(l *testLeader, r *state.Round, u *fedavg.Update) {
+		l.Openings.Note(r.Key(testJob), time.Now(), l.Replica.Term())
+		l.pass(time.Minute - 2*batchQuiet)
+		l.send(r, "a b", u)
+		l.pass(time.Second)
+		l.closedWith(r, u, u)
+	})
+}
