@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"math"
 	"slices"
 	"sync"
 	"unsafe"
@@ -50,9 +51,12 @@ func Make[T byte | float32 | int64](n int) []T {
 func takeSpare(n int) (best []byte) {
 	spares.Lock()
 	defer spares.Unlock()
-	at := -1
+	at, waste := -1, n/2 // callers count what they ask for against their limits
+	if n >= Large {
+		waste = 2 * min(n, math.MaxInt/2) // a payload takes the place of its model
+	}
 	for i, p := range spares.all {
-		if b := p.Value(); b != nil && cap(*b) >= n && cap(*b)/3 <= n &&
+		if b := p.Value(); b != nil && cap(*b) >= n && cap(*b)-n <= waste &&
 			(at < 0 || cap(*b) < cap(best)) {
 			at, best = i, *b
 		}

@@ -10,10 +10,10 @@ func TestBuffersAreReusedUntilACollection(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	runtime.GC()
 	first := func(b []byte) *byte { return &b[:1][0] }
-	small, large := Buffer(1<<20), Buffer(2<<20)
+	small, large := Buffer(1<<20), Buffer(5<<18)
 	Reuse(append(large, 7))
 	Reuse(small)
-	for _, n := range []int{100 << 10, 3 << 20} {
+	for _, n := range []int{600 << 10, 3 << 20} {
 		if b := Buffer(n); first(b) == first(small) || first(b) == first(large) || cap(b) < n {
 			t.Errorf("%d bytes got a spare that does not suit them, or a room of %d", n, cap(b))
 		}
@@ -25,7 +25,7 @@ func TestBuffersAreReusedUntilACollection(t *testing.T) {
 	}
 	Reuse(large)
 	runtime.GC()
-	if first(Buffer(2<<20)) == first(large) {
+	if first(Buffer(5<<18)) == first(large) {
 		t.Error("a spare has outlived a collection")
 	}
 }
