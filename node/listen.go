@@ -97,8 +97,7 @@ type listener struct {
 
 // tellProgress polls until telling ends or the attempt is over, and reports whether it is.
 func (l *listener) tellProgress(ctx, telling context.Context) (over bool) {
-	n, began := l.node, time.Now()
-	busy := n.client.Busy()
+	began, busy := time.Now(), l.node.client.Busy()
 	for wait := listenAfter + busy/2; pause.For(telling, wait) == nil && telling.Err() == nil; {
 		hold := min(max(time.Since(began), time.Second), progressEvery) + busy/2
 		p := l.poll(ctx, telling, func(req *choirv1.PollRequest) {
@@ -108,18 +107,27 @@ func (l *listener) tellProgress(ctx, telling context.Context) (over bool) {
 		if p == nil {
 			continue
 		}
-		// Older coordinators do not say that an attempt is over, but offer the next task at once.
-		next := p.reply.Task
-		if p.reply.Over || next != nil && next.Key.GetJob() == l.key.GetJob() &&
-			!proto.Equal(next.Key, l.key) {
+		if l.isOver(p.reply) {
 			return true
 		}
-		wait = idle(p.reply)
-		if next != nil {
-			wait = n.cfg.Poll
-		}
+		wait = l.waitAfter(p.reply)
 	}
 	return false
+}
+
+// isOver reports whether a reply says that the attempt is over. Older coordinators do not say so,
+// but offer the next task at once.
+func (l *listener) isOver(reply *choirv1.PollReply) bool {
+	next := reply.Task.GetKey()
+	return reply.Over || next != nil && next.Job == l.key.GetJob() && !proto.Equal(next, l.key)
+}
+
+// waitAfter returns the pause before the next poll. An older coordinator would repeat its task.
+func (l *listener) waitAfter(reply *choirv1.PollReply) time.Duration {
+	if reply.Task != nil {
+		return l.node.cfg.Poll
+	}
+	return idle(reply)
 }
 
 // pollOnward polls for the next task while an update travels, until onward ends. Its last poll may
@@ -135,12 +143,14 @@ func (l *listener) pollOnward(
 		switch {
 		case p == nil:
 			_ = pause.For(working, transport.FirstBackoff) // the loop checks it
-		case p.reply.Over:
+		case p.reply.TakesOnward: // it has a task, which comes only after a counted update
+			return p, true
+		case l.isOver(p.reply):
 			return nil, true
-		case p.reply.Task != nil || working.Err() != nil:
+		case working.Err() != nil:
 			return p, true
 		default:
-			_ = pause.For(working, idle(p.reply)) // likewise
+			_ = pause.For(working, l.waitAfter(p.reply)) // likewise
 		}
 	}
 	return nil, false
