@@ -75,7 +75,7 @@ func try(outer context.Context, c Config, f *fleet, one candidate) (*Model, erro
 
 // newTrial gives the candidate the defaults of a job, and makes its features.
 func newTrial(c Config, f *fleet, one candidate) (*trial, error) {
-	d := one.job.Complete(job.Basis{Schema: f.data.Schema, Codec: true})
+	d := one.job.Complete(job.Basis{Schema: f.data.Schema, Codec: true, Coarse: true})
 	view, err := jobspec.View(&d.Settings, f.data.Schema)
 	if err != nil {
 		return nil, err
