@@ -51,7 +51,7 @@ func (d Description) Complete(b Basis) Description {
 	if most := d.FamilyPart().Rounds; most > 0 {
 		d.Rounds = min(d.Rounds, most)
 	}
-	if b.Codec && !b.Earlier && !namesCompression && d.suitsCodec() {
+	if b.Codec && !namesCompression && d.suitsCodec() {
 		d.Compression = fedavg.Compression{Codec: fedavg.CodecAdaptive,
 			Histograms: d.Compression.Histograms}
 	}

@@ -1,6 +1,7 @@
 package jobfile
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"strings"
@@ -132,6 +133,21 @@ func TestAnUpdateKeepsTheChoiceOfTheCodec(t *testing.T) {
 			proto.Equal(s.Spec, present.Spec) == c.changes {
 			t.Errorf("%+v: from %v to %v: %v", c, present.Spec, s.Spec, err)
 		}
+	}
+}
+
+// The file leaves out settings that are the defaults of protocol 2, which has no codec.
+func TestAnUpdateToEarlierDefaultsKeepsTheCodec(t *testing.T) {
+	present, _, _ := submitted(t, "architecture: {name: mlp, hidden: [32]}\nrounds: 20\n", current)
+	s, err := Read(jobFile(t, ""), Overrides{}, io.Discard)
+	if err == nil {
+		err = s.FitUpdate(t.Context(), current, present.Spec, io.Discard)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(s.Spec.Algorithm, present.Spec.Algorithm) {
+		t.Errorf("from %s to %s", present.Spec.Algorithm, s.Spec.Algorithm)
 	}
 }
 

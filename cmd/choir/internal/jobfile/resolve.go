@@ -131,6 +131,7 @@ func (s *Submission) fitProtocol(ctx context.Context, to Federation, talk io.Wri
 	if why == "" || err != nil {
 		return err
 	}
+	s.codec = false
 	older, err := s.resolveFor(protocol.V2)
 	if err != nil || older.Protocol >= protocol.V3 {
 		if s.file.Protocol < protocol.V3 {
