@@ -261,7 +261,8 @@ func (s *site) submit(name string, keys map[string]string) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	all := map[string]string{"name": name}
+	// Tests of disks, memory and uploads count on updates of full size.
+	all := map[string]string{"name": name, "compression": "{codec: none}"}
 	for k, v := range keys {
 		all[k] = v
 	}

@@ -70,8 +70,9 @@ func TestTrainerSharesErrors(t *testing.T) {
 	for _, only := range each {
 		write(t, contextFile, addresses.ReplaceAllString(whole, only))
 		lacks("job show", s.prints("job show plain", "the trainer of n1 failed in round",
-			"| ValueError:  [2Jcustomer-n1: column age is missing xxx", "trainer.share_errors",
-			"n2, n3 declined: its trainer failed"),
+			"| ValueError:  [2Jcustomer-n1: column age is missing xxx",
+			"its last lines if a coordinator has them", "n2, n3 declined: its trainer failed"),
+			"share_errors", "for an hour",
 			"customer-n2", "customer-n3", "\x1b", strings.Repeat("x", 200))
 	}
 	write(t, contextFile, whole)

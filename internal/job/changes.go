@@ -60,6 +60,8 @@ func SettingsChanges(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 		return nil, err
 	}
 	now, err := FromSpec(to)
+	NameHistograms(&was.Settings)
+	NameHistograms(&now.Settings)
 	var all changes
 	all.compare("", reflect.ValueOf(was), reflect.ValueOf(now))
 	return all, err

@@ -1,8 +1,12 @@
 package job
 
 import (
+	"cmp"
+
 	"choir.example/fedavg"
+	"choir.example/internal/family"
 	"choir.example/internal/mechanism"
+	"choir.example/model"
 )
 
 // NoCodec is the value of compression.codec that switches the default off.
@@ -14,6 +18,13 @@ func HasCodec(s *fedavg.Settings) bool { return s.Compression.Codec == fedavg.Co
 // NamesCompression reports whether the job chooses between the codec and fixed grids.
 func (d *Description) NamesCompression() bool {
 	return d.Compression != fedavg.Compression{Histograms: d.Compression.Histograms}
+}
+
+// NameHistograms names the exact histograms of trees, which a specification leaves out.
+func NameHistograms(s *fedavg.Settings) {
+	if s.Architecture.Name == model.TreesName {
+		s.Compression.Histograms = cmp.Or(s.Compression.Histograms, family.ExactHistograms)
+	}
 }
 
 // IsPrivateAndMasked reports whether a job has both differential privacy and masks. Such a job gets

@@ -48,8 +48,8 @@ type Config struct {
 	// on a node: decline jobs without a schema, in which trainers read data of their own. Without
 	// it every erasure is partial
 	TablesOnly bool `json:"tables_only,omitempty" yaml:"tables_only"`
-	// on a node: when a trainer fails in a plain job, operators see its last lines for an hour. They
-	// may hold rows. A node that sends no live figures sends none
+	// on a node: when a trainer fails in a plain job, operators see its last lines for up to an
+	// hour. They may hold rows. A node that sends no live figures sends none
 	ShareErrors bool `json:"share_errors,omitempty" yaml:"share_errors"`
 	// on a node: trainers for single models, by the model's name
 	Models map[string]Config `json:"models,omitempty" yaml:"models"`

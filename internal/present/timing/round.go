@@ -107,19 +107,22 @@ func (r *Round) text(number uint64) string {
 }
 
 // roundLines describes the last training round that has ended, or else the last of any kind, and
-// then all attempts together.
-func roundLines(all []*choirv1.RoundStatus) (lines []string) {
+// then the status's attempts together.
+func roundLines(s *choirv1.JobStatus) (lines []string) {
 	const train = choirv1.RoundKind_ROUND_KIND_TRAIN
 	var last *choirv1.RoundStatus
 	var sum attempts
-	for _, m := range all {
+	for _, m := range s.Rounds {
 		if m.Time == nil || m.State != "closed" && m.State != "abandoned" {
 			continue
 		}
 		if m.Kind == train || last.GetKind() != train {
 			last = m
 		}
-		sum.add(RoundOf(m.Time))
+		sum.add(m.Round, RoundOf(m.Time))
+		if s.TotalUsage != nil && m.Time.OpenedMs < s.Usage.GetStartedMs() {
+			sum.earlierRuns = true
+		}
 	}
 	if last != nil {
 		lines = append(lines, RoundOf(last.Time).text(last.Round))
@@ -133,13 +136,20 @@ func roundLines(all []*choirv1.RoundStatus) (lines []string) {
 // attempts adds up the seconds of attempts.
 type attempts struct {
 	count            int
+	first, last      uint64 // numbers of rounds
+	earlierRuns      bool   // some attempts precede the latest run
 	parts            Parts
 	between, unknown float64
 	waited           map[string]float64 // by the node for which they waited alone
+	waits            map[string]int     // how many attempts each of these sums covers
 	slowest          string
 }
 
-func (a *attempts) add(r *Round) {
+func (a *attempts) add(number uint64, r *Round) {
+	if a.count == 0 {
+		a.first = number
+	}
+	a.last = number
 	a.count++
 	a.between += r.Before
 	if r.Parts == nil {
@@ -150,8 +160,9 @@ func (a *attempts) add(r *Round) {
 	}
 	if s := r.WaitedFor; s != nil && s.Others == 0 {
 		if a.waited == nil {
-			a.waited = map[string]float64{}
+			a.waited, a.waits = map[string]float64{}, map[string]int{}
 		}
+		a.waits[s.Node]++
 		a.waited[s.Node] += s.Seconds
 		if a.waited[s.Node] > a.waited[a.slowest] {
 			a.slowest = s.Node
@@ -160,8 +171,13 @@ func (a *attempts) add(r *Round) {
 }
 
 func (a *attempts) text() string {
-	return fmt.Sprintf("%d attempts took %s, %s between rounds%s%s", a.count, a.parts.text(),
-		Duration(a.between), only(a.unknown > 0, ", "+Duration(a.unknown)+" across changes of leader"),
-		only(a.slowest != "", fmt.Sprintf("; they waited longest for %s, %s", a.slowest,
-			Duration(a.waited[a.slowest]))))
+	rounds := fmt.Sprint("round ", a.first)
+	if a.last != a.first {
+		rounds = fmt.Sprintf("rounds %d to %d", a.first, a.last)
+	}
+	return fmt.Sprintf("%d attempts at %s%s took %s, %s between rounds%s%s", a.count, rounds,
+		only(a.earlierRuns, ", including earlier runs,"), a.parts.text(), Duration(a.between),
+		only(a.unknown > 0, ", "+Duration(a.unknown)+" across changes of leader"),
+		only(a.slowest != "", fmt.Sprintf("; in total they waited most for %s alone: %s, summed over %s",
+			a.slowest, Duration(a.waited[a.slowest]), format.Count(a.waits[a.slowest], "attempt"))))
 }

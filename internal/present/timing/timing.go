@@ -71,7 +71,7 @@ func Lines(s *choirv1.JobStatus) (lines []string) {
 	case len(s.Rounds) > 0:
 		return []string{"times and bytes are not known: its rounds ran with older coordinators"}
 	}
-	return append(lines, roundLines(s.Rounds)...)
+	return append(lines, roundLines(s)...)
 }
 
 // Duration writes seconds with about three digits: 42 ms, 1.25 s, 36.2 s, 4m10s, 3h5m.

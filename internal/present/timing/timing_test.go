@@ -36,10 +36,16 @@ func TestLines(t *testing.T) {
 its 180 measured runs started 1970-01-01T00:00:00Z: 4m10s of work; ` +
 		`nodes sent 3.00 MB and received 4.00 MB
 round 2 took 4.00 s: 3.90 s for the nodes, 100 ms for the coordinators; it waited 3.00 s for b alone
-3 attempts took 11.7 s for the nodes, 300 ms for the coordinators, 30 ms between rounds; ` +
-		`they waited longest for a, 4.00 s`
+3 attempts at rounds 1 to 3, including earlier runs, took 11.7 s for the nodes, ` +
+		`300 ms for the coordinators, 30 ms between rounds; ` +
+		`in total they waited most for a alone: 4.00 s, summed over 2 attempts`
 	if got := strings.Join(Lines(s), "\n"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+	s.Rounds, s.Usage.StartedMs = s.Rounds[1:], 0
+	if got := Lines(s)[3]; !strings.HasPrefix(got, "2 attempts at rounds 2 to 3 took") ||
+		!strings.HasSuffix(got, "b alone: 3.00 s, summed over 1 attempt") {
+		t.Errorf("of the latest run: %s", got)
 	}
 }
 

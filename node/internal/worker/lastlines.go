@@ -13,11 +13,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The public reasons for a trainer's failure, without and with its last lines.
+// The public reasons for a trainer's failure, without and with its last lines. A reason outlasts
+// the lines, and the node cannot tell whether a coordinator keeps them, so neither promises them.
 const (
-	trainerReason = "its trainer failed; choir node status on its machine says why, and so does " +
-		"choir job show if its owner sets trainer.share_errors"
-	sharedReason = "its trainer failed; for an hour, choir job show gives operators its last lines"
+	trainerReason = "its trainer failed; its log and choir node status on its machine say why"
+	sharedReason  = "its trainer failed; its log says why, and choir job show gives operators its " +
+		"last lines if a coordinator has them"
 )
 
 // maxShared is how many shared errors the node's status lists.

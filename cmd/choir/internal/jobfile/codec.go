@@ -74,3 +74,24 @@ func (s *Submission) keepCodec(present *choirv1.JobSpec) error {
 	}
 	return nil
 }
+
+// CompressionNote names the compression that the job has although its file does not ask for it. It
+// is empty if there is none.
+func (s *Submission) CompressionNote() string {
+	settings, err := jobspec.Settings(s.Spec)
+	if err != nil {
+		return ""
+	}
+	const note = "by default the job gets compression: {%s}; {%s} switches that off"
+	codec := job.HasCodec(settings) && s.file.Compression.Codec == ""
+	coarse := isCoarse(s.Spec) && s.file.Compression.Histograms == ""
+	switch {
+	case codec && coarse:
+		return fmt.Sprintf(note, "codec: adaptive, histograms: coarse", "codec: none")
+	case codec:
+		return fmt.Sprintf(note, "codec: adaptive", "codec: none")
+	case coarse:
+		return fmt.Sprintf(note, "histograms: coarse", "histograms: exact")
+	}
+	return ""
+}

@@ -82,3 +82,41 @@ func TestAnUpdateKeepsTheHistograms(t *testing.T) {
 		}
 	}
 }
+
+func TestDefaultsOfCompressionAreNamed(t *testing.T) {
+	for keys, want := range map[string]string{
+		boosted:                   "{codec: adaptive, histograms: coarse}",
+		boosted + exactHistograms: "{codec: adaptive}",
+		logistic:                  "{codec: adaptive}",
+		boosted + noCodec:         "",
+		boosted + "compression: {codec: adaptive}\n":  "{histograms: coarse}",
+		logistic + "compression: {codec: adaptive}\n": "",
+	} {
+		s, _, _ := submitted(t, keys, current)
+		if got := s.CompressionNote(); !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%q: %q, want %q", keys, got, want)
+		}
+	}
+}
+
+func TestAnUpdateNamesExactHistograms(t *testing.T) {
+	coarse, _, _ := submitted(t, boosted, current)
+	exact, _, _ := submitted(t, boosted+exactHistograms, current)
+	for want, c := range map[string][2]*Submission{"from coarse to exact": {coarse, exact},
+		"from exact to coarse": {exact, coarse}} {
+		all, err := job.SettingsChanges(c[0].Spec, c[1].Spec)
+		if err != nil || len(all) == 0 || all[0].How != want && all[len(all)-1].How != want {
+			t.Errorf("%v, %v; want %s", all, err, want)
+		}
+	}
+}
+
+func TestTheExampleJobGetsTheCodec(t *testing.T) {
+	s, err := Read("../../../../deploy/local/job.yaml", Overrides{}, io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(s.CompressionNote(), "{codec: adaptive}") {
+		t.Errorf("its settings are %s", s.Spec.Algorithm)
+	}
+}

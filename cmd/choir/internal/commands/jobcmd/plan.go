@@ -1,6 +1,9 @@
 package jobcmd
 
 import (
+	"bytes"
+	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 
@@ -16,22 +19,36 @@ type planView struct {
 	fedavg.Settings
 	Personalise bool `json:"personalise,omitempty" yaml:"personalise"`
 
-	Rounds    uint64        `json:"rounds" yaml:"rounds"` // number of the last round
+	Rounds    uint64        `json:"rounds" yaml:"rounds"` // see givenRounds
 	StopEarly job.StopEarly `json:"stop_early,omitzero" yaml:"stop_early"`
 	Release   string        `json:"release,omitempty" yaml:"release"`
 }
 
 // newPlanView returns nil if the status has no settings that this program can read.
 func newPlanView(s *choirv1.JobStatus) *planView {
-	p := &planView{Rounds: s.LastRound, Personalise: s.Personalise,
+	p := &planView{Rounds: givenRounds(s), Personalise: s.Personalise,
 		StopEarly: job.StopEarlyOf(stopping.Rule{Patience: s.Patience, MinGain: s.MinGainPpm})}
 	if json.Unmarshal(s.Algorithm, &p.Settings) != nil {
 		return nil
 	}
+	// A file that left these out would get the codec and coarse histograms.
+	p.Compression.Codec = cmp.Or(p.Compression.Codec, job.NoCodec)
+	job.NameHistograms(&p.Settings)
 	if s.ReleasesBest {
 		p.Release = job.ReleaseBest
 	}
 	return p
+}
+
+// givenRounds returns the rounds of a job's file: those of one run if it recurs, and otherwise with
+// those that operators added. The last planned round moves with each run and each early end, so it
+// serves only where the status has no terms.
+func givenRounds(s *choirv1.JobStatus) uint64 {
+	t, err := termsOf(s)
+	if err != nil || t == nil || t.Rounds == 0 {
+		return s.LastRound
+	}
+	return cmp.Or(t.EveryRounds, t.Rounds+t.Added)
 }
 
 // String returns one line of YAML. Long lists of layers are cut.
@@ -42,4 +59,25 @@ func (p *planView) String() string {
 		return fmt.Sprintf("%.*s… (-o json has all)", longest, text)
 	}
 	return text
+}
+
+// watchedTerms fetches a job's terms, which the statuses of a watch lack.
+type watchedTerms struct {
+	get func(context.Context) (*choirv1.JobStatus, error)
+	got *choirv1.JobStatus // nil before the first answer
+}
+
+// addTo gives a status the terms, which it fetches whenever the plan has moved. Until it has them,
+// it removes the status's settings, because their rounds would be wrong.
+func (w *watchedTerms) addTo(ctx context.Context, s *choirv1.JobStatus) {
+	if w.got == nil || w.got.LastRound != s.LastRound || !bytes.Equal(w.got.Algorithm, s.Algorithm) {
+		got, err := w.get(ctx)
+		if err == nil { // otherwise the next status tries again
+			w.got = got
+		}
+	}
+	if w.got == nil {
+		s.Algorithm = nil
+	}
+	s.TermRecords = w.got.GetTermRecords()
 }

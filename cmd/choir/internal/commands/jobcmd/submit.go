@@ -59,6 +59,8 @@ func (c *submitCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if req.Resolved {
 		fmt.Fprintln(t.Err, "choir: with defaults, the job's settings are", plan)
+	} else if note := req.CompressionNote(); note != "" {
+		fmt.Fprintln(t.Err, "choir:", note)
 	}
 	most := ""
 	if spec.MinGainPpm > 0 {

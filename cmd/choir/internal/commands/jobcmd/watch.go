@@ -58,7 +58,13 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	track := tracker{server: server, talk: t.Err, cluster: f.Cluster, root: f.Root}
 	defer track.end()
 	w := watcher{out: t.Out, printed: map[[2]uint64]bool{}}
+	terms := watchedTerms{get: func(ctx context.Context) (*choirv1.JobStatus, error) {
+		return f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: c.Name, Last: 1})
+	}}
 	last, err := follow(ctx, f, c.Name, func(s *choirv1.JobStatus) error {
+		if server != nil || c.JSON() { // only these give the settings
+			terms.addTo(ctx, s)
+		}
 		track.report(s)
 		if c.JSON() {
 			return cli.PrintJSON(t.Out, newJobView(s))
