@@ -261,8 +261,9 @@ func (s *site) submit(name string, keys map[string]string) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	// Tests of disks, memory and uploads count on updates of full size.
-	all := map[string]string{"name": name, "compression": "{codec: none}"}
+	// Tests of disks, memory and uploads count on updates of full size. Every version knows this key,
+	// and a job that names it gets no codec.
+	all := map[string]string{"name": name, "compression": "{range: 4}"}
 	for k, v := range keys {
 		all[k] = v
 	}

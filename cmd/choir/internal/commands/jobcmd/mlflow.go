@@ -37,6 +37,7 @@ func (t *tracker) report(s *choirv1.JobStatus) {
 		t.run = t.server.Start(s.Name, t.root+" "+s.Name, t.talk)
 	}
 	if plan := newPlanView(s); plan != nil {
+		plan.LastRound = plan.Rounds // a setting must not move with each run
 		t.run.Settings(plan)
 	}
 	t.reportRounds(s.Rounds)

@@ -19,14 +19,15 @@ type planView struct {
 	fedavg.Settings
 	Personalise bool `json:"personalise,omitempty" yaml:"personalise"`
 
-	Rounds    uint64        `json:"rounds" yaml:"rounds"` // see givenRounds
+	Rounds    uint64        `json:"-" yaml:"rounds"` // see givenRounds
+	LastRound uint64        `json:"rounds" yaml:"-"` // as planned now
 	StopEarly job.StopEarly `json:"stop_early,omitzero" yaml:"stop_early"`
 	Release   string        `json:"release,omitempty" yaml:"release"`
 }
 
 // newPlanView returns nil if the status has no settings that this program can read.
 func newPlanView(s *choirv1.JobStatus) *planView {
-	p := &planView{Rounds: givenRounds(s), Personalise: s.Personalise,
+	p := &planView{Rounds: givenRounds(s), LastRound: s.LastRound, Personalise: s.Personalise,
 		StopEarly: job.StopEarlyOf(stopping.Rule{Patience: s.Patience, MinGain: s.MinGainPpm})}
 	if json.Unmarshal(s.Algorithm, &p.Settings) != nil {
 		return nil

@@ -62,7 +62,7 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: c.Name, Last: 1})
 	}}
 	last, err := follow(ctx, f, c.Name, func(s *choirv1.JobStatus) error {
-		if server != nil || c.JSON() { // only these give the settings
+		if server != nil { // only MLflow gets the given rounds
 			terms.addTo(ctx, s)
 		}
 		track.report(s)
