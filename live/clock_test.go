@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/program"
 	"choir.example/internal/testutil/slow"
 )
 
@@ -26,9 +27,8 @@ func skewed(t *testing.T, off time.Duration) string {
 		t.Fatal(err)
 	}
 	script := filepath.Join(t.TempDir(), "choir")
-	if err := os.WriteFile(script,
-		fmt.Appendf(nil, "#!/bin/sh\nCHOIR_TEST_CLOCK=%v exec '%s' \"$@\"\n", off, binary),
-		0o755); err != nil {
+	text := fmt.Sprintf("#!/bin/sh\nCHOIR_TEST_CLOCK=%v exec '%s' \"$@\"\n", off, binary)
+	if err := program.Write(script, text); err != nil {
 		t.Fatal(err)
 	}
 	return script

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"choir.example/internal/testutil/program"
 )
 
 // The commands of docs/how-to/kubernetes.md start the objects of deploy/kubernetes, train a release
@@ -58,12 +60,9 @@ func (c *cluster) operator(s *site) []string {
 	c.t.Helper()
 	deploy, err := filepath.Abs("../deploy")
 	bin, hosts := s.path("bin"), s.path("hosts")
-	program := func(name, text string) error {
-		return os.WriteFile(filepath.Join(bin, name), []byte(text), 0o755)
-	}
 	err = errors.Join(err, os.Symlink(deploy, s.path("deploy")), os.Mkdir(bin, 0o755),
-		program("kubectl", fmt.Sprintf(kubectl, c.serve())),
-		program("sudo", "#!/bin/sh\ncat >> "+hosts+"\n")) // for tee -a /etc/hosts
+		program.Write(filepath.Join(bin, "kubectl"), fmt.Sprintf(kubectl, c.serve())),
+		program.Write(filepath.Join(bin, "sudo"), "#!/bin/sh\ncat >> "+hosts+"\n")) // for tee -a /etc/hosts
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -1,0 +1,32 @@
+//go:build unix
+
+package program
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"testing"
+)
+
+func TestAScriptStartsWhileOthersFork(t *testing.T) {
+	dir := t.TempDir()
+	var wg sync.WaitGroup
+	for i := range 8 {
+		wg.Go(func() {
+			for j := range 50 {
+				path := filepath.Join(dir, fmt.Sprint(i, "-", j))
+				err := Write(path, "#!/bin/sh\n")
+				if err == nil {
+					err = exec.Command(path).Run()
+				}
+				if err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+}
