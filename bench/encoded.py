@@ -52,6 +52,8 @@ def experiment_of(case: str, encoder: str, work: Path) -> Path:
         "partition": {"kind": "dirichlet", "nodes": NODES, "alpha": 0.5},
         "evaluation": {"every": 1000},
         "privacy": privacy,
+        # the default of such a job; an experiment has none
+        "compression": {"codec": "none" if "updates" in privacy else "adaptive"},
     }
     path = work / f"{case}.yaml"
     path.write_text(json.dumps(experiment))

@@ -196,3 +196,13 @@ func TestImportedNetworksTakeGentleSteps(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEncoderGetsTheCodecOnlyInAJob(t *testing.T) {
+	encoded := data.Column{Name: "text", Kind: data.Text, Encoder: "encoder"}
+	for _, isJob := range []bool{false, true} {
+		d := Description{}.Complete(Basis{Schema: schemaOf(encoded, channel), Codec: isJob})
+		if HasCodec(&d.Settings) != isJob {
+			t.Errorf("a job: %v, but %+v", isJob, d.Compression)
+		}
+	}
+}

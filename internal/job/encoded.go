@@ -37,9 +37,6 @@ func readsOnlyVectors(s *data.Schema) bool {
 
 // settingsForVectors chooses for rows with an encoded column, without differential privacy.
 func settingsForVectors(schema *data.Schema, s fedavg.Settings) fedavg.Settings {
-	if s.Compression == (fedavg.Compression{}) { // a head needs many rounds
-		s.Compression.Codec = fedavg.CodecAdaptive
-	}
 	s = settingsForTable(schema, s)
 	alone := readsOnlyVectors(schema)
 	if alone {
