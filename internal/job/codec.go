@@ -33,10 +33,11 @@ func IsPrivateAndMasked(s *fedavg.Settings) bool {
 	return s.Privacy.Protects() && mechanism.MasksOf(s.Privacy).On
 }
 
-// suitsCodec reports whether the codec is a default for a job whose length is known.
-func (d *Description) suitsCodec() bool {
+// suitsCodec reports whether the codec is a default for a job whose length is known. A job
+// that had the codec keeps it even where it saves nothing.
+func (d *Description) suitsCodec(had bool) bool {
 	// a run's first masked updates are exact, and counts go down whole
 	single := d.Rounds == 1 && (d.Every == 0 || d.FamilyPart().Rounds == 1)
-	return d.Rounds > 0 && !IsPrivateAndMasked(&d.Settings) &&
-		!(single && mechanism.MasksOf(d.Privacy).On)
+	saves := d.Rounds > 0 && !(single && mechanism.MasksOf(d.Privacy).On)
+	return (saves || had) && !IsPrivateAndMasked(&d.Settings)
 }

@@ -27,6 +27,8 @@ type Basis struct {
 	SharedOnly bool
 	// give a job that names no compression the adaptive codec, if that suits it; experiments do not
 	Codec bool
+	// the job is an update of one that has the codec
+	HadCodec bool
 	// give trees with the codec coarse histograms, unless they name others; experiments do not
 	Coarse bool
 }
@@ -51,7 +53,7 @@ func (d Description) Complete(b Basis) Description {
 	if most := d.FamilyPart().Rounds; most > 0 {
 		d.Rounds = min(d.Rounds, most)
 	}
-	if b.Codec && !namesCompression && d.suitsCodec() {
+	if b.Codec && !namesCompression && d.suitsCodec(b.HadCodec) {
 		d.Compression = fedavg.Compression{Codec: fedavg.CodecAdaptive,
 			Histograms: d.Compression.Histograms}
 	}

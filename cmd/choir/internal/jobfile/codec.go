@@ -19,7 +19,7 @@ func (s *source) withDefaultCodec(b job.Basis) (_ *choirv1.JobSpec, ok bool) {
 	if !s.codec || s.namesCompression() || named > 0 && named < protocol.V3 {
 		return nil, false
 	}
-	b.Codec = true
+	b.Codec, b.HadCodec = true, s.hadCodec
 	d := s.file.Complete(b)
 	if !job.HasCodec(&d.Settings) || !s.protectRunning(&d.Settings) {
 		return nil, false
@@ -66,7 +66,8 @@ func (s *Submission) keepCodec(present *choirv1.JobSpec) error {
 	if err != nil || s.namesCompression() {
 		return err
 	}
-	switch s.codec = job.HasCodec(settings); {
+	s.hadCodec = job.HasCodec(settings)
+	switch s.codec = s.hadCodec; {
 	case !s.codec:
 		s.file.Compression.Codec = job.NoCodec
 	case job.IsPrivateAndMasked(settings):

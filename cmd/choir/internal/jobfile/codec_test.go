@@ -116,6 +116,7 @@ func TestAnUpdateKeepsTheChoiceOfTheCodec(t *testing.T) {
 		{logistic, adaptive, "", false},
 		{privateAndMasked, "", "", false},
 		{privateAndMasked, adaptive, "", false},
+		{logistic + "privacy: {updates: masked}\nrounds: 1\n", adaptive, "", false},
 		{"", "", none, true},
 		{"", none, adaptive, true},
 		{"", "", "compression: {bits: 8}\n", true},
