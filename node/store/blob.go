@@ -80,9 +80,17 @@ func (s *Store) readBlob(dst []byte, b blob) (plain []byte, err error) {
 	})
 	if err == nil && s.mapped.Add(int64(len(plain)-len(dst))) >= mappedBytes {
 		s.mapped.Store(0)
-		s.releaseMapping()
+		s.releasePages()
 	}
 	return plain, err
+}
+
+// releasePages is releaseMapping outside of a transaction.
+func (s *Store) releasePages() {
+	_ = s.view(func(tx *bbolt.Tx) error {
+		releaseMapping(tx)
+		return nil
+	})
 }
 
 func putBlob(tx *bbolt.Tx, id uint64, sealed []byte) error {
@@ -97,10 +105,14 @@ func putBlob(tx *bbolt.Tx, id uint64, sealed []byte) error {
 
 // deleteBlobs deletes blobs from the file. It ignores missing ones.
 func deleteBlobs(tx *bbolt.Tx, ids []uint64) error {
-	for _, id := range ids {
+	const faultAround = 64 << 10 // bytes that Linux maps when bbolt reads a blob's first page
+	for i, id := range ids {
 		err := tx.Bucket(bucketBlobs).DeleteBucket(numberKey(id))
 		if err != nil && !errors.Is(err, berrors.ErrBucketNotFound) {
 			return err
+		}
+		if (i+1)%(mappedBytes/faultAround) == 0 {
+			releaseMapping(tx)
 		}
 	}
 	return nil

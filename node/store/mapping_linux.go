@@ -8,10 +8,8 @@ import (
 
 // releaseMapping takes the file's pages out of the process's resident memory, so that a pass over a
 // large store does not look like a leak. The kernel's cache keeps them. It is only a hint.
-func (s *Store) releaseMapping() {
-	_ = s.view(func(tx *bbolt.Tx) error { // bbolt keeps the mapping in place during a transaction
-		_, _, _ = syscall.Syscall(syscall.SYS_MADVISE, tx.DB().Info().Data, uintptr(tx.Size()),
-			syscall.MADV_DONTNEED)
-		return nil
-	})
+// bbolt keeps the mapping in place during a transaction.
+func releaseMapping(tx *bbolt.Tx) {
+	_, _, _ = syscall.Syscall(syscall.SYS_MADVISE, tx.DB().Info().Data, uintptr(tx.Size()),
+		syscall.MADV_DONTNEED)
 }

@@ -35,6 +35,25 @@ func TestReadersReleaseTheMapping(t *testing.T) {
 	}
 }
 
+func TestDeletingReleasesTheMapping(t *testing.T) {
+	s := openTestStore(t, t.TempDir())
+	var ids []uint64
+	if err := s.update(func(tx *bbolt.Tx) (err error) {
+		for id := uint64(1); id <= 400 && err == nil; id++ {
+			ids, err = append(ids, id), putBlob(tx, id, make([]byte, 60<<10))
+		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.update(func(tx *bbolt.Tx) error { return deleteBlobs(tx, ids) }); err != nil {
+		t.Fatal(err)
+	}
+	if got := resident(t, s.path); got > 2*mappedBytes {
+		t.Errorf("%d bytes of the file are resident, want at most %d", got, 2*mappedBytes)
+	}
+}
+
 // resident returns how many bytes of a mapped file are in the process's resident memory.
 func resident(t *testing.T, path string) int {
 	t.Helper()

@@ -2,5 +2,7 @@
 
 package store
 
+import "go.etcd.io/bbolt"
+
 // releaseMapping leaves the file's pages to the system.
-func (s *Store) releaseMapping() {}
+func releaseMapping(*bbolt.Tx) {}

@@ -252,7 +252,7 @@ func (m *move) step() error {
 		return err
 	}
 	m.done = last
-	m.s.releaseMapping()
+	m.s.releasePages()
 	return nil
 }
 
