@@ -24,6 +24,9 @@ const (
 	// where rounding errors do not average out: robust rules compare single updates, and the
 	// median of mostly zeros is zero
 	singleToRMS = 1.0 / 16
+	// for a private update, which is mostly noise: rounding adds a hundredth to its variance, and
+	// would triple it at stepToRMS
+	noisedToRMS = 1.0 / 4
 )
 
 // largeModel is the number of parameters from which bytes matter. A smaller model's step is finer
@@ -61,6 +64,9 @@ func (a *Algorithm) choices(i int) (choices, int32) {
 // toRMS is the step that suits the i-th vector, as a multiple of its root mean square.
 func (a *Algorithm) toRMS(i int) float64 {
 	ratio := stepToRMS * min(1, float64(a.Size())/largeModel)
+	if a.Privacy.Protects() {
+		ratio = min(ratio, noisedToRMS)
+	}
 	needs := a.Strategy.Needs()
 	_, personal := a.Strategy.(Personal)
 	m, mirrors := a.Strategy.(mirror)

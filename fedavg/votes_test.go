@@ -140,6 +140,24 @@ func TestSmallModelsGetFinerSteps(t *testing.T) {
 	}
 }
 
+// A private update is mostly noise, so the rounding's own variance would act like a smaller epsilon.
+func TestRoundingAddsLittleToAPrivateUpdatesNoise(t *testing.T) {
+	const rms = .01
+	v := newVoters(t, largeModel, Settings{})
+	plain := v.a.Privacy
+	v.a.Privacy.Protect = ProtectExample
+	step := v.a.toRMS(0) * rms
+	v.a.Privacy = plain
+	v.steps = []int32{steps.Nearest(step)}
+	delta, added := v.delta(rms), 0.
+	for i, x := range v.round(v.update(delta))[:len(delta)] {
+		added += math.Pow(float64(x-delta[i])/rms, 2) / float64(len(delta))
+	}
+	if added > .02 {
+		t.Errorf("rounding adds %.3f of the noise's variance", added)
+	}
+}
+
 // The step follows a learning rate that warms up, drops to a tenth and decays. It stays over rounds
 // of zeros, also at the start.
 func TestStepFollowsTheUpdates(t *testing.T) {
