@@ -65,7 +65,8 @@ func (a *Algorithm) ModelBytes() int64 {
 }
 
 // UpdateBytes estimates Update.Bytes before there is an update. It assumes that coordinates need
-// all bits of the grid, or one bit with the adaptive codec, and eight bytes for each scalar.
+// all bits of the grid, or what they usually need with the adaptive codec, and eight bytes for each
+// scalar.
 func (a *Algorithm) UpdateBytes() int64 {
 	if f, ok := family.Learning(a.Network.Family(), a.Coarse).(family.Growing); ok {
 		_, n := f.UsualBytes()
@@ -73,7 +74,10 @@ func (a *Algorithm) UpdateBytes() int64 {
 	}
 	needs := a.Strategy.Needs()
 	bits := int64(cmp.Or(a.Grid.Bits, 24))
-	if a.Adaptive {
+	switch {
+	case a.Adaptive && a.Privacy.Protects():
+		bits = noisedBits
+	case a.Adaptive:
 		bits = 1
 	}
 	return int64(1+needs.Vectors)*((bits*int64(a.Size())+7)/8) + 8*int64(a.scalarCount())

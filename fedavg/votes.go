@@ -24,10 +24,13 @@ const (
 	// where rounding errors do not average out: robust rules compare single updates, and the
 	// median of mostly zeros is zero
 	singleToRMS = 1.0 / 16
-	// for a private update, which is mostly noise: rounding adds a hundredth to its variance, and
-	// would triple it at stepToRMS
-	noisedToRMS = 1.0 / 4
+	// for a private update, which is mostly noise; stepToRMS would triple its variance. The median
+	// node's step must also suit a much larger node, which has less noise and more weight.
+	noisedToRMS = 1.0 / 32
 )
+
+// noisedBits is what a normally distributed coordinate costs at noisedToRMS.
+const noisedBits = 7
 
 // largeModel is the number of parameters from which bytes matter. A smaller model's step is finer
 // in proportion, so each halving costs one more bit a parameter and still saves bytes.

@@ -140,18 +140,17 @@ func TestSmallModelsGetFinerSteps(t *testing.T) {
 	}
 }
 
-// A private update is mostly noise, so the rounding's own variance would act like a smaller epsilon.
+// A private update is mostly noise, so the rounding's own variance would act like a smaller
+// epsilon. Small nodes outvote one with ten times the rows, which has a tenth of their noise.
 func TestRoundingAddsLittleToAPrivateUpdatesNoise(t *testing.T) {
-	const rms = .01
+	const small, large = .01, .001 // root mean squares
 	v := newVoters(t, largeModel, Settings{})
-	plain := v.a.Privacy
-	v.a.Privacy.Protect = ProtectExample
-	step := v.a.toRMS(0) * rms
-	v.a.Privacy = plain
-	v.steps = []int32{steps.Nearest(step)}
-	delta, added := v.delta(rms), 0.
+	private := *v.a
+	private.Privacy.Protect = ProtectExample
+	v.steps = []int32{steps.Nearest(private.toRMS(0) * small)}
+	delta, added := v.delta(large), 0.
 	for i, x := range v.round(v.update(delta))[:len(delta)] {
-		added += math.Pow(float64(x-delta[i])/rms, 2) / float64(len(delta))
+		added += math.Pow(float64(x-delta[i])/large, 2) / float64(len(delta))
 	}
 	if added > .02 {
 		t.Errorf("rounding adds %.3f of the noise's variance", added)

@@ -32,7 +32,7 @@ func TestCalibratedClippingDoesNotKeepOlderMembersOut(t *testing.T) {
 		{named, "calibrated", "cannot take part in the job: the coordinators",
 			federation{protocol: protocol.V3}, protocol.V4},
 		{named + "\nprotocol: 4", "calibrated", "", mixed, protocol.V4},
-		{", clipping: plain}", "", "", mixed, protocol.V3},
+		{", clipping: plain}", "", "gets no codec", mixed, protocol.V3},
 	} {
 		var talk strings.Builder
 		s, err := readWindowed(t, "schema: keyed.yaml\n"+private+c.keys)

@@ -48,10 +48,14 @@ func (s *Submission) fitCodec(ctx context.Context, to Federation, talk io.Writer
 		return err
 	}
 	why, err := s.whyOlder(ctx, to)
+	named := why != "" && s.file.HasDefaultSettings() // by fitProtocol
+	if why == "" && err == nil && settings.Privacy.Protects() {
+		why, err = whyOlderThanV4(ctx, to, s.file.Protocol, "no fine rounding for private updates")
+	}
 	if why == "" || err != nil {
 		return err
 	}
-	if !s.file.HasDefaultSettings() { // otherwise fitProtocol names the same reason
+	if !named {
 		fmt.Fprintf(talk, "choir: the job gets no codec, because %s\n", why)
 	}
 	s.codec = false

@@ -102,6 +102,21 @@ func TestTheDefaultCodecKeepsNoOlderMemberOut(t *testing.T) {
 	}
 }
 
+// Nodes of protocol 3 have the codec, but round a private update too coarsely.
+func TestAPrivateJobGetsTheCodecOnlyWithProtocolFour(t *testing.T) {
+	const private = "privacy: {protect: example, epsilon: 3}\n"
+	for keys, want := range map[string]bool{
+		"":      true,
+		private: false,
+		private + "compression: {codec: adaptive}\n": true,
+	} {
+		_, settings, note := submitted(t, keys, federation{protocol: protocol.V3})
+		if job.HasCodec(settings) != want || strings.Contains(note, "gets no codec") == want {
+			t.Errorf("%q: %+v: %s", keys, settings.Compression, note)
+		}
+	}
+}
+
 // A file that is unchanged gives the same terms, so an officer's approval still holds.
 func TestAnUpdateKeepsTheChoiceOfTheCodec(t *testing.T) {
 	const adaptive, none = "compression: {codec: adaptive}\n", noCodec
