@@ -15,7 +15,7 @@ import (
 // counts once.
 func TestLeaderKilled(t *testing.T) {
 	s := federation(t)
-	rounds := 12 + 12**kills
+	rounds := 200 * *kills // many pass while a coordinator restarts; the test stops the job
 	s.submit("stress", map[string]string{"rounds": fmt.Sprint(rounds),
 		"architecture": "{name: mlp, hidden: [256, 128]}", "local": "{epochs: 1}", "wait": "20s"})
 	var times []time.Duration
