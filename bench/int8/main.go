@@ -8,8 +8,8 @@
 //
 // The two sides of a row take turns, and the median of the turns' ratios counts. Times are CPU
 // times, and those of a question include its tokenising. Run it in the repository's root. Python
-// needs onnxruntime, tokenizers and huggingface_hub, which downloads the encoders. To export the
-// networks once, with random weights, it also needs torchvision and onnxscript.
+// needs onnxruntime, tokenizers 0.23 and huggingface_hub, which downloads the encoders. To export
+// the networks once, with random weights, it also needs torchvision and onnxscript.
 package main
 
 import (
