@@ -30,7 +30,7 @@ func TestDownloadOfBanking77(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := newSite(t)
-	line := s.foundBehindLine()
+	line := s.foundBehindLine(300)
 	write(t, s.path("questions.yaml"), s.choir("data", "schema", "--draft", all, "--label", "category"))
 	for i, node := range []string{"n1", "n2"} {
 		own := [][]string{rows[0]}

@@ -39,17 +39,17 @@ type shopLine struct {
 	node atomic.Int64 // id of its process
 }
 
-// behindLine starts a coordinator and two nodes, and returns the line of n1.
-func behindLine(t *testing.T) (*site, *shopLine) {
+// behindLine starts a coordinator and two nodes with so many rows each, and returns the line of n1.
+func behindLine(t *testing.T, rows int) (*site, *shopLine) {
 	if !*slowLines {
 		t.Skip("-lines is not set")
 	}
 	t.Parallel()
 	s := newSite(t)
-	return s, s.foundBehindLine()
+	return s, s.foundBehindLine(rows)
 }
 
-func (s *site) foundBehindLine() *shopLine {
+func (s *site) foundBehindLine(rows int) *shopLine {
 	line := &shopLine{}
 	s.relay("c1", line)
 	s.bootstrap()
@@ -57,8 +57,8 @@ func (s *site) foundBehindLine() *shopLine {
 	s.startBehind(line, "--join-file", "n1.token")
 	s.ready("n1")
 	s.enrol("n2")
-	s.generate("n1", 1, 300)
-	s.generate("n2", 2, 300)
+	s.generate("n1", 1, rows)
+	s.generate("n2", 2, rows)
 	return line
 }
 
@@ -142,7 +142,7 @@ func (s *site) n1Is(atHome, atTheCentre string) {
 }
 
 func TestLineThatIsCut(t *testing.T) {
-	s, line := behindLine(t)
+	s, line := behindLine(t, 300)
 	line.Set(slowline.Shape{Up: 256, Down: 8000, RoundTrip: 300 * time.Millisecond})
 	go func() {
 		for pause.For(t.Context(), 25*time.Second) == nil {
@@ -164,17 +164,36 @@ func TestLineThatIsCut(t *testing.T) {
 	}
 }
 
+// One of three nodes has a poor line. It counts in every round, and serves the release.
 func TestLineThatIsSlow(t *testing.T) {
-	s, line := behindLine(t)
-	line.Set(slowline.Shape{Up: 64, Down: 64, RoundTrip: 1500 * time.Millisecond})
-	began := time.Now()
-	s.submitText("job", "schema: shop.yaml\n")
-	said := s.watchJob("job")
-	s.n1Serves("job")
-	got := line.Traffic()
-	t.Logf("served after %v; %+v", time.Since(began).Round(time.Second), got)
-	if got.Connections > 0 || got.Up == 0 || strings.Contains(said, "abandoned") {
-		t.Errorf("want no reconnects and no abandoned attempts:\n%s", said)
+	const rows, trees = 1500, "architecture: {name: trees}\n"
+	for name, keys := range map[string]string{
+		"default": "", "trees": trees, "masked": trees + "privacy: {updates: masked}\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, line := behindLine(t, rows)
+			s.enrol("n3")
+			s.generate("n3", 3, rows)
+			line.Set(slowline.Shape{Up: 64, Down: 64, RoundTrip: 1500 * time.Millisecond})
+			began := time.Now()
+			s.submitText("job", "schema: shop.yaml\n"+keys)
+			s.watchJob("job")
+			s.n1Serves("job")
+			took, got := time.Since(began), line.Traffic()
+			j, err := s.job("job")
+			if err != nil || len(j.Rounds) < int(j.Round) {
+				t.Fatalf("%+v: %v", j, err)
+			}
+			t.Logf("%d rounds, served after %v; %+v", len(j.Rounds), took.Round(time.Second), got)
+			if got.Connections > 0 || got.Up == 0 {
+				t.Error("want traffic, and no reconnects")
+			}
+			for _, r := range j.Rounds {
+				if r.Attempt > 1 || r.Accepted != 3 {
+					t.Errorf("want 3 updates in the first attempt: %+v", r)
+				}
+			}
+		})
 	}
 }
 
@@ -185,11 +204,11 @@ func TestLineThatIsIdle(t *testing.T) {
 		t.Skip("-idle-line is 0")
 	}
 	for name, prepare := range map[string]func(*testing.T) *shopLine{
-		"in order":         func(t *testing.T) *shopLine { return newSite(t).foundBehindLine() },
+		"in order":         func(t *testing.T) *shopLine { return newSite(t).foundBehindLine(300) },
 		"refuses a roster": func(t *testing.T) *shopLine { _, line := stranded(t); return line },
 		"refuses a release": func(t *testing.T) *shopLine {
 			s := newSite(t)
-			line := s.foundBehindLine()
+			line := s.foundBehindLine(300)
 			if err := os.MkdirAll(s.path("n1", fmt.Sprintf("release-%x.choir.new", "job"), "in the way"),
 				0o700); err != nil {
 				t.Fatal(err)

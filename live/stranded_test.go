@@ -25,7 +25,7 @@ func stranded(t *testing.T) (*site, *shopLine) {
 	if s.protocol("version") >= 3 {
 		t.Skip("nodes of this version follow the chain of rosters, so it strands none")
 	}
-	line := s.foundBehindLine()
+	line := s.foundBehindLine(300)
 	logs := func(node, text string, times int) {
 		eventually(t, time.Minute, node+" logs "+text, func() error {
 			if log := s.procs[node].log.String(); strings.Count(log, text) < times {
