@@ -99,6 +99,7 @@ func calibration(t *testing.T, x Experiment, seed uint64) (figures string, calib
 }
 
 func TestOnlyPlainClippingBiasesAnswers(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	for _, label := range madeUpLabels[:2] {
 		x := label.experiment(t, 6000)

@@ -31,7 +31,7 @@ func vanishing(t *testing.T, nodes, rounds int, dropout float64) Experiment {
 
 // Real nodes that mask, and leave at any step, make exactly the models of the arithmetic alone.
 func TestFidelitiesAgreeOnMasks(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	t.Parallel()
 	x := vanishing(t, 9, 4, .3)
 	x.Strategy.Name = "scaffold"

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/testutil/slow"
 	"choir.example/node"
 	"choir.example/node/inference"
 	"choir.example/node/store"
@@ -71,6 +72,7 @@ type damagedShop struct {
 
 // The test walks the directory, so it also damages files that were added after it was written.
 func TestDamageToEachFile(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		d := &damagedShop{life: newLife(t, 0)}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/testutil/slow"
 )
 
 // waiting runs a command that takes longer than life.command allows.
@@ -47,6 +48,7 @@ func TestEraseWaitsForAnswers(t *testing.T) {
 // Two nodes cannot reach all rows. The officer sees why, their owners follow the cures, and the
 // order closes.
 func TestPartialErasuresAreCured(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	recallStory(t, func(l *life) {
 		const erase = "privacy erase --owner u7 --context ./olga "

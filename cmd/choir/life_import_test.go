@@ -136,6 +136,7 @@ func aucOf(m *model.Model, rows []*rawRow) float64 {
 }
 
 func TestImportedModelTrainsOn(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	const (
 		all, body = "body.0 body.3 head", "architecture: {frozen: [body.*]}\n"
@@ -177,7 +178,7 @@ func TestImportedModelTrainsOn(t *testing.T) {
 
 // A job of defaults ends by itself. Its frozen body crosses a slow line once, and not in each round.
 func TestFrozenLayersSpareASlowLine(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	t.Parallel()
 	withImportedModel(t, func(l *life) {
 		line := &l.shops[0].line

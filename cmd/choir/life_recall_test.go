@@ -122,6 +122,7 @@ func (l *life) allServe(version uint64) {
 }
 
 func TestRecallReachesEveryNode(t *testing.T) {
+	slow.Proof(t)
 	t.Parallel()
 	recallStory(t, func(l *life) {
 		l.trainJob("first", 1, "")

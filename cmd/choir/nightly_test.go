@@ -69,7 +69,7 @@ func (n nightly) stored() (schema string, rows int) {
 // A shop drafts its schema from one month, and then imports each night for a year without any flag.
 // On twenty days its first attempt has a mistake.
 func TestAYearOfExports(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	t.Parallel()
 	withNightly(t, func(n nightly) {
 		shop, start := newExportingShop(*nightlySeed, *nightlyOrders), time.Now().Truncate(aDay)

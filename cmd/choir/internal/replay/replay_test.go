@@ -78,7 +78,7 @@ func TestEachPeriodIsScoredBeforeItsRowsArrive(t *testing.T) {
 
 // Certificates of nodes last a week, and those of other federations in this process a month.
 func TestRowsArriveForLongerThanCertificatesLast(t *testing.T) {
-	slow.Test(t)
+	slow.Proof(t)
 	synctest.Test(t, func(t *testing.T) {
 		r := replayVisits(t, visits(36, "yes", "no"), "kind: boolean",
 			"rounds: 1\narchitecture: {name: logistic}", true)
