@@ -73,7 +73,7 @@ func TestMemoryOfServedModels(t *testing.T) {
 		model   string
 		width   int
 		version uint64
-	}{{"big", 3000, 0}, {"fit", 1200, 1}, {"fit", 1200, 2}} {
+	}{{"big", 5500, 0}, {"fit", 1200, 1}, {"fit", 1200, 2}} {
 		job := fmt.Sprint("job", i)
 		write(t, s.path("job.yaml"), fmt.Sprintf("name: %s\nmodel: %s\nschema: some/shop.yaml\n"+
 			"rounds: 1\nminimum_cohort: 1\nseed: %d\nlocal: {learning_rate: 0.01}\n"+
