@@ -98,7 +98,11 @@ func (p Dir) Peek(name string) (body []byte, damage int) {
 	if p.dir == "" {
 		return nil, damage
 	}
-	file, _ := os.ReadFile(filepath.Join(p.dir, name))
+	path := filepath.Join(p.dir, name)
+	if info, err := os.Stat(path); err == nil { // the last task's model may still be garbage
+		memory.Release(int(min(info.Size(), memory.Large)))
+	}
+	file, _ := os.ReadFile(path)
 	rest, body := file, file[:0] // the contents move to the front
 	for len(rest) >= 4 && uint64(binary.BigEndian.Uint32(rest)) <= uint64(len(rest)-4) {
 		end := 4 + int(binary.BigEndian.Uint32(rest))
