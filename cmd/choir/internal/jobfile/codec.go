@@ -48,14 +48,14 @@ func (s *Submission) fitCodec(ctx context.Context, to Federation, talk io.Writer
 		return err
 	}
 	why, err := s.whyOlder(ctx, to)
-	named := why != "" && s.file.HasDefaultSettings() // by fitProtocol
+	toldLater := why != "" && s.file.HasDefaultSettings() // fitProtocol gives the same reason
 	if why == "" && err == nil && settings.Privacy.Protects() {
 		why, err = whyOlderThanV4(ctx, to, s.file.Protocol, "no fine rounding for private updates")
 	}
 	if why == "" || err != nil {
 		return err
 	}
-	if !named {
+	if !toldLater {
 		fmt.Fprintf(talk, "choir: the job gets no codec, because %s\n", why)
 	}
 	s.codec = false

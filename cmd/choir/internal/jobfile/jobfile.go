@@ -80,8 +80,8 @@ type source struct {
 	external *model.External // nil unless the file names an external model's
 	imported bool            // choir runs the job's external model, so its releases have variants
 	codec    bool            // the codec may be a default
-	hadCodec bool            // the file updates a job that has the codec
 	coarse   bool            // and so may coarse histograms
+	hadCodec bool            // the file updates a job that has the codec
 }
 
 // Read reads a job's file or an experiment's, and the files that it names. Their paths are relative
