@@ -83,8 +83,11 @@ func (f *reading) review() (err error) {
 			w.table.showRounded(field, &w.columns[k])
 		}
 	}
+	judgePixels := w.mostPixelsAreOdd(f.schema)
 	for k := range w.columns {
-		all = withNew(all, r.Judge(f.schema.Columns[k].Name, &w.columns[k], how.AsIs))
+		if c := &f.schema.Columns[k]; judgePixels || !isPixel(f.schema, c) {
+			all = withNew(all, r.Judge(c.Name, &w.columns[k], how.AsIs))
+		}
 	}
 	all = append(all, f.fields.times.doubts()...)
 	for _, text := range f.fields.warnings(f.schema) {
@@ -96,6 +99,27 @@ func (f *reading) review() (err error) {
 	warnings, err := r.Decide(f.name, w.table.placed(all), how.AsIs)
 	f.skipped.Warnings = slices.Concat(f.skipped.Warnings, warnings, w.table.noteWarnings())
 	return err
+}
+
+// mostPixelsAreOdd reports whether most pixels look wrong, as when their scale has changed from
+// 0 to 255 to 0 to 1. Single ones say nothing: a pixel is dark in some images and bright in others.
+func (w *watch) mostPixelsAreOdd(s *Schema) bool {
+	trial := doubt.Review{Past: w.review.Past, Recent: w.review.Recent}
+	pixels, odd := 0, 0
+	for k := range w.columns {
+		if c := &s.Columns[k]; isPixel(s, c) {
+			pixels++
+			if len(trial.Judge(c.Name, &w.columns[k], false)) > 0 {
+				odd++
+			}
+		}
+	}
+	return 2*odd > pixels
+}
+
+// isPixel reports whether a column holds a single pixel of an image.
+func isPixel(s *Schema, c *Column) bool {
+	return s.Image != nil && c.Kind == Numeric && c.Name != s.Label
 }
 
 // review is that of reading, for the columns as the draft has decided them. A column that the

@@ -23,9 +23,6 @@ func rowLimit(s *Schema) int {
 	return maxRow
 }
 
-// isImage reports whether a field or key of a file holds the row's image.
-func isImage(s *Schema, name string) bool { return name != "" && name == s.ImageInput() }
-
 // fillsPixel reports whether a row's image fills column k.
 func fillsPixel(s *Schema, k int) bool {
 	return s.Columns[k].Name != s.Label && s.Columns[k].Feature()

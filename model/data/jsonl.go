@@ -91,6 +91,9 @@ type lineFile struct {
 	had     []bool       // by column: whether any object had its key
 	given   []bool       // likewise for the present object
 	objects int          // number of those that were read
+
+	image    string         // the schema's ImageInput
+	columnOf map[string]int // by the keys that have named a column
 }
 
 func (c CSV) openLines(r io.Reader, name string, s *Schema) (*lineFile, error) {
@@ -99,7 +102,7 @@ func (c CSV) openLines(r io.Reader, name string, s *Schema) (*lineFile, error) {
 		return nil, err
 	}
 	f := &lineFile{reading: newReading(name, s, c), r: text, limit: rowLimit(s),
-		array: openArray(text)}
+		array: openArray(text), image: s.ImageInput(), columnOf: map[string]int{}}
 	f.watch.line = &f.line
 	return f, nil
 }
@@ -262,9 +265,9 @@ func (f *lineFile) member(d *json.Decoder, line []byte, row Row, given []bool) e
 // setMember writes the value of a key into the row.
 func (f *lineFile) setMember(name string, v any, row Row, given []bool) error {
 	name = core.Composed(name)
-	k := core.FieldIndex(f.schema, name)
+	k := f.column(name)
 	switch {
-	case isImage(f.schema, name):
+	case name != "" && name == f.image:
 		return f.imageMember(v, row, given)
 	case k < 0 && slices.Contains(f.schema.Ignore, name), k >= 0 && f.fields.how.asking.skips(k):
 		return nil
@@ -291,6 +294,18 @@ func (f *lineFile) setMember(name string, v any, row Row, given []bool) error {
 	}
 	return f.set(row, k,
 		func(_ *Column, into []float64) error { return f.fields.value(f.schema, k, v, into) })
+}
+
+// column returns the index of the column that a key names, or -1. It searches only once for each
+// column, since a row may have thousands.
+func (f *lineFile) column(key string) int {
+	k, known := f.columnOf[key]
+	if !known {
+		if k = core.FieldIndex(f.schema, key); k >= 0 {
+			f.columnOf[key] = k
+		}
+	}
+	return k
 }
 
 // unknownKey returns the error about a key in a schema without Grow.

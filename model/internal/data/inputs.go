@@ -89,14 +89,18 @@ func (s *Schema) ReadInputs(
 ) ([]Row, error) {
 	places := s.places()
 	rows, given := into.make(n, places[len(s.Columns)]), make([]bool, len(s.Columns))
+	image, byName := s.ImageInput(), s.indexIfWide()
 	for name, column := range inputs {
-		if name != "" && name == s.ImageInput() {
+		if name != "" && name == image {
 			if err := s.readImages(column, rows, given); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		i := s.column(name)
+		i, found := byName[name]
+		if !found {
+			i = s.column(name)
+		}
 		if i < 0 && slices.Contains(s.Ignore, name) {
 			continue
 		}
@@ -149,6 +153,15 @@ func (s *Schema) ReadInputs(
 		}
 	}
 	return rows, nil
+}
+
+// indexIfWide returns columnsByName, or nil if the columns are so few that a search is faster.
+func (s *Schema) indexIfWide() map[string]int {
+	const few = 64
+	if len(s.Columns) <= few {
+		return nil
+	}
+	return s.columnsByName()
 }
 
 func setMissing(values []float64) {
