@@ -2,7 +2,7 @@
 
     CHOIR_DATA=DIR python3 bench/defaults.py [--choir ./choir] [--trees] [--masked] [--xgboost]
                                              [--epsilon E] [--codec none] [--worse] [--seeds N]
-                                             [TABLE ...]
+                                             [--interval] [TABLE ...]
 
 For each table it drafts a schema, simulates the default job with three seeds, and prints the mean
 figure on the test rows, of the shared model and of the nodes' personal models. It exits with 1 if
@@ -202,6 +202,7 @@ def main() -> int:
     parser.add_argument("--epsilon", type=float, help="a private job, with personal models")
     parser.add_argument("--codec", choices=["adaptive", "none"], default="adaptive")
     parser.add_argument("--worse", action="store_true", help="count the nodes that are worse off")
+    parser.add_argument("--interval", action="store_true", help="of 80 %%, for a numeric label")
     parser.add_argument("--seeds", type=int, default=3, help="how many; the bounds are for 3")
     args = parser.parse_args()
     if args.seeds < 1:
@@ -227,8 +228,9 @@ def main() -> int:
         t = TABLES[name](Path(os.environ["CHOIR_DATA"]))
         if args.trees:
             t.bound = TREES_BOUNDS[name]
+        interval = "quantiles: [0.1, 0.9]\n" * (args.interval and t.figure == "rmse")
         with tempfile.TemporaryDirectory() as home:
-            results = simulate(os.path.abspath(args.choir), t, Path(home), keys, args.seeds)
+            results = simulate(os.path.abspath(args.choir), t, Path(home), keys + interval, args.seeds)
             counts = worse_nodes(t, Path(home), results) if args.worse else None
         values = [r["figures"][t.figure] for r in results]
         mean = float(np.mean(values))
@@ -248,6 +250,9 @@ def main() -> int:
         if "mean_ratio" in results[0]["figures"]:
             ratios = [r["figures"]["mean_ratio"] for r in results]
             line += f"; mean answer over mean label {np.mean(ratios):.4f}"
+        if interval:
+            shares = [r["figures"]["in_window"] for r in results]
+            line += f"; labels in the prediction interval {np.mean(shares):.4f}"
         if args.xgboost and "node" in t.rows:
             alone = xgboost(t, t.rows.node.to_numpy(str), {})
             pooled = xgboost(t, np.zeros(len(t.rows)), {})
