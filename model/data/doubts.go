@@ -101,8 +101,8 @@ func (f *reading) review() (err error) {
 	return err
 }
 
-// mostPixelsAreOdd reports whether most pixels look wrong, as when their scale has changed from
-// 0 to 255 to 0 to 1. Single ones say nothing: a pixel is dark in some images and bright in others.
+// mostPixelsAreOdd reports whether most pixels look wrong, as when all were divided by 255. Single
+// ones say nothing: a pixel is dark in some images and bright in others.
 func (w *watch) mostPixelsAreOdd(s *Schema) bool {
 	trial := doubt.Review{Past: w.review.Past, Recent: w.review.Recent}
 	pixels, odd := 0, 0
@@ -119,7 +119,7 @@ func (w *watch) mostPixelsAreOdd(s *Schema) bool {
 
 // isPixel reports whether a column holds a single pixel of an image.
 func isPixel(s *Schema, c *Column) bool {
-	return s.Image != nil && c.Kind == Numeric && c.Name != s.Label
+	return s.Image != nil && c.Kind == Numeric && c.Feature() && c.Name != s.Label
 }
 
 // review is that of reading, for the columns as the draft has decided them. A column that the

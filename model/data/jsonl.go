@@ -93,7 +93,7 @@ type lineFile struct {
 	objects int          // number of those that were read
 
 	image    string         // the schema's ImageInput
-	columnOf map[string]int // by the keys that have named a column
+	columnOf map[string]int // by name, and by the other keys that have named a column
 }
 
 func (c CSV) openLines(r io.Reader, name string, s *Schema) (*lineFile, error) {
@@ -102,8 +102,11 @@ func (c CSV) openLines(r io.Reader, name string, s *Schema) (*lineFile, error) {
 		return nil, err
 	}
 	f := &lineFile{reading: newReading(name, s, c), r: text, limit: rowLimit(s),
-		array: openArray(text), image: s.ImageInput(), columnOf: map[string]int{}}
+		array: openArray(text), image: s.ImageInput(), columnOf: make(map[string]int, len(s.Columns))}
 	f.watch.line = &f.line
+	for k := range s.Columns {
+		f.columnOf[s.Columns[k].Name] = k
+	}
 	return f, nil
 }
 
@@ -297,7 +300,7 @@ func (f *lineFile) setMember(name string, v any, row Row, given []bool) error {
 }
 
 // column returns the index of the column that a key names, or -1. It searches only once for each
-// column, since a row may have thousands.
+// other spelling, since a row may have thousands of keys.
 func (f *lineFile) column(key string) int {
 	k, known := f.columnOf[key]
 	if !known {

@@ -15,14 +15,16 @@ type news []newsColumn
 
 type newsColumn struct {
 	doubt.News
-	name string
-	at   int // its place in a row
+	name  string
+	at    int  // its place in a row
+	pixel bool // of an image
 }
 
 func newNews(schema *data.Schema, sh *shape) (all news) {
 	places := numberColumns(schema, sh)
 	for _, name := range slices.Sorted(maps.Keys(places)) {
-		all = append(all, newsColumn{name: name, at: places[name]})
+		all = append(all, newsColumn{name: name, at: places[name],
+			pixel: schema.Image != nil && name != schema.Label})
 	}
 	return all
 }
@@ -39,6 +41,33 @@ func (all news) replace(n int, before, after data.Row) {
 	}
 }
 
+// judge returns the doubts about the news. As in a whole file, pixels count only if most are odd.
+func (all news) judge(review *doubt.Review, asIs bool) (found []doubt.Doubt) {
+	judgePixels := len(review.Held) > 0 || all.mostPixelsAreOdd(review.Past)
+	for i := range all {
+		if all[i].pixel && !judgePixels {
+			continue
+		}
+		if d := review.JudgeNews(all[i].name, &all[i].News, asIs); d != nil {
+			found = append(found, *d)
+		}
+	}
+	return found
+}
+
+func (all news) mostPixelsAreOdd(past map[string]*doubt.Past) bool {
+	trial, pixels, odd := doubt.Review{Past: past}, 0, 0
+	for i := range all {
+		if all[i].pixel {
+			pixels++
+			if trial.JudgeNews(all[i].name, &all[i].News, false) != nil {
+				odd++
+			}
+		}
+	}
+	return 2*odd > pixels
+}
+
 // mostlyNew reports whether the whole file stands for its news, which then need no second look.
 func (u *upsert) mostlyNew() bool { return 2*u.left() > u.byKey.Len() }
 
@@ -51,10 +80,8 @@ func (f *importWriter) judgeNews(done *Imported) (err error) {
 	var all []doubt.Doubt
 	if u := f.keyed; u != nil {
 		all = u.doubtKey()
-		for i := 0; !u.mostlyNew() && i < len(u.news); i++ {
-			if d := review.JudgeNews(u.news[i].name, &u.news[i].News, asIs); d != nil {
-				all = append(all, *d)
-			}
+		if !u.mostlyNew() {
+			all = append(all, u.news.judge(review, asIs)...)
 		}
 		if err := u.findLines(all); err != nil {
 			return err

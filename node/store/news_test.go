@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -58,6 +59,30 @@ func TestFullExportsAreJudgedByTheirNews(t *testing.T) {
 	for range 8 { // the old rows, which each export repeats, are no jump back
 		night(100, false)
 	}
+}
+
+func TestNewImagesAreJudgedByMostOfTheirPixels(t *testing.T) {
+	f := &till{newForgetful(t), rand.New(rand.NewPCG(1, 2))}
+	schema := &data.Schema{Name: "t", Unit: "image", Label: "ok", Image: []int{1, 3}, Grow: true,
+		Columns: []data.Column{{Name: "id", Kind: data.Key, Key: true}, {Name: "ok", Kind: data.Boolean}}}
+	schema.Complete()
+	_, err := f.SetSchema("t", schema)
+	f.ok(err)
+	r, rows := rand.New(rand.NewPCG(3, 4)), 0
+	images := func(n int, edge, others float64) (lines string) {
+		pixel := func(scale float64) float64 { return scale * float64(150+r.IntN(100)) }
+		for range n {
+			rows++
+			lines += fmt.Sprintf("i%d,%d,%g,%g,%g\n", rows, rows%2, pixel(edge), pixel(others),
+				pixel(others))
+		}
+		return lines
+	}
+	export := "id,ok,p0,p1,p2\n" + images(2000, 1, 1)
+	f.passes(export, false)
+	export += images(10, .01, 1)
+	f.passes(export, false)
+	f.refuses(export+images(10, .01, .01), "in the new rows, its numbers are about 100 times smaller")
 }
 
 func TestConfirmedBatchSetsTheScale(t *testing.T) {
