@@ -202,7 +202,7 @@ def main() -> int:
     parser.add_argument("--epsilon", type=float, help="a private job, with personal models")
     parser.add_argument("--codec", choices=["adaptive", "none"], default="adaptive")
     parser.add_argument("--worse", action="store_true", help="count the nodes that are worse off")
-    parser.add_argument("--interval", action="store_true", help="of 80 %%, for a numeric label")
+    parser.add_argument("--interval", action="store_true", help="also measure an 80 %% prediction interval")
     parser.add_argument("--seeds", type=int, default=3, help="how many; the bounds are for 3")
     args = parser.parse_args()
     if args.seeds < 1:
