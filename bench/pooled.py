@@ -1,15 +1,16 @@
 """Baselines for a shop's experiments, with all rows in one place and without choir.
 
-    CHOIR_DATA=DIR python3 bench/pooled.py [next-item] [next-visit] [risk] [delivery]
+    python3 bench/pooled.py [next-item] [next-visit] [risk] [delivery]
 
-It prints test metrics on the splits of the built-in experiments; those of networks are means of
-three seeds. DIR has online-retail, sba-loans and green-taxi. It needs numpy, pandas, scikit-learn
-and torch.
+It reads the repository's built-in tables, and prints test metrics on the splits of the experiments.
+Those of networks are means of three seeds. It needs numpy, pandas, scikit-learn and torch.
 """
 
-import os
+import bz2
+import itertools
 import sys
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from pathlib import Path
 
 import numpy as np
@@ -18,6 +19,8 @@ import torch
 from sklearn.metrics import average_precision_score, roc_auc_score
 from torch import Tensor, nn
 
+TABLES = Path(__file__).parent.parent / "model/data/tables"
+PARTS = ("train", "test")
 SEEDS = range(3)
 WINDOW = 5  # number of last products that a recommender reads
 SHOWN = 10
@@ -45,14 +48,15 @@ class Queries:
 class Purchases:
     """Each customer's first purchases of products, split by the last two items or visits."""
 
-    def __init__(self, data: Path, by_visit: bool) -> None:
-        lines = pd.read_csv(data / "online-retail/purchases.csv.gz")
-        self.ids = lines.item.max() + 2
+    def __init__(self, by_visit: bool) -> None:
         splits = []
-        for _, own in lines.drop_duplicates(["customer", "item"]).groupby("customer"):
-            starts = np.flatnonzero(~own.invoice.duplicated()) if by_visit else np.arange(len(own))
-            if len(own) >= 5 and len(starts) >= 3:
-                splits.append((list(own.item + 1), starts[-2], starts[-1]))
+        for line in bz2.decompress((TABLES / "purchases/visits.txt.bz2").read_bytes()).splitlines():
+            visits = [[int(item) for item in visit.split()] for visit in line.split(b",")[1:]]
+            items = list(itertools.chain(*visits))
+            starts = [0, *itertools.accumulate(map(len, visits[:-1]))] if by_visit else range(len(items))
+            if len(starts) >= 3:
+                splits.append((items, starts[-2], starts[-1]))
+        self.ids = max(max(items) for items, _, _ in splits) + 1
         self.train = [items[:a] for items, a, _ in splits]
         self.validation = Queries(self.train, [items[a] for items, a, _ in splits])
         self.test = Queries([items[: a + 1] for items, a, _ in splits], [items[b] for items, _, b in splits])
@@ -101,7 +105,7 @@ class Recommender(nn.Module):
 
 
 def epochs(net: nn.Module, loss: nn.Module, x: Tensor, y: Tensor, rate: float, batch: int) -> Iterator[None]:
-    """Train with Adam, one more epoch for each element."""
+    """Train with Adam, and yield after each epoch."""
     adam = torch.optim.Adam(net.parameters(), rate)
     while True:
         for rows in torch.randperm(len(x)).split(batch):
@@ -126,18 +130,32 @@ def by_network(p: Purchases, seed: int) -> np.ndarray:
     return tested
 
 
-def perceptron_answers(
-    inputs: pd.DataFrame, label: pd.Series, test: Tensor, loss: nn.Module, rate: float, batch: int, passes: int
-) -> Iterator[np.ndarray]:
-    """Yield for each seed the answers of a perceptron with 32 hidden units for the test rows."""
-    x, y = torch.tensor(inputs.to_numpy(np.float32)), torch.tensor(label.to_numpy(np.float32))
-    for seed in SEEDS:
-        torch.manual_seed(seed)
-        net = nn.Sequential(nn.Linear(x.shape[1], 32), nn.ReLU(), nn.Linear(32, 1), nn.Flatten(0))
-        training = epochs(net, loss, x[~test], y[~test], rate, batch)
-        for _ in range(passes):
-            next(training)
-        yield net(x[test]).detach().numpy()
+@dataclass
+class MLP:
+    """A network with one hidden layer, and how it is trained."""
+
+    hidden: int
+    loss: nn.Module
+    rate: float
+    batch: int
+    epochs: int
+
+    def answers(self, inputs: pd.DataFrame, label: pd.Series) -> Iterator[np.ndarray]:
+        """Train on the part train, and yield for each seed the answers for the part test."""
+        x, test = (torch.tensor(inputs.loc[part].to_numpy(np.float32)) for part in PARTS)
+        y = torch.tensor(label["train"].to_numpy(np.float32))
+        for seed in SEEDS:
+            torch.manual_seed(seed)
+            net = nn.Sequential(nn.Linear(x.shape[1], self.hidden), nn.ReLU(), nn.Linear(self.hidden, 1), nn.Flatten(0))
+            training = epochs(net, self.loss, x, y, self.rate, self.batch)
+            for _ in range(self.epochs):
+                next(training)
+            yield net(test).detach().numpy()
+
+
+def read_table(name: str) -> pd.DataFrame:
+    """Return a built-in table. The first level of its index is the part."""
+    return pd.concat({part: pd.read_csv(TABLES / name / f"{part}.csv.bz2") for part in PARTS})
 
 
 def show(what: str, figures: list[np.ndarray]) -> None:
@@ -150,50 +168,45 @@ def show_counts(name: str, p: Purchases) -> None:
     show(f"{name} by damped counts, HR@10 and NDCG@10", [by_counts(p, 0.5)])
 
 
-def next_item(data: Path) -> None:
-    p = Purchases(data, by_visit=False)
+def next_item() -> None:
+    p = Purchases(by_visit=False)
     show_counts("next-item", p)
     show("next-item by a network, HR@10 and NDCG@10", [by_network(p, seed) for seed in SEEDS])
 
 
-def next_visit(data: Path) -> None:
-    show_counts("next-visit", Purchases(data, by_visit=True))
+def next_visit() -> None:
+    show_counts("next-visit", Purchases(by_visit=True))
 
 
-def risk(data: Path) -> None:
-    s = pd.read_csv(data / "sba-loans/loans.csv.gz")
-    sector = (s.naics // 10000).replace({32: 31, 33: 31, 45: 44, 49: 48})
+def risk() -> None:
+    s = read_table("loans")
     columns = [
-        np.log10(s.gr_appv) - 5,
-        2 * (s.sba_appv / s.gr_appv - 0.7),
-        np.log10(1 + s[["no_emp", "create_job", "retained_job"]]),
-        s.new_exist == 2,
-        s.franchise_code > 1,
-        s.low_doc == "Y",
-        pd.get_dummies(s.rev_line_cr),
-        *(pd.get_dummies(c, drop_first=True) for c in (s.urban_rural, sector, s.approval_fy)),
+        np.log10(s.amount) - 5,
+        (s.guaranteed_percent - 70) / 50,
+        np.log10(1 + s[["employees", "jobs_created", "jobs_kept"]]),
+        *(pd.get_dummies(s[c]) for c in ("new_business", "franchise", "area", "revolving", "short_form")),
+        *(pd.get_dummies(s[c]) for c in ("sector", "year")),
     ]
-    test = torch.arange(len(s)) % 5 == 4
-    answers = perceptron_answers(pd.concat(columns, axis=1), s.default, test, nn.BCEWithLogitsLoss(), 0.001, 64, 20)
-    truth = s.default[test.numpy()]
+    mlp = MLP(hidden=32, loss=nn.BCEWithLogitsLoss(), rate=0.001, batch=64, epochs=20)
+    answers, truth = mlp.answers(pd.concat(columns, axis=1), s.charged_off), s.charged_off["test"]
     figures = [np.array([roc_auc_score(truth, a), average_precision_score(truth, a)]) for a in answers]
     show("risk, AUC and average precision", figures)
 
 
-def delivery(data: Path) -> None:
-    s = pd.read_csv(data / "green-taxi/trips.csv.gz")
-    borough = s.dropoff.map(pd.read_csv(data / "green-taxi/zones.csv", index_col="zone").borough)
-    weekday = (s.minute // 1440 + 4) % 7
-    columns = [np.log(s.miles), s.miles / 10, weekday == 5, weekday == 6]
-    columns += [pd.get_dummies(c) for c in (s.minute // 60 % 24, borough, s.zone, s.dropoff)]
-    test, spread = torch.tensor(s.minute >= 34560), 8  # from 25 March; minutes
-    label = (s.seconds / 60 - 13) / spread
-    answers = perceptron_answers(pd.concat(columns, axis=1), label, test, nn.MSELoss(), 0.002, 128, 15)
-    truth = label[test.numpy()]
-    show("delivery, RMSE", [np.array([spread * np.sqrt(np.mean((a - truth) ** 2))]) for a in answers])
+def delivery() -> None:
+    s = read_table("trips")
+    start = pd.to_datetime(s.start).dt
+    columns = [np.log(s.miles), s.miles / 10]
+    kind_of_day = start.day_of_week.clip(lower=4)  # working day, Saturday, Sunday
+    columns += [pd.get_dummies(c) for c in (start.hour, kind_of_day, s.pickup, s.dropoff)]
+    mean, deviation = s.minutes["train"].mean(), s.minutes["train"].std()
+    mlp = MLP(hidden=32, loss=nn.MSELoss(), rate=0.002, batch=128, epochs=15)
+    answers = mlp.answers(pd.concat(columns, axis=1), (s.minutes - mean) / deviation)
+    errors = [mean + deviation * a - s.minutes["test"] for a in answers]
+    show("delivery, RMSE", [np.array([np.sqrt(np.mean(e**2))]) for e in errors])
 
 
-JOBS: dict[str, Callable[[Path], None]] = {
+JOBS: dict[str, Callable[[], None]] = {
     "next-item": next_item,
     "next-visit": next_visit,
     "risk": risk,
@@ -202,8 +215,8 @@ JOBS: dict[str, Callable[[Path], None]] = {
 
 if __name__ == "__main__":
     names = sys.argv[1:] or list(JOBS)
-    if not os.environ.get("CHOIR_DATA") or set(names) - set(JOBS):
+    if set(names) - set(JOBS):
         sys.exit(__doc__)
     torch.set_num_threads(1)
     for name in names:
-        JOBS[name](Path(os.environ["CHOIR_DATA"]))
+        JOBS[name]()
