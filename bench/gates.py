@@ -1,6 +1,6 @@
 """Measures how a perceptron's variants fare at their gates, for docs/reference/gates.md.
 
-    CHOIR_DATA=DIR python3 bench/gates.py [CHOIR]
+    CHOIR_DATA=DIR python3 bench/gates.py CHOIR
 
 Every fifth row of a table validates. The last column counts the small samples of these rows on
 which int8 fails. DIR has the tables of docs/explanation/measurements.md#data. It needs pandas.
@@ -8,6 +8,7 @@ which int8 fails. DIR has the tables of docs/explanation/measurements.md#data. I
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -26,11 +27,10 @@ TABLES = (
 )
 VARIANTS = ("int8", "pruned-int8", "student")
 SAMPLES = [(rows, seed) for rows in (30, 100, 300) for seed in range(5)]
-CHOIR = sys.argv[1] if len(sys.argv) > 1 else "choir"
 
 
 def choir(*args: str | Path) -> str:
-    done = subprocess.run([CHOIR, *args], capture_output=True, text=True, check=False)
+    done = subprocess.run([sys.argv[1], *args], capture_output=True, text=True, check=False)
     if done.returncode:
         sys.exit(done.stderr)
     return done.stdout
@@ -78,7 +78,7 @@ def measure(table: Path, label: str, model: Path) -> list[str]:
 
 
 def main() -> None:
-    if "CHOIR_DATA" not in os.environ:
+    if "CHOIR_DATA" not in os.environ or len(sys.argv) != 2 or not shutil.which(sys.argv[1]):
         sys.exit(__doc__)
     print("data", "label", *VARIANTS, "small samples", sep=" | ")
     for file, label in TABLES:

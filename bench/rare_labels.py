@@ -1,13 +1,15 @@
 """Measures private jobs on rare and skewed labels, for docs/explanation/differential-privacy.md.
 
-    python3 bench/rare_labels.py [CHOIR]
+    python3 bench/rare_labels.py CHOIR
 
-Each case is a default job at epsilon 3, on 20,000 synthetic rows of ten nodes. It prints the mean
-answer over the mean label, and the metric: mean and range of eight seeds.
-It needs numpy and pandas.
+Each case is an experiment with the defaults at epsilon 3, on 20,000 synthetic rows of ten nodes;
+90 % of them train. It prints the mean answer over the mean label, and the metric: mean and range
+of eight seeds. Each seed draws its own rows, also for the test. It needs numpy and pandas.
 """
 
 import json
+import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -19,14 +21,13 @@ import pandas as pd
 
 ROWS = 20_000
 SEEDS = range(8)
-CHOIR = sys.argv[1] if len(sys.argv) > 1 else "choir"
 
 
 @dataclass
 class Case:
     name: str
     share: float  # of the rows whose label is yes, or above 0
-    most: float = 0  # the max of a number, whose values above 0 have a mean of 10; 0 for a boolean
+    most: float = 0  # the max of a number; 0 for a boolean
     clipping: str = "calibrated"
 
 
@@ -51,7 +52,7 @@ def table(case: Case, rng: np.random.Generator) -> pd.DataFrame:
     return rows.assign(y=(yes * amount).clip(upper=case.most).round(2))
 
 
-def simulate(case: Case, seed: int, home: Path) -> dict[str, float]:
+def simulate(choir: str, case: Case, seed: int, home: Path) -> dict[str, float]:
     """Returns the figures of one job on rows of its own."""
     rng = np.random.default_rng(seed)
     for part in ("train", "test"):
@@ -69,7 +70,7 @@ def simulate(case: Case, seed: int, home: Path) -> dict[str, float]:
     }
     (home / "schema.json").write_text(json.dumps(schema))
     (home / "rare.yaml").write_text(json.dumps(experiment))
-    command = [CHOIR, "simulate", "run", "rare.yaml", "-o", "json"]
+    command = [choir, "simulate", "run", "rare.yaml", "-o", "json"]
     done = subprocess.run(command, cwd=home, capture_output=True, text=True, check=False)
     if done.returncode:
         sys.exit(done.stderr)
@@ -77,11 +78,14 @@ def simulate(case: Case, seed: int, home: Path) -> dict[str, float]:
 
 
 def main() -> None:
+    choir = shutil.which(sys.argv[1]) if len(sys.argv) == 2 else None
+    if not choir:
+        sys.exit(__doc__)
     for case in CASES:
         runs = []
         for seed in SEEDS:
             with tempfile.TemporaryDirectory() as home:
-                runs.append(simulate(case, seed, Path(home)))
+                runs.append(simulate(os.path.abspath(choir), case, seed, Path(home)))
         figures = pd.DataFrame(runs)[["mean_ratio", "r2" if case.most else "auc"]]
         cells = [f"{k} {v.mean():.2f} ({v.min():.2f} to {v.max():.2f})" for k, v in figures.items()]
         print(f"{case.name:30}", *cells, sep="  ", flush=True)
