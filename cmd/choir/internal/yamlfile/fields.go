@@ -31,19 +31,20 @@ func Fields(v reflect.Value) (fields []Field) {
 	return fields
 }
 
-// find returns the field with a key, and all keys. The field is nil if there is none.
-func find(fields []Field, key string) (found *Field, keys []string) {
+// find returns the field with a key, or nil.
+func find(fields []Field, key string) (found *Field) {
 	for i, f := range fields {
-		keys = append(keys, f.Key)
 		if f.Key == key {
 			found = &fields[i]
 		}
 	}
-	return found, keys
+	return found
 }
 
 // Keys lists the keys that a file of this type may have.
-func Keys(t reflect.Type) []string {
-	_, keys := find(Fields(reflect.Zero(t)), "")
+func Keys(t reflect.Type) (keys []string) {
+	for _, f := range Fields(reflect.Zero(t)) {
+		keys = append(keys, f.Key)
+	}
 	return keys
 }

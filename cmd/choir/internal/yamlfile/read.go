@@ -146,9 +146,9 @@ func (w decoder) mapping(key string, n *yaml.Node, v reflect.Value) error {
 			return w.fail(k, joinKeys(key, k.Value), "given twice, first in line %d", line)
 		}
 		seen[k.Value] = k.Line
-		f, known := find(fields, k.Value)
+		f := find(fields, k.Value)
 		if f == nil {
-			return cli.WithHint(w.fail(k, "", "%w", &UnknownKey{k.Value, key}), cli.Suggest(k.Value, known))
+			return cli.WithHint(w.fail(k, "", "%w", &UnknownKey{k.Value, key}), suggestKey(k.Value, fields))
 		}
 		if err := w.value(joinKeys(key, k.Value), value, f.Value); err != nil {
 			return err

@@ -56,7 +56,7 @@ func CheckZeros(from, assignment string, of any) error {
 		if v.Kind() != reflect.Struct {
 			return nil
 		}
-		f, _ := find(Fields(v), key)
+		f := find(Fields(v), key)
 		at = joinKeys(at, key)
 		if f.Usual != "" && f.Value.Kind() == reflect.Struct && f.Value.IsZero() {
 			return cli.Usage(fmt.Sprintf("%s %s: %s", from, at, zeroError(f.Usual)), "")
@@ -72,10 +72,10 @@ func valueAt(v reflect.Value, path string) (_ reflect.Value, usual string, _ *cl
 	for key := range strings.SplitSeq(path, ".") {
 		switch v.Kind() {
 		case reflect.Struct:
-			f, known := find(Fields(v), key)
+			f := find(Fields(v), key)
 			if f == nil {
 				return v, "", cli.Usage(fmt.Sprintf("%s: %v", path, &UnknownKey{key, at}),
-					cli.Suggest(key, known))
+					suggestKey(key, Fields(v)))
 			}
 			v, usual = f.Value, f.Usual
 		case reflect.Slice:

@@ -1,0 +1,30 @@
+package yamlfile
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+)
+
+// suggestKey is the hint for a key that is not among the fields: the sections that have it, or a
+// similar key. A key that only lacks its plural comes first.
+func suggestKey(key string, fields []Field) string {
+	var known, sections []string
+	for _, f := range fields {
+		known = append(known, f.Key)
+		t := f.Value.Type()
+		if t.Kind() == reflect.Pointer {
+			t = t.Elem()
+		}
+		if t.Kind() == reflect.Struct && slices.Contains(Keys(t), key) {
+			sections = append(sections, f.Key)
+		}
+	}
+	if len(sections) == 0 || slices.Contains(known, key+"s") {
+		return cli.Suggest(key, known)
+	}
+	return fmt.Sprintf("%s is a key of the section %s", key, strings.Join(sections, " or "))
+}
