@@ -227,6 +227,7 @@ func (r *Run) End(status Status) {
 			why = r.trouble.Error()
 		}
 		r.warn("lacks some or all of this run", why)
+		fmt.Fprintln(r.talk, "hint: to deliver it, repeat job watch, or simulate run with --resume")
 	case r.dropped:
 		r.warn("lacks the later rounds of this run", "too many metrics had to wait")
 	default:

@@ -54,7 +54,7 @@ func (f *faulty) RoundTrip(req *http.Request) (*http.Response, error) {
 
 // train reports rounds of a second each. It returns what was said, and how long End took.
 func train(t *testing.T, url string, f *faulty, rounds int) (string, time.Duration) {
-	s, err := Flag{url}.Server()
+	s, err := Flag{&url}.Server()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,8 @@ func TestAServerThatHangsDelaysNoRound(t *testing.T) {
 		100: leastWait} {
 		synctest.Test(t, func(t *testing.T) {
 			said, took := train(t, "http://tracker.invalid", &faulty{fault: hangs}, rounds)
-			if took > most || !strings.Contains(said, "lacks some or all") {
+			if took > most || !strings.Contains(said, "lacks some or all") ||
+				!strings.Contains(said, "--resume") {
 				t.Errorf("after %d rounds the end took %v: %s", rounds, took, said)
 			}
 		})
@@ -151,8 +152,8 @@ func TestCredentialsAreSentAndNeverPrinted(t *testing.T) {
 		})
 	}
 	for _, url := range []string{"ada:secret@x", "http://ada:secret%@x", "http://ada:1/secret@x",
-		"http://x?token=secret", "file:///secret", "http://"} {
-		if _, err := (Flag{url}).Server(); err == nil || strings.Contains(err.Error(), "secret") {
+		"http://x?token=secret", "file:///secret", "http://", ""} {
+		if _, err := (Flag{&url}).Server(); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", url, err)
 		}
 	}

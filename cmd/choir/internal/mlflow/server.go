@@ -19,7 +19,7 @@ import (
 
 // Flag is --mlflow.
 type Flag struct {
-	MLflow string `name:"mlflow" help:"Report settings, metrics and the model's digest to this MLflow server. It reads MLFLOW_EXPERIMENT_NAME or _ID, and MLFLOW_TRACKING_TOKEN, or _USERNAME and _PASSWORD." placeholder:"URL"`
+	MLflow *string `name:"mlflow" help:"Report settings, metrics and the model's digest to this MLflow server. It reads MLFLOW_EXPERIMENT_NAME or _ID, and MLFLOW_TRACKING_TOKEN, or _USERNAME and _PASSWORD." placeholder:"URL"`
 }
 
 // Server is an MLflow server, and an experiment on it.
@@ -33,10 +33,10 @@ type Server struct {
 
 // Server returns nil without the flag. It does not contact the server.
 func (f Flag) Server() (*Server, error) {
-	if f.MLflow == "" {
+	if f.MLflow == nil {
 		return nil, nil
 	}
-	u, err := url.Parse(f.MLflow)
+	u, err := url.Parse(*f.MLflow)
 	// An @ in the path is the end of a password with a slash.
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" ||
 		u.RawQuery+u.Fragment != "" || strings.Contains(u.Path, "@") {

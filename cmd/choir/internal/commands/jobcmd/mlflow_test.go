@@ -41,7 +41,7 @@ func track(t *testing.T, s *choirv1.JobStatus) (map[trackedMetric]int64, map[str
 			"data": {"tags": [{"key": "choir.release", "value": "1"}]}}]}`)
 	}))
 	defer fake.Close() // waits for the handlers
-	server, err := mlflow.Flag{MLflow: fake.URL}.Server()
+	server, err := mlflow.Flag{MLflow: &fake.URL}.Server()
 	if err != nil {
 		t.Fatal(err)
 	}
