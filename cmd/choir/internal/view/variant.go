@@ -23,7 +23,8 @@ func WithheldHint(job string, variants []Variant) string {
 	case variants[0].Synthetic:
 		return "the model gives all made-up rows one class; submit the job with a validation file"
 	case m.Examples == 0:
-		return "import validation rows on more nodes: " + again
+		return "import validation rows on more nodes: " + again +
+			"; a trainer without a schema needs an evaluator instead"
 	case m.Nodes == 0: // measured on the job's public set
 		return "the job's validation file has only one class; submit the job under another name with " +
 			"a file that has both"
