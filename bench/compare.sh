@@ -27,8 +27,8 @@ done
 shift $((OPTIND - 1))
 
 # name, goal of the ratio, and what runs against it: a driver with its arguments, onnxruntime, or the peak.
-# The 2NN runs at the limit of a core. Its goals only guard that speed: they are its published
-# ratios, less the tenth by which runs scatter.
+# The 2NN runs at the limit of a core. Its goals only guard that speed. They lie within the
+# tenth by which runs scatter, so repeat a run that misses them narrowly.
 rows='train/2nn/b10     1.9   numpy mlp --batch 10 --rounds 8
 train/2nn/b32     1.35  numpy mlp --batch 32 --rounds 8
 train/logreg/b10  1.6   numpy logreg --batch 10 --rounds 16
