@@ -10,7 +10,7 @@ import (
 )
 
 // suggestKey is the hint for a key that is not among the fields: the sections that have it, or a
-// similar key. A key that only lacks its plural comes first.
+// similar key. If the fields have its plural, as seeds for seed, it names that and no section.
 func suggestKey(key string, fields []Field) string {
 	var known, sections []string
 	for _, f := range fields {
