@@ -46,7 +46,9 @@ same() {
     python3 "$here/same.py" --rounded "$1" now.json id prediction_id seconds last_seen present
 }
 
-ask() { "$choir" predict "$1" --config n1.yaml -o json total=700 paid=card; }
+# Personal models are retrained after a day, so this script compares the federated model.
+shared=$("$choir" predict --help | grep -om1 -e --shared)
+ask() { "$choir" predict "$1" --config n1.yaml -o json ${shared:+--shared} total=700 paid=card; }
 
 # served MODEL asks until the node answers, for at most a minute.
 served() {

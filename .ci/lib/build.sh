@@ -1,7 +1,7 @@
 # Builds what several stages use. Stages call these functions through once.
 
 # The released commits. Every later version opens what they stored and offers what they offered.
-earlier=(9dce6c9 eccf927 60732f94)
+earlier=(9dce6c9 eccf927 60732f94 4fc93bbf)
 
 choir=$work/choir
 

@@ -20,8 +20,8 @@ const (
 	V2 = 2
 	// V3 is what commit 60732f94 speaks. Uploads resume, and attempts go on while nodes make progress.
 	V3 = 3
-	// V4 sums the evaluations and statistics of masked jobs over fixed sets of nodes, knows a model
-	// by its weights, and has queries.
+	// V4 is what commit 4fc93bbf speaks. It sums the evaluations and statistics of masked jobs over
+	// fixed sets of nodes, identifies a model by its weights, and has queries.
 	V4 = 4
 
 	// Current is the newest version that this program speaks.
