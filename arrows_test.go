@@ -23,7 +23,7 @@ var base = []string{"internal/canon", "internal/capability", "internal/errkind",
 	"internal/unmatched",
 	"internal/mechanism", "internal/safetensors", "internal/textvalue",
 	"internal/metrics", "internal/pause", "internal/platform", "internal/plot", "internal/protocol",
-	"internal/raw", "internal/setting", "internal/sorting", "internal/timezone"}
+	"internal/raw", "internal/setting", "internal/timezone"}
 
 // shared is what coordinators, nodes and everything above them have in common.
 var shared = []string{"internal", "model", "fedavg", "privacy", "proto"}

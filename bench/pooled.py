@@ -6,7 +6,7 @@ It reads the repository's built-in tables, and prints test metrics on the splits
 Those of networks are means of three seeds. It needs numpy, pandas, scikit-learn and torch.
 """
 
-import bz2
+import gzip
 import itertools
 import sys
 from collections.abc import Callable, Iterator
@@ -50,7 +50,7 @@ class Purchases:
 
     def __init__(self, by_visit: bool) -> None:
         splits = []
-        for line in bz2.decompress((TABLES / "purchases/visits.txt.bz2").read_bytes()).splitlines():
+        for line in gzip.decompress((TABLES / "purchases/visits.txt.gz").read_bytes()).splitlines():
             visits = [[int(item) for item in visit.split()] for visit in line.split(b",")[1:]]
             items = list(itertools.chain(*visits))
             starts = [0, *itertools.accumulate(map(len, visits[:-1]))] if by_visit else range(len(items))
@@ -155,7 +155,7 @@ class MLP:
 
 def read_table(name: str) -> pd.DataFrame:
     """Return a built-in table. The first level of its index is the part."""
-    return pd.concat({part: pd.read_csv(TABLES / name / f"{part}.csv.bz2") for part in PARTS})
+    return pd.concat({part: pd.read_csv(TABLES / name / f"{part}.csv.gz") for part in PARTS})
 
 
 def show(what: str, figures: list[np.ndarray]) -> None:

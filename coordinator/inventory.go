@@ -14,7 +14,6 @@ import (
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
-	"choir.example/internal/sorting"
 )
 
 const (
@@ -236,7 +235,7 @@ func (u *upkeep) lackOf(lost []state.Digest) error {
 			}
 		}
 	}
-	sorting.Sort(lost, func(a, b state.Digest) int {
+	slices.SortFunc(lost, func(a, b state.Digest) int {
 		return cmp.Or(cmp.Compare(rank[a], rank[b]), bytes.Compare(a[:], b[:]))
 	})
 	first := lost[0]

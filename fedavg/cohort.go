@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"choir.example/internal/canon"
-	"choir.example/internal/sorting"
 )
 
 // Cohort draws goal names without replacement: those with the smallest hash under the seed. The
@@ -30,7 +29,7 @@ func Cohort(seed uint64, names []string, goal int) []string {
 		w.String(name)
 		tickets[i] = ticket{name, sha256.Sum256(w.Buf)}
 	}
-	sorting.Sort(tickets, func(a, b ticket) int { return bytes.Compare(a.draw[:], b.draw[:]) })
+	slices.SortFunc(tickets, func(a, b ticket) int { return bytes.Compare(a.draw[:], b.draw[:]) })
 	drawn = drawn[:goal]
 	for i := range drawn {
 		drawn[i] = tickets[i].name

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"choir.example/internal/platform/memory"
-	"choir.example/internal/sorting"
 	"choir.example/model/kernel"
 )
 
@@ -37,7 +36,7 @@ func (a *Algorithm) step(
 	if err := a.checkRound(global, state, &c); err != nil {
 		return nil, fmt.Errorf("combine: %w", err)
 	}
-	each := sorting.Sorted(slices.Values(c.Each),
+	each := slices.SortedFunc(slices.Values(c.Each),
 		func(x, y Named) int { return strings.Compare(x.Node, y.Node) })
 	r := &Round{
 		Network: a.trained(), Global: global, State: state[:needs.State],

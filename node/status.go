@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"choir.example/internal/mend"
-	"choir.example/internal/sorting"
 	"choir.example/node/inference"
 	"choir.example/node/internal/adapt"
 	"choir.example/node/internal/backlog"
@@ -194,7 +193,7 @@ func jobParts(sent []Sent) []JobPart {
 			p.Uncounted++
 		}
 	}
-	sorting.SortStable(out, func(a, b JobPart) int { return cmp.Compare(a.Job, b.Job) })
+	slices.SortStableFunc(out, func(a, b JobPart) int { return cmp.Compare(a.Job, b.Job) })
 	return out
 }
 

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-
-	"choir.example/internal/sorting"
 )
 
 // Builtin is an experiment that choir knows by name, with the results of others for comparison. If
@@ -57,7 +55,7 @@ func Builtins() []Builtin {
 	all := slices.Concat(quickBuiltins(), regionBuiltins(), questionBuiltins(), shopBuiltins(),
 		mcmahanBuiltins(), niidBuiltins(), fedproxBuiltins(), reddiBuiltins(), bytesBuiltins(),
 		robustBuiltins())
-	sorting.SortStable(all, func(a, b Builtin) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(all, func(a, b Builtin) int { return cmp.Compare(a.Name, b.Name) })
 	return all
 }
 

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-
-	"choir.example/internal/sorting"
 )
 
 // popularHitRate is HR@10 of offering the most frequent training labels. Like a recommender, it
@@ -15,7 +13,7 @@ func popularHitRate(train, test []float32, has [][]int32) float64 {
 	for _, y := range train {
 		counts[int32(y)]++
 	}
-	popular := sorting.Sorted(maps.Keys(counts), func(a, b int32) int {
+	popular := slices.SortedFunc(maps.Keys(counts), func(a, b int32) int {
 		return cmp.Or(counts[b]-counts[a], cmp.Compare(a, b))
 	})
 	hits, examples := 0, 0

@@ -10,20 +10,12 @@ lazy_gc() { GOGC=300 GOMEMLIMIT=3GiB "$@"; }
 
 build_choir() { go build -ldflags '-s -w' -o "$choir" ./cmd/choir; }
 
-# for_target OS ARCH COMMAND... runs the go command for another system, with the compiler's flags of
-# tools/release.
-for_target() {
-  local flags=${GOFLAGS-}
-  [ "$1" != windows ] || flags+=' -gcflags=fmt=-l'
-  GOOS=$1 GOARCH=$2 GOARM=6 GOFLAGS=$flags "${@:3}"
-}
+# for_target OS ARCH COMMAND... runs the go command for another system.
+for_target() { GOOS=$1 GOARCH=$2 GOARM=6 "${@:3}"; }
 
-# build_target OS ARCH builds $work/choir-OS-ARCH, with the linker's flags of tools/release.
+# build_target OS ARCH builds $work/choir-OS-ARCH.
 build_target() {
-  local flags='-s -w'
-  [ "$1" != windows ] || flags+=' -funcalign=16'
-  for_target "$1" "$2" lazy_gc go build -buildvcs=auto -ldflags "$flags" -o "$work/choir-$1-$2" \
-    ./cmd/choir
+  for_target "$1" "$2" lazy_gc go build -ldflags '-s -w' -o "$work/choir-$1-$2" ./cmd/choir
 }
 
 have_commit() {

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"choir.example/internal/setting"
-	"choir.example/internal/sorting"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -69,7 +68,7 @@ func (t *transition) genesis(c *choirv1.Genesis) error {
 	if err := t.pinOfficers(c.Officers, record); err != nil {
 		return err
 	}
-	sorting.SortStable(t.Coordinators,
+	slices.SortStableFunc(t.Coordinators,
 		func(a, b Coordinator) int { return cmp.Compare(a.Name, b.Name) })
 	for i, e := range t.Coordinators {
 		if i > 0 && t.Coordinators[i-1].Name == e.Name {

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/sorting"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -111,7 +110,7 @@ func (t *transition) approveCoordinator(c *choirv1.ApproveCoordinator) error {
 	}
 	t.Coordinators = append(slices.Clone(t.Coordinators),
 		Coordinator{Name: c.Name, Address: j.Address, Chain: c.Chain, Issuer: c.Issuer})
-	sorting.SortStable(t.Coordinators,
+	slices.SortStableFunc(t.Coordinators,
 		func(a, b Coordinator) int { return cmp.Compare(a.Name, b.Name) })
 	t.Voters = t.index
 	t.record(&audit.CoordinatorApproved{

@@ -9,7 +9,6 @@ import (
 
 	"choir.example/internal/canon"
 	"choir.example/internal/protocol"
-	"choir.example/internal/sorting"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -69,7 +68,7 @@ func (s *State) drawCanary(model, job string, percent uint32) Canary {
 	for _, name := range s.users(model, job) {
 		tickets = append(tickets, canaryTicket(model, before.Version, name))
 	}
-	sorting.SortStable(tickets, func(a, b Digest) int { return bytes.Compare(a[:], b[:]) })
+	slices.SortStableFunc(tickets, func(a, b Digest) int { return bytes.Compare(a[:], b[:]) })
 	c := Canary{Percent: percent, After: before.Version}
 	share := max(leastCanary, (len(tickets)*int(percent)+99)/100)
 	if len(tickets) > 0 {

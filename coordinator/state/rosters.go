@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"choir.example/internal/protocol"
-	"choir.example/internal/sorting"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -49,7 +48,7 @@ func (t *transition) signRoster(c *choirv1.SignRoster) error {
 		return nil // signed before
 	}
 	r.Signatures = append(slices.Clone(r.Signatures), sig)
-	sorting.SortStable(r.Signatures,
+	slices.SortStableFunc(r.Signatures,
 		func(a, b audit.Signature) int { return cmp.Compare(a.Signer, b.Signer) })
 	t.RosterChain = slices.Clone(t.RosterChain)
 	t.RosterChain[i].Roster = r

@@ -9,7 +9,6 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/present/groups"
-	"choir.example/internal/sorting"
 	"choir.example/privacy/audit"
 )
 
@@ -60,7 +59,7 @@ func latestGroups(j *state.Job) *groupsBody {
 				groupRow{a.Groups[i], i + 1, strings.Join(groups.Names(g.Members, ^g.Survivors), ", ")})
 		}
 		lacks := func(g groupRow) int { return int(g.Members - g.Survivors) }
-		sorting.SortStable(b.Rows, func(x, y groupRow) int { return lacks(y) - lacks(x) })
+		slices.SortStableFunc(b.Rows, func(x, y groupRow) int { return lacks(y) - lacks(x) })
 		b.Rows = b.Rows[:len(b.Rows)-b.More]
 		return b
 	}

@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/sorting"
 	"choir.example/model/data"
 )
 
@@ -79,7 +78,7 @@ func (c *column) cut(sample []float32) {
 	}
 	if !c.Ordered {
 		runs = slices.DeleteFunc(runs, func(r run) bool { return r.rows < leastCategoryRows })
-		sorting.SortStable(runs, func(a, b run) int { return cmp.Compare(b.rows, a.rows) })
+		slices.SortStableFunc(runs, func(a, b run) int { return cmp.Compare(b.rows, a.rows) })
 		for _, r := range runs[:min(len(runs), binCount-1)] {
 			c.Values = append(c.Values, r.value)
 		}

@@ -6,9 +6,9 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"maps"
+	"slices"
 
 	"choir.example/internal/canon"
-	"choir.example/internal/sorting"
 	"choir.example/internal/textvalue"
 	"choir.example/model/data"
 )
@@ -58,7 +58,7 @@ type Block map[Key]Vector
 func (b Block) Encode() []byte {
 	var w canon.Writer
 	inOrder := func(x, y Key) int { return bytes.Compare(x[:], y[:]) }
-	for _, key := range sorting.Sorted(maps.Keys(b), inOrder) {
+	for _, key := range slices.SortedFunc(maps.Keys(b), inOrder) {
 		w.Fixed(key[:])
 		w.Bool(b[key].Cut)
 		w.Fixed(b[key].Rounded)

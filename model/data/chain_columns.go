@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"choir.example/internal/doubt"
-	"choir.example/internal/sorting"
 	core "choir.example/model/internal/data"
 )
 
@@ -341,7 +340,7 @@ func (c *chain) otherUnits(s *shared) (warnings []string) {
 			all = append(all, typical{e.name, o.fields.numbers[0].unit, sizes[len(sizes)/2]})
 		}
 	})
-	sorting.SortStable(all, func(a, b typical) int { return cmp.Compare(a.size, b.size) })
+	slices.SortStableFunc(all, func(a, b typical) int { return cmp.Compare(a.size, b.size) })
 	for _, one := range all {
 		switch usual := all[(len(all)-1)/2]; {
 		case one.size > otherScale*usual.size || usual.size > otherScale*one.size:

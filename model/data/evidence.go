@@ -5,8 +5,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-
-	"choir.example/internal/sorting"
 )
 
 // A draft measures on its sample how well one column alone predicts the label.
@@ -171,7 +169,7 @@ func (t *target) jumps(numbers []float64) bool {
 			}
 			byNumber[x] = level{x, l.rows + 1, l.sum + y, l.square + y*y}
 		}
-		if jagged(sorting.Sorted(maps.Values(byNumber),
+		if jagged(slices.SortedFunc(maps.Values(byNumber),
 			func(a, b level) int { return cmp.Compare(a.x, b.x) })) {
 			return true
 		}

@@ -8,7 +8,7 @@ import (
 	"strconv"
 )
 
-//go:embed shoppers/online_shoppers_intention.csv.bz2
+//go:embed shoppers/online_shoppers_intention.csv.gz
 var shoppersCSV []byte
 
 //go:embed shoppers/schema.json

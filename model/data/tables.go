@@ -2,7 +2,7 @@ package data
 
 import (
 	"bytes"
-	"compress/bzip2"
+	"compress/gzip"
 	"embed"
 	"encoding/csv"
 	"errors"
@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// tables has a folder with schema.json, train.csv.bz2 and test.csv.bz2 for each built-in table.
+// tables has a folder with schema.json, train.csv.gz and test.csv.gz for each built-in table.
 //
 //go:embed tables
 var tables embed.FS
@@ -53,10 +53,10 @@ func ReadTable(name string) (*Table, error) {
 		return nil, err
 	}
 	var train, test []string
-	if t.Train, train, err = t.part(name + "/train.csv.bz2"); err != nil {
+	if t.Train, train, err = t.part(name + "/train.csv.gz"); err != nil {
 		return nil, err
 	}
-	if t.Test, test, err = t.part(name + "/test.csv.bz2"); err != nil {
+	if t.Test, test, err = t.part(name + "/test.csv.gz"); err != nil {
 		return nil, err
 	}
 	t.Owners = slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(train, test)), byLength))
@@ -102,9 +102,13 @@ func unpackTable(path string) ([]byte, error) {
 	return unpack(packed)
 }
 
-// unpack reads built-in data. They are packed by bzip2 -9, which takes 30 % less room than gzip.
+// unpack decompresses built-in data.
 func unpack(packed []byte) ([]byte, error) {
-	text, err := io.ReadAll(bzip2.NewReader(bytes.NewReader(packed)))
+	r, err := gzip.NewReader(bytes.NewReader(packed))
+	if err != nil {
+		return nil, fmt.Errorf("read built-in data: %w", err)
+	}
+	text, err := io.ReadAll(r)
 	if err != nil {
 		return nil, fmt.Errorf("read built-in data: %w", err)
 	}

@@ -26,11 +26,11 @@ type customer struct {
 // ReadPurchases returns the built-in purchases. Their file has a line for each customer: the id,
 // and after each comma the items of a visit.
 func ReadPurchases() (*Purchases, error) {
-	names, err := unpackTable("purchases/items.txt.bz2")
+	names, err := unpackTable("purchases/items.txt.gz")
 	if err != nil {
 		return nil, err
 	}
-	lines, err := unpackTable("purchases/visits.txt.bz2")
+	lines, err := unpackTable("purchases/visits.txt.gz")
 	if err != nil {
 		return nil, err
 	}

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"choir.example/internal/sorting"
 )
 
 // LeftOut is a node that is in no group.
@@ -46,7 +44,7 @@ func (a *arrangement) place(free []*candidate) {
 	for _, c := range a.cut(rest) {
 		a.leave(c, c.unmet(a.terms))
 	}
-	sorting.Sort(a.left, func(x, y LeftOut) int { return strings.Compare(x.Name, y.Name) })
+	slices.SortFunc(a.left, func(x, y LeftOut) int { return strings.Compare(x.Name, y.Name) })
 }
 
 func (a *arrangement) roster(work [32]byte) *Roster {
@@ -266,6 +264,6 @@ func (d *draft) group() *Group {
 	for _, c := range d.members {
 		g.Members = append(g.Members, c.Member)
 	}
-	sorting.Sort(g.Members, func(x, y Member) int { return cmp.Compare(x.Name, y.Name) })
+	slices.SortFunc(g.Members, func(x, y Member) int { return cmp.Compare(x.Name, y.Name) })
 	return g
 }

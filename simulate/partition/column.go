@@ -10,7 +10,6 @@ import (
 
 	"choir.example/internal/setting"
 	"choir.example/internal/setting/nearest"
-	"choir.example/internal/sorting"
 )
 
 // Column gives each node the examples of one value of a column, such as a region, a user or a
@@ -93,7 +92,7 @@ func Regroup(groups []int32, nodes int, rng *rand.Rand) [][]int32 {
 // halved splits the largest part at random until there are enough parts. The result is in order,
 // the largest first, except for the two parts that were split last: one is at each end.
 func halved(parts [][]int32, nodes int, rng *rand.Rand) [][]int32 {
-	sorting.SortStable(parts, larger)
+	slices.SortStableFunc(parts, larger)
 	for {
 		whole := slices.Clone(parts[0])
 		mix(whole, rng)

@@ -18,7 +18,6 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/sorting"
 	"choir.example/simulate"
 	"choir.example/simulate/partition"
 )
@@ -62,7 +61,7 @@ func New(runs []Run) *Report {
 	}
 	r := &Report{}
 	for _, s := range bySetup {
-		sorting.SortStable(s.Runs,
+		slices.SortStableFunc(s.Runs,
 			func(a, b Run) int { return cmp.Compare(a.Result.Seed, b.Result.Seed) })
 		r.Setups = append(r.Setups, s)
 	}

@@ -82,14 +82,8 @@ func build(root, work string, id identity, all []binary) ([]binary, error) {
 // record it in every checkout.
 func compile(root, path string, id identity, environment ...string) error {
 	flags := fmt.Sprintf("-s -w -X main.release=%s -X main.commit=%s", id.version, id.commit)
-	args := []string{"build", "-trimpath", "-buildvcs=false", "-o", path}
-	if slices.Contains(environment, "GOOS=windows") {
-		// Its unwind tables add a megabyte. To make up for that, functions lie closer together, and
-		// fmt.Errorf is not inlined at its thousands of calls.
-		flags += " -funcalign=16"
-		args = append(args, "-gcflags=fmt=-l")
-	}
-	c := exec.Command("go", append(args, "-ldflags", flags, "./cmd/choir")...)
+	c := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", path, "-ldflags", flags,
+		"./cmd/choir")
 	c.Dir, c.Stderr = root, os.Stderr
 	c.Env = append(append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=", "GOEXPERIMENT=", "GOWORK=off"),
 		environment...)

@@ -15,7 +15,6 @@ import (
 
 	"choir.example/internal/canon"
 	"choir.example/internal/pause"
-	"choir.example/internal/sorting"
 
 	"github.com/hashicorp/memberlist"
 )
@@ -156,7 +155,7 @@ func (m *Members) ByLoad() []Member {
 		}
 	}
 	m.mu.Unlock()
-	sorting.SortStable(out, func(a, b Member) int {
+	slices.SortStableFunc(out, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(a.Load, b.Load), cmp.Compare(a.Name, b.Name))
 	})
 	return out

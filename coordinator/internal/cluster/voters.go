@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/sorting"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -105,7 +105,7 @@ func (r *Replica) ConfiguredCoordinators() (out []state.Coordinator) {
 	for _, s := range servers {
 		out = append(out, state.Coordinator{Name: string(s.ID), Address: string(s.Address)})
 	}
-	sorting.SortStable(out,
+	slices.SortStableFunc(out,
 		func(a, b state.Coordinator) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }

@@ -15,7 +15,6 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/present/overview"
-	"choir.example/internal/sorting"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -87,7 +86,7 @@ func Assess(facts Facts) *Report {
 	for _, name := range a.State.ListedJobs() {
 		a.checkJob(a.State.Jobs[name])
 	}
-	sorting.SortStable(a.findings,
+	slices.SortStableFunc(a.findings,
 		func(x, y finding) int { return overview.Compare(x.Concern, y.Concern) })
 	for _, f := range a.findings {
 		out.Concerns = append(out.Concerns, f.Concern)

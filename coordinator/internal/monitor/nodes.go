@@ -13,7 +13,6 @@ import (
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/quality"
-	"choir.example/internal/sorting"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -174,7 +173,7 @@ func (a *assessor) checkUptake(n Node, found troubles) {
 
 // addTroubles makes concerns of the commonest troubles of each kind, and one of the others.
 func (a *assessor) addTroubles(found troubles) {
-	byCount := sorting.Sorted(maps.Keys(found), func(x, y trouble) int {
+	byCount := slices.SortedFunc(maps.Keys(found), func(x, y trouble) int {
 		return cmp.Or(cmp.Compare(len(found[y]), len(found[x])), cmp.Compare(x.text, y.text))
 	})
 	told, others := map[string]int{}, map[string][]string{}

@@ -3,6 +3,7 @@ package rounds
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"choir.example/coordinator/internal/attempt"
@@ -10,7 +11,6 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/sorting"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -150,7 +150,7 @@ func (rs *Rounds) merge(
 		return nil, &abandonError{err.Error()}
 	}
 	all.sum = encoding.PlainSum(sum)
-	sorting.Sort(all.each, func(a, b fedavg.Named) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(all.each, func(a, b fedavg.Named) int { return strings.Compare(a.Node, b.Node) })
 	return all, nil
 }
 

@@ -12,7 +12,6 @@ import (
 	"choir.example/internal/canon/blob"
 	"choir.example/internal/pause"
 	"choir.example/internal/protocol"
-	"choir.example/internal/sorting"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -47,7 +46,7 @@ func (rs *Rounds) recordOlderWeights(ctx context.Context) (failed error) {
 	s := rs.Replica.State()
 	older, kept := olderFiles(s), keptModels(s)
 	var found, pushed []*choirv1.FileWeights
-	for _, id := range sorting.Sorted(maps.Keys(older),
+	for _, id := range slices.SortedFunc(maps.Keys(older),
 		func(a, b state.Digest) int { return bytes.Compare(a[:], b[:]) }) {
 		if !kept[id] && !rs.blobs.Has(id) {
 			continue

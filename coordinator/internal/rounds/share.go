@@ -8,7 +8,6 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/weight"
 	"choir.example/internal/protocol"
-	"choir.example/internal/sorting"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -40,7 +39,7 @@ func addShares(c *choirv1.FixGroups, s *state.State, job string, k fixedKeys) {
 // shareOf returns the share of the heaviest member of a sum that has so many honest others. Only
 // a tally announces more than the cap, and that tells nothing about its rows.
 func shareOf(members []secagg.Member, honest int, weightCap int64) *choirv1.Share {
-	members = sorting.SortedStable(slices.Values(members),
+	members = slices.SortedStableFunc(slices.Values(members),
 		func(a, b secagg.Member) int { return cmp.Compare(b.Weight, a.Weight) })
 	sum := weight.Sum{Own: members[0].Weight, Honest: honest}
 	for _, m := range members[1:] {

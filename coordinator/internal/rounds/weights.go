@@ -11,10 +11,10 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
-	"choir.example/internal/sorting"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -76,7 +76,7 @@ func weightsDigest(file io.ReaderAt, size int64) (state.Digest, error) {
 		}
 		sums[i] = h.Sum(nil)
 	}
-	sorting.Sort(sums, bytes.Compare)
+	slices.SortFunc(sums, bytes.Compare)
 	return sha256.Sum256(append([]byte("choir/weights/v1"), bytes.Join(sums, nil)...)), nil
 }
 
@@ -96,7 +96,7 @@ func tensorsIn(file io.ReaderAt, size int64) (tensors []io.Reader, _ error) {
 	}
 	delete(header, "__metadata__")
 	start := 8 + length
-	for _, t := range sorting.Sorted(maps.Values(header),
+	for _, t := range slices.SortedFunc(maps.Values(header),
 		func(a, b tensor) int { return cmp.Compare(a.At[0], b.At[0]) }) {
 		if t.At[0] < 0 || t.At[1] < t.At[0] || t.At[1] > size-start {
 			return nil, errors.New("a tensor lies outside its file")

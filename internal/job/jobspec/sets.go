@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"choir.example/internal/canon/seeds"
-	"choir.example/internal/sorting"
 )
 
 // Sets are the fixed sets of a masked job, for drawing its cohorts.
@@ -24,7 +23,7 @@ func (s Sets) Draw(seed uint64, free []string, want, most int) (cohort []string)
 		order[node] = seeds.Derive("choir/sets/v1", seed, node, 0)
 	}
 	lots := s.lots(free, order)
-	sorting.SortStable(lots,
+	slices.SortStableFunc(lots,
 		func(a, b []string) int { return cmp.Compare(order[a[0]], order[b[0]]) })
 	for _, lot := range lots {
 		if len(cohort) < want && len(cohort)+len(lot) <= most {

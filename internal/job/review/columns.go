@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"choir.example/internal/doubt"
-	"choir.example/internal/sorting"
 	"choir.example/model/data"
 )
 
@@ -53,7 +52,7 @@ func (r *Review) readColumns(s *data.Schema, sums []int64) {
 			r.Columns = append(r.Columns, c)
 		}
 	}
-	sorting.SortStable(r.Columns, func(a, b Column) int {
+	slices.SortStableFunc(r.Columns, func(a, b Column) int {
 		return cmp.Or(cmp.Compare(b.LeftOutRows, a.LeftOutRows),
 			cmp.Compare(b.LeftOutValues+b.Beyond, a.LeftOutValues+a.Beyond))
 	})

@@ -2,8 +2,7 @@ package review
 
 import (
 	"cmp"
-
-	"choir.example/internal/sorting"
+	"slices"
 )
 
 // HideNodes takes out of a masked job's review what may tell of one node, before the log and the
@@ -28,7 +27,7 @@ func (r *Review) HideNodes() {
 			named = append(named, c)
 		}
 	}
-	sorting.Sort(named, func(a, b Column) int {
+	slices.SortFunc(named, func(a, b Column) int {
 		return cmp.Or(cmp.Compare(b.LeftOutRows, a.LeftOutRows),
 			cmp.Compare(b.LeftOutValues, a.LeftOutValues), cmp.Compare(a.Name, b.Name))
 	})

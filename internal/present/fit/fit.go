@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"choir.example/internal/format"
-	"choir.example/internal/sorting"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -116,7 +115,7 @@ func LeftOut(rows int64, columns []Column) string {
 // worst lists columns with their counts, such as "sold (600), offer (3)".
 func worst(columns []Column, count func(Column) int64) string {
 	columns = slices.DeleteFunc(slices.Clone(columns), func(c Column) bool { return count(c) == 0 })
-	sorting.SortStable(columns, func(a, b Column) int { return cmp.Compare(count(b), count(a)) })
+	slices.SortStableFunc(columns, func(a, b Column) int { return cmp.Compare(count(b), count(a)) })
 	var names []string
 	for _, c := range columns[:min(len(columns), MostNamed)] {
 		names = append(names, fmt.Sprintf("%s (%s)", c.Name, format.Count(count(c), "row")))

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 
-	"choir.example/internal/sorting"
 	"choir.example/model/internal/grid"
 )
 
@@ -62,7 +61,7 @@ func (r *Reader) readMerged(name string) error {
 	if !errors.Is(err, io.EOF) {
 		return damaged(err)
 	}
-	sorting.Sort(r.merged.ahead, func(a, b span) int { return cmp.Compare(a.top, b.top) })
+	slices.SortFunc(r.merged.ahead, func(a, b span) int { return cmp.Compare(a.top, b.top) })
 	return nil
 }
 

@@ -8,9 +8,9 @@ import (
 	"encoding/hex"
 	"fmt"
 	"os"
+	"slices"
 
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/sorting"
 	"choir.example/node/internal/partial"
 	"choir.example/node/internal/transport"
 	choirv1 "choir.example/proto/choir/v1"
@@ -73,7 +73,7 @@ func (f *Fetcher) keepCatalogue(name string, body []byte) {
 			files = append(files, info)
 		}
 	}
-	sorting.Sort(files, func(a, b os.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
+	slices.SortFunc(files, func(a, b os.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
 	var newest []string
 	for _, file := range files[:min(len(files), maxCatalogues-1)] {
 		newest = append(newest, file.Name())

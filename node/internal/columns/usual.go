@@ -3,9 +3,9 @@ package columns
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"choir.example/internal/doubt"
-	"choir.example/internal/sorting"
 	"choir.example/model/data"
 )
 
@@ -79,7 +79,7 @@ func medians(seen data.Seen) doubt.Usual {
 		return doubt.Usual{}
 	}
 	quantile := func(all []weighted, share float64) float64 {
-		sorting.SortStable(all, func(a, b weighted) int { return cmp.Compare(a.size, b.size) })
+		slices.SortStableFunc(all, func(a, b weighted) int { return cmp.Compare(a.size, b.size) })
 		k := 0
 		for rest := total*share - all[0].share; rest > 0 && k+1 < len(all); rest -= all[k].share {
 			k++

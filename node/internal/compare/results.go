@@ -7,12 +7,12 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 
 	"choir.example/internal/mend"
 	"choir.example/internal/sealedfile"
-	"choir.example/internal/sorting"
 	"choir.example/privacy/seal"
 )
 
@@ -114,7 +114,7 @@ func (w *results) all() (all []Result) {
 	for one := range maps.Values(w.byModel) {
 		all = append(all, one.Result)
 	}
-	sorting.SortStable(all, func(a, b Result) int { return cmp.Compare(a.Model, b.Model) })
+	slices.SortStableFunc(all, func(a, b Result) int { return cmp.Compare(a.Model, b.Model) })
 	return all
 }
 

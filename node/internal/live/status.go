@@ -9,7 +9,6 @@ import (
 
 	"choir.example/internal/format"
 	"choir.example/internal/quality"
-	"choir.example/internal/sorting"
 	"choir.example/node/internal/drift"
 )
 
@@ -51,7 +50,7 @@ func (w *Watch) Qualities() (all []Quality) {
 }
 
 func (h history) days() (all []Day) {
-	periods := sorting.SortedStable(slices.Values(h.all()),
+	periods := slices.SortedStableFunc(slices.Values(h.all()),
 		func(a, b Period) int { return a.Day.Compare(b.Day) })
 	var sum Period
 	for i, p := range periods {

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/sorting"
 	"choir.example/privacy/seal"
 )
 
@@ -52,7 +51,7 @@ func ReadPeers(path string, own ed25519.PublicKey) (pins [][32]byte, err error) 
 			pins = append(pins, pin)
 		}
 	}
-	sorting.Sort(pins, func(a, b [32]byte) int { return bytes.Compare(a[:], b[:]) })
+	slices.SortFunc(pins, func(a, b [32]byte) int { return bytes.Compare(a[:], b[:]) })
 	switch pins = slices.Compact(pins); {
 	case len(pins) == 0:
 		return nil, fmt.Errorf("policy.peers: %s lists no other node; %s", path, peersCure)

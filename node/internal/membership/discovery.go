@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"choir.example/internal/rpc"
-	"choir.example/internal/sorting"
 	"choir.example/node/internal/identity"
 	"choir.example/node/internal/transport"
 	"choir.example/privacy/audit"
@@ -250,7 +249,7 @@ func majorityTime(r audit.Roster, heard []reply) (time.Time, error) {
 			told[t.who.Name] = now
 		}
 	}
-	times, majority := sorting.Sorted(maps.Values(told), time.Time.Compare), len(r.Coordinators)/2+1
+	times, majority := slices.SortedFunc(maps.Values(told), time.Time.Compare), len(r.Coordinators)/2+1
 	for ; len(times) >= majority; times = times[1:] {
 		if identity.IsNear(times[0], times[majority-1]) {
 			return times[majority/2], nil

@@ -11,7 +11,6 @@ import (
 
 	"choir.example/internal/format/plaintext"
 	"choir.example/internal/present/oversight"
-	"choir.example/internal/sorting"
 )
 
 // mostBytes is the size of the largest page.
@@ -62,16 +61,16 @@ func advice(orders []oversight.Order) []string { return oversight.Advice(orders.
 
 // orders puts open orders last, so that finished ones are left out first.
 func (d detail) orders(all []oversight.Order) excerpt[oversight.Order] {
-	return newest(sorting.SortedStable(slices.Values(all), func(a, b oversight.Order) int {
+	return newest(slices.SortedStableFunc(slices.Values(all), func(a, b oversight.Order) int {
 		return min(len(a.Outstanding), 1) - min(len(b.Outstanding), 1)
 	}), 8*d)
 }
 
 // nodes leaves out those that have spent least.
 func (d detail) nodes(all []Node) excerpt[Node] {
-	e := newest(sorting.SortedStable(slices.Values(all),
+	e := newest(slices.SortedStableFunc(slices.Values(all),
 		func(a, b Node) int { return cmp.Compare(a.Epsilon, b.Epsilon) }), 32*d)
-	sorting.Sort(e.Rows, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(e.Rows, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 	return e
 }
 

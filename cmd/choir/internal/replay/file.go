@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/sorting"
 	"choir.example/model/data"
 	"choir.example/simulate/federation"
 )
@@ -77,7 +76,7 @@ func Read(s Source) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	sorting.SortStable(rows, func(a, b dated) int { return cmp.Compare(a.time, b.time) })
+	slices.SortStableFunc(rows, func(a, b dated) int { return cmp.Compare(a.time, b.time) })
 	oldest, newest := rows[0].time, rows[len(rows)-1].time
 	f.calendar, err = newCalendar(s.Every, dates, s.Schema.Zone(), oldest, newest)
 	if err != nil {

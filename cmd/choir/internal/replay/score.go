@@ -9,7 +9,6 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/meanratio"
-	"choir.example/internal/sorting"
 	"choir.example/model/data"
 )
 
@@ -213,7 +212,7 @@ func countRight(marks []mark) (n int) {
 
 // auc is the chance that a yes has a higher probability than a no. Ties count half.
 func auc(marks []mark) float64 {
-	marks = sorting.Sorted(slices.Values(marks),
+	marks = slices.SortedFunc(slices.Values(marks),
 		func(a, b mark) int { return cmp.Compare(a.said, b.said) })
 	var pairs, yeses, noes float64
 	for len(marks) > 0 {

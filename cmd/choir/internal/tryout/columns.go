@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/sorting"
 	"choir.example/model/data"
 )
 
@@ -51,7 +50,7 @@ func (m *Model) importance(nodes []node, seed uint64) (all []Importance) {
 			all = append(all, Importance{c.Name, loss})
 		}
 	}
-	sorting.SortStable(all, func(a, b Importance) int { return cmp.Compare(b.Loss, a.Loss) })
+	slices.SortStableFunc(all, func(a, b Importance) int { return cmp.Compare(b.Loss, a.Loss) })
 	return all
 }
 

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"choir.example/internal/plot"
-	"choir.example/internal/sorting"
 	"choir.example/simulate"
 )
 
@@ -49,7 +48,7 @@ func (r *Result) gainsChart() plot.Intervals {
 	}
 	nodes := slices.DeleteFunc(slices.Clone(r.best.Nodes),
 		func(n Node) bool { return n.Gain == nil })
-	sorting.SortStable(nodes, func(a, b Node) int {
+	slices.SortStableFunc(nodes, func(a, b Node) int {
 		return cmp.Compare(b.Gain.Value, a.Gain.Value)
 	})
 	if r.Gain != nil {

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"choir.example/internal/mechanism"
-	"choir.example/internal/sorting"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -101,7 +101,7 @@ func itemNode(v reflect.Value) *yaml.Node {
 
 func nodeOfMap(v reflect.Value) *yaml.Node {
 	n, keys := &yaml.Node{Kind: yaml.MappingNode}, v.MapKeys()
-	sorting.Sort(keys, func(a, b reflect.Value) int { return cmp.Compare(a.String(), b.String()) })
+	slices.SortFunc(keys, func(a, b reflect.Value) int { return cmp.Compare(a.String(), b.String()) })
 	for _, k := range keys {
 		n.Content = append(n.Content, itemNode(k), itemNode(v.MapIndex(k)))
 	}

@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"choir.example/internal/canon"
-	"choir.example/internal/sorting"
 )
 
 // State says what a tombstone blocks.
@@ -193,11 +192,11 @@ func (ts Tombstones) Encode() []byte {
 	var w canon.Writer
 	w.Uint(version)
 	w.Uint(uint64(len(ts)))
-	for _, s := range sorting.Sorted(maps.Keys(ts),
+	for _, s := range slices.SortedFunc(maps.Keys(ts),
 		func(a, b secret) int { return slices.Compare(a[:], b[:]) }) {
 		w.Fixed(s[:])
 		w.Uint(uint64(len(ts[s])))
-		for _, m := range sorting.Sorted(maps.Keys(ts[s]),
+		for _, m := range slices.SortedFunc(maps.Keys(ts[s]),
 			func(a, b mark) int { return slices.Compare(a[:], b[:]) }) {
 			t := ts[s][m]
 			w.Fixed(m[:])

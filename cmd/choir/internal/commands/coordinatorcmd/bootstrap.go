@@ -12,7 +12,6 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/coordinator"
-	"choir.example/internal/sorting"
 	"choir.example/privacy/seal"
 )
 
@@ -71,7 +70,7 @@ func (c *runCommand) officers(t *cli.Terminal, root *seal.Root) (prints [][]byte
 			print)
 		prints = append(prints, print[:])
 	}
-	sorting.Sort(prints, bytes.Compare)
+	slices.SortFunc(prints, bytes.Compare)
 	return slices.CompactFunc(prints, bytes.Equal), nil
 }
 
