@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"choir.example/internal/testutil/program"
 )
 
 const module = "choir.example/"
@@ -141,8 +143,11 @@ var listed = sync.OnceValues(func() ([]byte, error) {
 	return cmd.Output()
 })
 
+var tracked sync.Once
+
 func listPackages(t *testing.T) []goPackage {
 	t.Helper()
+	tracked.Do(func() { program.TrackSources(t, "./...") })
 	out, err := listed()
 	if err != nil {
 		t.Fatalf("go list: %v", err)

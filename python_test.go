@@ -30,7 +30,7 @@ func TestDocsStateThePinnedVersions(t *testing.T) {
 		stated = append(stated, cmp.Or(onPyPI[name], name)+" "+m[2])
 	}
 	// What the pins have only for the tests' own scripts.
-	unstated := []string{"pandas", "onnxscript", "onnxmltools",
+	unstated := []string{"pandas", "onnxscript", "onnxmltools", "torchvision",
 		"Flask", "flask-cors", "alembic", "aiohttp", "numpy"} // and for MLflow's server
 	pin := regexp.MustCompile(`(?m)^([\w-]+)(?:\[.*\])?==(\d+\.\d+)`)
 	requirements := string(regularFile(t, ".ci/requirements.txt"))

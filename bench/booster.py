@@ -10,6 +10,7 @@ times as fast.
 from __future__ import annotations
 
 import json
+import os
 import resource
 import subprocess
 import sys
@@ -40,7 +41,8 @@ def write_sample(folder: Path, booster: Any, rows: Any) -> None:
 def choir_seconds(folder: Path, predictions: int) -> float:
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
     subprocess.run([str(folder / "test"), "-test.run=-", "-test.bench=WholePrediction", "-test.cpu=1",
-                    f"-test.benchtime={predictions}x", f"-dir={folder}"], check=True, capture_output=True)
+                    f"-test.benchtime={predictions}x"], check=True, capture_output=True,
+                   env={**os.environ, "CHOIR_TEST_SAMPLES": str(folder)})
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
     return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 

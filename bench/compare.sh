@@ -79,12 +79,12 @@ directory() {
   esac
 }
 
-# benchmark PACKAGE NAME TIME CORES UNIT [FLAG...]: the figure before the unit in what a benchmark prints. One that counts
+# benchmark PACKAGE NAME TIME CORES UNIT: the figure before the unit in what a benchmark prints. One that counts
 # what it allocates should allocate nothing.
 benchmark() {
   local pattern="^Benchmark${2//\//\$/^}\$"
   [ -x "$work/$1" ] || go test -c -o "$work/$1" "$(directory "$1")" >&2 || return
-  (cd "$(directory "$1")" && "$work/$1" -test.run - -test.bench "$pattern" -test.benchtime "$3" -test.cpu "$4" "${@:6}" 2>>"$work/errors") |
+  (cd "$(directory "$1")" && "$work/$1" -test.run - -test.bench "$pattern" -test.benchtime "$3" -test.cpu "$4" 2>>"$work/errors") |
     awk -v unit="$5" -v allocating="$work/allocating" '/^Benchmark/ {
       for (i = 2; i <= NF; i++) {
         if ($i == unit && !found) { print $(i - 1); found = 1 }
@@ -112,8 +112,8 @@ ours() { # of a row
   case $1 in
   train/*) benchmark model "Train/${1#train/}" 2s 2 samples/s ;;
   gemm/*) benchmark kernel "Gemm/${1#gemm/}" 1s 1 GFLOP/s ;;
-  predict/imported/*) benchmark importer "OneImage/${1##*/}" 1s 1 ns/op -models "$models" ;;
-  predict/trees/*) benchmark classic "OneRow/${1##*/}" 1s 1 ns/op -models "$models" ;;
+  predict/imported/*) CHOIR_TEST_MODELS=$models benchmark importer "OneImage/${1##*/}" 1s 1 ns/op ;;
+  predict/trees/*) CHOIR_TEST_MODELS=$models benchmark classic "OneRow/${1##*/}" 1s 1 ns/op ;;
   predict/*) benchmark model "Predict/${1#predict/}" 1s 1 ns/op ;;
   simulate/*) benchmark simulate "Simulate/${1#simulate/}" 2s 2 s/round ;;
   esac

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Lists what a Go program written against an earlier commit can no longer use: api.sh [COMMIT]
 # Exit code 1 if there is anything, or if the comparison fails. APIDIFF names an apidiff to use in place of the pinned one.
+# API_CACHE names a directory that keeps the exported names of each commit.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 commit=${1:-9dce6c9}
@@ -12,10 +13,15 @@ apidiff=${APIDIFF:-$work/apidiff}
 [ -n "${APIDIFF:-}" ] || go -C tools build -o "$apidiff" golang.org/x/exp/cmd/apidiff
 
 go build ./... # apidiff lists nothing for a tree that does not compile
-mkdir "$work/earlier"
-git archive "$commit" | tar x -C "$work/earlier"
-(cd "$work/earlier" && "$apidiff" -m -w "$work/earlier.api" "$module")
-"$apidiff" -m -incompatible "$work/earlier.api" "$module" >"$work/changes" 2>"$work/said" || { cat "$work/said" >&2; exit 1; }
+names=${API_CACHE:-$work}/$(git rev-parse "$commit^{commit}")-$(git hash-object "$apidiff" | cut -c1-8).api
+if [ ! -s "$names" ]; then
+  mkdir -p "$work/earlier" "${names%/*}"
+  git archive "$commit" | tar x -C "$work/earlier"
+  (cd "$work/earlier" && "$apidiff" -m -w "$work/earlier.api" "$module")
+  cp "$work/earlier.api" "$names.$$"
+  mv "$names.$$" "$names"
+fi
+"$apidiff" -m -incompatible "$names" "$module" >"$work/changes" 2>"$work/said" || { cat "$work/said" >&2; exit 1; }
 
 # A type that moved to another package and left an alias is the same type. Without the packages' paths, both sides of its
 # line are equal.

@@ -42,7 +42,7 @@ daemon() {
 
 # ready PORT: waits until the daemon with this health listener is ready.
 ready() {
-  for _ in $(seq 100); do
+  for _ in $(seq 900); do
     curl -sf "localhost:$1/readyz" >/dev/null && return
     sleep .2
   done

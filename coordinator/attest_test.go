@@ -18,6 +18,7 @@ import (
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/internal/tasks"
 	"choir.example/coordinator/state"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -81,6 +82,7 @@ func (n *testNode) proved(coordinator string) *audit.Released {
 // Every coordinator proves a release to nodes, as it was committed: the one that led, those that
 // followed, and one that was away when it was published.
 func TestEveryCoordinatorProvesTheRelease(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 3)

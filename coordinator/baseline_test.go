@@ -9,12 +9,14 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // A recurring job starts from what is served and must beat it, whoever released it.
 func TestRecurringJobFollowsWhatIsServed(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const day = 4 * time.Minute

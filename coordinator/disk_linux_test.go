@@ -12,8 +12,7 @@ import (
 
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/slow"
-	"choir.example/internal/testutil/stopwatch"
+	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -21,7 +20,7 @@ import (
 // coordinator goes on by itself, and its directory opens again afterwards. The disk is real, and
 // stopping has a limit of real time.
 func TestFullDisk(t *testing.T) {
-	slow.Test(t)
+	tier.Disks.Require(t)
 	t.Parallel()
 	root, cfg, deps := founded(t)
 	small := fixture.SmallDisk(t, 2048)
@@ -95,5 +94,5 @@ func TestFullDisk(t *testing.T) {
 	_ = c.proposer.Commit(try, token(2_000_000), nil) // it may be in the middle of a write that fails
 	begun := time.Now()
 	stop()
-	stopwatch.Limit(t, "stopping", time.Since(begun), 3*time.Second)
+	tier.Limits.Within(t, "stopping", time.Since(begun), 3*time.Second)
 }

@@ -14,7 +14,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -339,7 +339,7 @@ func TestLostBatchAbandonsTheRound(t *testing.T) {
 // The same counted updates give the same model, whatever the coordinators, batches, order of
 // arrival and attempts.
 func TestSameUpdatesSameModel(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var models []state.Digest

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"context"
 	"crypto/ed25519"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
@@ -23,7 +22,7 @@ import (
 	"choir.example/internal/rpc"
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/memdir"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
@@ -150,7 +149,7 @@ func observed(o Observer) func(*Config, *Deps) {
 // newFederation makes a root and an operator. The coordinators that run later stop with the test.
 func newFederation(t testing.TB, on place) *testFederation {
 	t.Helper()
-	root, err := seal.NewRoot("test", time.Now(), rand.Reader)
+	root, err := seal.NewRoot("test", time.Now(), testseed.Reader(t, "root"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -164,7 +163,6 @@ func newFederation(t testing.TB, on place) *testFederation {
 // found runs n founding voters, and waits until each knows the epoch keys of all.
 func (f *testFederation) found(n int, tune ...func(*Config, *Deps)) *testFederation {
 	f.t.Helper()
-	slow.Test(f.t)
 	for _, m := range f.founders(n) {
 		for _, change := range tune {
 			change(&m.cfg, &m.deps)
@@ -198,7 +196,7 @@ func (f *testFederation) founders(n int) []*testMember {
 
 func (f *testFederation) certify(role seal.Role, name string) *seal.Credential {
 	f.t.Helper()
-	key, err := seal.NewKey(rand.Reader)
+	key, err := seal.NewKey(testseed.Reader(f.t, name))
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -242,7 +240,7 @@ func (f *testFederation) admission(name string, key ed25519.PublicKey, replaces 
 
 func (f *testFederation) prepare(name string) *testMember {
 	f.t.Helper()
-	key, err := seal.NewKey(rand.Reader)
+	key, err := seal.NewKey(testseed.Reader(f.t, name))
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -263,7 +261,7 @@ func (f *testFederation) configure(name string) (Config, Deps) {
 	cfg := DefaultConfig()
 	cfg.Name, cfg.Dir, cfg.Address = name, filepath.Join(f.dir, name), f.place.NewAddress()
 	cfg.Heartbeat = fixture.SteadyHeartbeat
-	return cfg, Deps{Log: fixture.Quiet(), Dial: f.place.Dial, Rand: rand.Reader,
+	return cfg, Deps{Log: fixture.Quiet(), Dial: f.place.Dial, Rand: testseed.Reader(f.t, name),
 		Now: func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) }}
 }
 

@@ -3,8 +3,6 @@ package coordinator
 import (
 	"context"
 	"crypto/ed25519"
-	"crypto/rand"
-	"flag"
 	"fmt"
 	"maps"
 	"math"
@@ -23,7 +21,8 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/memdir"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -31,11 +30,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-var (
-	fleets      = flag.Int("fleets", 4, "seeds of TestFleets")
-	fleetFrom   = flag.Uint64("fleet-from", 1, "the first of them")
-	fleetRounds = flag.Int("fleet-rounds", 50, "rounds that each of its fleets trains")
-)
+// fleetSeeds is the number of fleets in TestFleets.
+func fleetSeeds() int { return tier.Size(4) }
+
+// fleetRounds is how long each fleet trains. A larger test also has longer jobs.
+func fleetRounds() int { return max(50, 10*fleetSeeds()) }
 
 const (
 	fleetJob = "job"
@@ -74,8 +73,9 @@ type fleetAttempt struct {
 // Rounds go on with those who can. In each fleet some nodes vanish, some are late, some have no
 // data, some sleep.
 func TestFleets(t *testing.T) {
-	for i := range *fleets {
-		seed := *fleetFrom + uint64(i)
+	tier.Long.Require(t)
+	for i := range fleetSeeds() {
+		seed := 1 + testseed.Of(t) + uint64(i)
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			runFleet(t, seed).check(seed)
@@ -85,7 +85,6 @@ func TestFleets(t *testing.T) {
 
 // runFleet trains a job with the fleet of a seed.
 func runFleet(t *testing.T, seed uint64) (f *fleet) {
-	slow.Test(t)
 	dir := memdir.New(t)
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -138,7 +137,7 @@ func newFleet(t *testing.T, dir string, rng *mathrand.Rand) *fleet {
 		f.nodes[name] = &fleetNode{habits: h, name: name, f: f,
 			rng: mathrand.New(mathrand.NewPCG(rng.Uint64(), 0))}
 	}
-	f.spec = algorithmJob(t, uint64(*fleetRounds), fedavg.Settings{})
+	f.spec = algorithmJob(t, uint64(fleetRounds()), fedavg.Settings{})
 	f.spec.Schema, f.spec.Examples, f.spec.Publish = nil,
 		&choirv1.Examples{Input: []uint32{32}, Outputs: 2}, "none"
 	f.spec.StudentRows, f.spec.StudentTemperature, f.spec.StudentEpochs, f.spec.GateInt8Ppm,
@@ -166,11 +165,11 @@ func between01(rng *mathrand.Rand) float64 { return math.Exp(.7 * rng.NormFloat6
 
 // fleetLeader is a coordinator that neither listens nor dials.
 func fleetLeader(t *testing.T, dir string) *Coordinator {
-	root, err := seal.NewRoot("test", time.Now(), rand.Reader)
+	root, err := seal.NewRoot("test", time.Now(), testseed.Reader(t, "root"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	key, err := seal.NewKey(rand.Reader)
+	key, err := seal.NewKey(testseed.Reader(t, "keys"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -187,7 +186,7 @@ func fleetLeader(t *testing.T, dir string) *Coordinator {
 	cfg.Name, cfg.Cluster, cfg.Dir, cfg.Address = "c1", "test", dir, "c1.example:1"
 	cfg.Voters = []cluster.Voter{{Name: cfg.Name, Address: cfg.Address, Chain: chain}}
 	c, err := New(cfg, Deps{
-		Log: fixture.Quiet(), Now: time.Now, Rand: rand.Reader, Root: root.Certificate(),
+		Log: fixture.Quiet(), Now: time.Now, Rand: testseed.Reader(t, "keys"), Root: root.Certificate(),
 		Credential: &seal.Credential{Chain: chain, Key: key},
 		Issuer:     &seal.Issuer{Certificate: issuer, Key: key},
 	})
@@ -346,8 +345,8 @@ func (f *fleet) check(seed uint64) {
 				len(f.nodes))
 		}
 	}
-	if closed < *fleetRounds*99/100 {
-		f.t.Errorf("%d of %d rounds closed: %s", closed, *fleetRounds,
+	if closed < fleetRounds()*99/100 {
+		f.t.Errorf("%d of %d rounds closed: %s", closed, fleetRounds(),
 			f.c.replica.State().Jobs[fleetJob].Reason)
 	}
 	least := f.shares()
@@ -358,7 +357,7 @@ func (f *fleet) check(seed uint64) {
 		paused.Round(time.Millisecond), waited.Round(time.Millisecond), least)
 	if f.t.Failed() {
 		f.t.Logf("replay it with -run 'TestFleets$' -fleets 1 -fleet-from %d -fleet-rounds %d", seed,
-			*fleetRounds)
+			fleetRounds())
 	}
 }
 
@@ -394,6 +393,7 @@ func (f *fleet) shares() (least float64) {
 
 // A seed gives the same history each time, or nobody could look into one that fails.
 func TestFleetReplays(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	once, again := runFleet(t, 6).attempts, runFleet(t, 6).attempts
 	for i, a := range once {

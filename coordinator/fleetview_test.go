@@ -12,6 +12,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
+	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -203,6 +204,7 @@ func TestRestingJobNamesItsCanary(t *testing.T) {
 
 // A node outside its hours is resting, at every coordinator. One that is off is not.
 func TestRestingNodeIsNotAway(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 2)

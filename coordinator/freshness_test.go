@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -52,6 +53,7 @@ func knows(reply *choirv1.ListTokensReply, id string) bool {
 
 // What one coordinator has acknowledged every other one tells, at once.
 func TestEveryCoordinatorTellsWhatWasAcknowledged(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 3)
@@ -76,6 +78,7 @@ func TestEveryCoordinatorTellsWhatWasAcknowledged(t *testing.T) {
 // A coordinator whose disk takes nothing never answers with what it knew before; it sends everybody
 // to the others, says so, and answers again when the disk does.
 func TestCoordinatorThatIsBehindAnswersNobody(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 3)

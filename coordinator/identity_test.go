@@ -12,7 +12,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/seal"
 )
 
@@ -39,7 +39,7 @@ func TestFoundedCoordinatorRuns(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- c.Run(ctx) }()
-		within, stop := context.WithTimeout(t.Context(), 20*time.Second)
+		within, stop := context.WithTimeout(t.Context(), tier.Timeout)
 		s, err := c.replica.Wait(within, func(s *state.State) bool { return s.Cluster == "test" })
 		stop()
 		cancel()
@@ -127,7 +127,6 @@ func TestIdentityIsSealed(t *testing.T) {
 // founding, which left an empty log and no identity, is done again; a log that was used is not
 // taken over.
 func TestLostRaftLogIsRefused(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFederation(t, inMemory(t))

@@ -14,7 +14,7 @@ import (
 
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -80,6 +80,7 @@ func healthPage(m *testMember, path string) string {
 // Coordinators lose their models one after the other, each as soon as the one before says that it
 // is ready. No release is lost with them.
 func TestReleaseOutlivesEveryDisk(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 3)
@@ -105,7 +106,7 @@ func TestReleaseOutlivesEveryDisk(t *testing.T) {
 // A blob that is deleted under a running coordinator is missed at once and fetched again. One that
 // nobody has is named for as long as that is so.
 func TestReadinessNamesWhatIsLost(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 2)

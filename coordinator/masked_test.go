@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
-	"flag"
 	"math/rand/v2"
 	"net/http/httptest"
 	"slices"
@@ -18,8 +17,8 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
-	"choir.example/internal/testutil/slow"
 	"choir.example/internal/testutil/slowline"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -29,11 +28,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-)
-
-var (
-	maskedNodes  = flag.Int("masked-nodes", 10, "nodes of the proofs of masked fleets")
-	maskedRounds = flag.Uint64("masked-rounds", 4, "rounds of TestMaskedFleetVanishes")
 )
 
 var errBroken = errors.New("it is broken")
@@ -210,7 +204,7 @@ func TestGuardPinsSurviveANewcomer(t *testing.T) {
 // The others could do the round again without a node that has unmasked it, and the difference of
 // the two sums would be its update.
 func TestGuardRestoreSkipsUsedRounds(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withMaskedFleet(t, 1, 4, func(t *testing.T, f *maskedFleet) {
 		var file []byte
 		f.nodes[0].before = func(s *maskedSession, step choirv1.Step, _ []byte) error {
@@ -244,7 +238,7 @@ func TestGuardRestoreSkipsUsedRounds(t *testing.T) {
 // Statistics would repeat, so their round waits for the missing share; a training round is void.
 // While a round is open its blobs are live and hidden from nodes; afterwards they are deleted.
 func TestMaskedRoundWaitsOrIsVoid(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withMaskedFleet(t, 1, 3, func(t *testing.T, f *maskedFleet) {
 		f.nodes[2].before = func(s *maskedSession, step choirv1.Step, _ []byte) error {
 			if step == unmaskStep && s.task.Key.Round == 0 {
@@ -287,7 +281,7 @@ func TestMaskedRoundWaitsOrIsVoid(t *testing.T) {
 }
 
 func TestStopEndsAWaitingRound(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withMaskedFleet(t, 1, 3, func(t *testing.T, f *maskedFleet) {
 		fails(0, unmaskStep, errVanish, f.nodes[2])
 		f.begin(maskedJob(t, 1, logistic))
@@ -307,7 +301,7 @@ func TestStopEndsAWaitingRound(t *testing.T) {
 // A member of a fixed group that fails costs the job no attempts, and while it is away none is
 // made.
 func TestFixedGroupIsAwaited(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withMaskedFleet(t, 1, 5, func(t *testing.T, f *maskedFleet) {
 		f.nodes[4].before = func(s *maskedSession, step choirv1.Step, _ []byte) error {
 			switch key := s.task.Key; {
@@ -337,7 +331,7 @@ func TestFixedGroupIsAwaited(t *testing.T) {
 
 // A member that never confirms costs no attempts either, so only pauses bound the log.
 func TestAttemptsOfAFixedGroupSlowDown(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withMaskedFleet(t, 1, 3, func(t *testing.T, f *maskedFleet) {
 		fails(1, confirmStep, errBroken, f.nodes[2])
 		f.begin(maskedJob(t, 1, model.Architecture{Name: "trees", Depth: 1}))
@@ -368,7 +362,7 @@ func TestWrongShareWithoutASpareEndsTheWait(t *testing.T) {
 
 // Each round loses its leader in another step, while that waits for one more answer.
 func TestMaskedRoundsOutliveTheirLeaders(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withMaskedFleet(t, 3, 3, func(t *testing.T, f *maskedFleet) {
 		var killed atomic.Uint64
 		f.nodes[2].before = func(s *maskedSession, step choirv1.Step, _ []byte) error {
@@ -400,8 +394,8 @@ func TestMaskedRoundsOutliveTheirLeaders(t *testing.T) {
 
 // No step waits for a timer on fast lines. A node whose line becomes slow stays in all rounds.
 func TestMaskedRoundsFollowTheLines(t *testing.T) {
-	slow.Proof(t)
-	withMaskedFleet(t, 3, *maskedNodes, func(t *testing.T, f *maskedFleet) {
+	tier.Long.Require(t)
+	withMaskedFleet(t, 3, tier.Size(10), func(t *testing.T, f *maskedFleet) {
 		var began [6]time.Time
 		far := f.nodes[5]
 		far.before = func(s *maskedSession, step choirv1.Step, _ []byte) error {
@@ -427,8 +421,9 @@ func TestMaskedRoundsFollowTheLines(t *testing.T) {
 
 // In each round a tenth of the nodes is switched off, each before another step.
 func TestMaskedFleetVanishes(t *testing.T) {
-	slow.Proof(t)
-	withMaskedFleet(t, 1, *maskedNodes, func(t *testing.T, f *maskedFleet) {
+	tier.Long.Require(t)
+	const rounds = 4
+	withMaskedFleet(t, 1, tier.Size(10), func(t *testing.T, f *maskedFleet) {
 		for i, n := range f.nodes {
 			n.before = func(s *maskedSession, step choirv1.Step, _ []byte) error {
 				round := s.task.Key.Round
@@ -439,7 +434,7 @@ func TestMaskedFleetVanishes(t *testing.T) {
 				return nil
 			}
 		}
-		f.begin(maskedJob(t, *maskedRounds, logistic))
+		f.begin(maskedJob(t, rounds, logistic))
 		began := time.Now()
 		j := f.finished()
 		for _, r := range j.Rounds {
@@ -447,7 +442,7 @@ func TestMaskedFleetVanishes(t *testing.T) {
 				t.Errorf("round %d is %s with %+v: %s", r.Number, r.Phase, got, r.Reason)
 			}
 		}
-		each := time.Since(began) / time.Duration(*maskedRounds)
+		each := time.Since(began) / time.Duration(rounds)
 		t.Logf("a round takes %v", each)
 		if each > 15*time.Second {
 			t.Error("want at most 15 s")

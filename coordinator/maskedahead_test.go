@@ -3,13 +3,14 @@ package coordinator
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"sync"
 	"testing"
 	"time"
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -22,7 +23,7 @@ import (
 func (s *maskedSession) keysAhead(attempt *choirv1.RoundKey) []byte {
 	node, err := secagg.NewNode(secagg.Config{Key: s.cred.Key, Ahead: true, Weight: 2,
 		Work: jobspec.AheadDigest(s.task, attempt), Job: secagg.Terms{HideAmong: 2, Colluders: 1}},
-		rand.Reader)
+		testseed.Reader(s.t, "keys"))
 	if err != nil {
 		panic(err)
 	}
@@ -44,6 +45,7 @@ func (s *maskedSession) sendAhead(
 // Only keys that are signed for the next attempt are taken ahead, and only if there is one. Groups
 // that have waited through a long pause are not adopted.
 func TestMaskedKeysAheadAreCheckedAndExpire(t *testing.T) {
+	tier.Long.Require(t)
 	withMaskedFleet(t, 1, 3, func(t *testing.T, f *maskedFleet) {
 		var first sync.Map
 		for _, n := range f.nodes {

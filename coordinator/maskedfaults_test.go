@@ -11,7 +11,7 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -49,7 +49,7 @@ func (n *maskedNode) spoils(round uint64) {
 
 // The next leader gets the probes again. Statistics cannot be summed twice, so the job fails.
 func TestProbesOutliveTheirLeader(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withMaskedFleet(t, 3, 3, func(t *testing.T, f *maskedFleet) {
 		f.nodes[0].spoils(0)
 		release := f.nodes[2].holdAt(0, probeStep)
@@ -135,6 +135,7 @@ func TestWrongDealerIsNamedAndLeftOut(t *testing.T) {
 
 // An officer need not wait for the missing node, and its late answer unmasks nothing.
 func TestHaltEndsAWaitingRound(t *testing.T) {
+	tier.Long.Require(t)
 	withMaskedFleet(t, 1, 3, func(t *testing.T, f *maskedFleet) {
 		officer := f.certify(seal.RoleOfficer, "olga")
 		release := f.nodes[2].holdAt(0, unmaskStep)
@@ -196,7 +197,7 @@ func (f *maskedFleet) retire(name string) {
 // The leader is replaced while it waits for one more answer. The newcomer cannot open what nodes
 // seal in that round, so it may cost an attempt, but never after the charge.
 func TestLeaderReplacedInEachStep(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	for step := keysStep; step <= unmaskStep; step++ {
 		t.Run(step.String(), func(t *testing.T) {
 			withMaskedFleet(t, 2, 3, func(t *testing.T, f *maskedFleet) {
@@ -222,6 +223,7 @@ func TestLeaderReplacedInEachStep(t *testing.T) {
 // Shares are sealed to the coordinators of the round's beginning. Without the last of them a round
 // would wait for ever, so that one stays until the round is over.
 func TestLastOpenerOfARoundStays(t *testing.T) {
+	tier.Long.Require(t)
 	withMaskedFleet(t, 1, 3, func(t *testing.T, f *maskedFleet) {
 		join, release := f.expect("c2"), f.nodes[2].holdAt(0, unmaskStep)
 		f.begin(maskedJob(t, 1, logistic))

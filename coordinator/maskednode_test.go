@@ -3,7 +3,6 @@ package coordinator
 import (
 	"context"
 	"crypto/ed25519"
-	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -22,6 +21,7 @@ import (
 	"choir.example/internal/protocol"
 	"choir.example/internal/rpc"
 	"choir.example/internal/testutil/slowline"
+	"choir.example/internal/testutil/testseed"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
@@ -295,7 +295,7 @@ func (s *maskedSession) run(ctx context.Context) error {
 	}
 	node, err := secagg.NewNode(secagg.Config{Key: s.cred.Key, Work: jobspec.WorkDigest(s.task),
 		Weight: held.Weight(), Evaluated: s.validates, Job: encoding.Terms(job.Masks()),
-		Owner: s.demand}, rand.Reader)
+		Owner: s.demand}, testseed.Reader(s.t, "keys"))
 	if err != nil {
 		return err
 	}

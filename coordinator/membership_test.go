@@ -14,7 +14,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -26,7 +26,6 @@ import (
 // startOnDisk founds a federation as --bootstrap does: its coordinators are directories.
 func startOnDisk(t testing.TB) *testFederation {
 	t.Helper()
-	slow.Test(t)
 	f := newFederation(t, inMemory(t))
 	f.start(f.bootstrap())
 	f.wait("c1", "founded", func(s *state.State) bool { return s.Cluster != "" })
@@ -201,7 +200,7 @@ func TestCoordinatorsJoin(t *testing.T) {
 // A removed coordinator is cut off, learns it, and its certificate opens nothing any more. A new
 // one, with an empty disk, takes the same name.
 func TestRemovedCoordinatorIsReplaced(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startOnDisk(t)
@@ -245,6 +244,7 @@ func TestRemovedCoordinatorIsReplaced(t *testing.T) {
 
 // The leader may be removed, too.
 func TestLeaderIsRemoved(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startOnDisk(t)
@@ -408,7 +408,7 @@ func TestNewcomerFetchesLiveBlobs(t *testing.T) {
 
 // Nobody is removed when those that stay could decide nothing any more.
 func TestRemovalNeedsAMajorityThatAnswers(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startOnDisk(t)
@@ -426,7 +426,7 @@ func TestRemovalNeedsAMajorityThatAnswers(t *testing.T) {
 // Of two one may go: the other decides alone at once, whichever led, and still does after a
 // restart.
 func TestOneOfTwoIsRemoved(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for _, who := range []string{"the leader", "the follower"} {
 		t.Run(who, func(t *testing.T) {

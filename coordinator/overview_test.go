@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/present/overview"
 	"choir.example/internal/protocol"
 	"choir.example/internal/quality"
+	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -20,6 +21,7 @@ import (
 
 // What a node tells one coordinator shows at another, also after a restart, until it is revoked.
 func TestConditionsReachTheOverview(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 3)

@@ -13,7 +13,6 @@ import (
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
 	"choir.example/internal/quality"
-	"choir.example/internal/testutil/slow"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -21,7 +20,6 @@ import (
 // tells figures, b is in every trouble, c rests and withholds, d has never called, and e is
 // revoked. They poll one coordinator, and the other is scraped.
 func troubledFleetMetrics(t *testing.T) (lines []string) {
-	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 2)
 		a := f.enrol("a")[0]

@@ -14,6 +14,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -51,6 +52,7 @@ func (n *testNode) order(want ...string) {
 // Upload addresses come ordered by load, the least loaded first, at every coordinator: the load is
 // the updates that a coordinator has and the log has not.
 func TestUploadAddressesFollowLoad(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		hold := make(chan struct{})

@@ -10,7 +10,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -68,7 +68,7 @@ func (f *testFederation) by(
 // A strategy distils on the public rows of its job, and a rule trusts an update made of the first
 // of them: on whichever coordinator leads, to the last bit.
 func TestPublicRows(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	var rows []data.Row
 	err := data.ReadCSV(strings.NewReader(publicCSV), "public", testSchema(t),

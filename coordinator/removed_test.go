@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -21,6 +22,7 @@ import (
 
 // A coordinator that was removed while it was down learns it from those that shut it out.
 func TestRemovedWhileDown(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startOnDisk(t)

@@ -14,7 +14,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/rpc"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -54,7 +54,7 @@ func (n *testNode) outcome(coordinator string, r audit.Receipt) *choirv1.Outcome
 // that was open is tried again, and coordinators that were not lost after all find out and end,
 // even a majority of them.
 func TestFederationIsRestored(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startOnDisk(t)

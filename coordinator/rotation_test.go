@@ -15,7 +15,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -92,7 +92,7 @@ func (f *testFederation) takenOver(names ...string) {
 // what the old ones certified still counts; a newcomer is approved by the newest, and not by an old
 // one; the whole verifies from the first root and from the last.
 func TestRootIsRotated(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startOnDisk(t)
@@ -176,7 +176,7 @@ func TestRootIsRotated(t *testing.T) {
 // alone, tokens that nobody used are void. A coordinator that was away comes back all the same, by
 // its key.
 func TestRootIsRetired(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startOnDisk(t)

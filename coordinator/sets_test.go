@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -14,6 +15,7 @@ import (
 // Three of a set of four move to new machines. A sum of the successors, subtracted from one of the
 // set, would leave the fourth node's histograms.
 func TestGuardMovedNodesWaitForARegrouping(t *testing.T) {
+	tier.Long.Require(t)
 	withMaskedFleet(t, 1, 7, func(t *testing.T, f *maskedFleet) {
 		old, moved := f.nodes[:3], f.nodes[4:]
 		f.nodes = f.nodes[:4]

@@ -21,6 +21,7 @@ import (
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -163,6 +164,7 @@ var lastByteFaults = map[string]func(*testing.T, *attack){
 // batch is added up. The round's sum is that of the good updates, in whichever form their batches
 // were stored.
 func TestFailureAtTheLastByte(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	for name, c := range map[string]fedavg.Compression{"dense": {}, "sparse": {Sparse: true},
 		"packed": {Bits: 5}, "coded": {Codec: fedavg.CodecAdaptive}} {
@@ -239,6 +241,7 @@ func (f *streamed) damage(envelope []byte, cut bool) {
 // Updates that wait for their batch hold no memory. The test measures the heap of the process, so
 // it runs alone.
 func TestMemoryDoesNotFollowUploaders(t *testing.T) {
+	tier.Long.Require(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := startStreamed(t, 2+16+1, fedavg.Settings{
 			Architecture: model.Architecture{Name: "mlp", Hidden: []int{1000, 500}}})

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"context"
 	"crypto/ed25519"
-	"crypto/rand"
 	"sync"
 	"testing"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/testutil/testseed"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/privacy/audit"
@@ -47,7 +47,7 @@ func (f *testFederation) enrol(names ...string) []*testNode {
 	f.t.Helper()
 	var out []*testNode
 	for i, name := range names {
-		key, err := seal.NewKey(rand.Reader)
+		key, err := seal.NewKey(testseed.Reader(f.t, "keys"))
 		if err != nil {
 			f.t.Fatal(err)
 		}
@@ -75,7 +75,7 @@ func (f *testFederation) enrolWith(text, name string) *testNode {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	key, err := seal.NewKey(rand.Reader)
+	key, err := seal.NewKey(testseed.Reader(f.t, name))
 	if err != nil {
 		f.t.Fatal(err)
 	}

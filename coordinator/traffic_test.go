@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/timing"
 	"choir.example/internal/protocol"
+	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -69,6 +70,7 @@ func wantBytes(t *testing.T, u *choirv1.Usage, up, down uint64) {
 
 // One follower only serves models, and so never proposes anything. The other takes the updates.
 func TestBytesOfAllCoordinatorsOutlastTheirProcesses(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 3)
@@ -129,6 +131,7 @@ func TestALostLeaderLeavesALowerBound(t *testing.T) {
 }
 
 func TestARecurringJobShowsItsLastRun(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 1)

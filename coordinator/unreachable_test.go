@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // callFault is what happens to the connections that one coordinator opens to another.
@@ -65,7 +65,7 @@ func startFaulty(t *testing.T, n int, faults *sync.Map) *testFederation {
 // A leader hands over, once, if a majority cannot call it, and in no other case. An idle cluster
 // writes nothing to find that out.
 func TestLeaderThatCannotBeCalled(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	for name, c := range map[string]struct {
 		voters, faulty int
 		fault          callFault
@@ -114,7 +114,6 @@ func TestLeaderThatCannotBeCalled(t *testing.T) {
 // Confirming a read needs no room on any disk. Once a write has cost the leader its place, the
 // refusal names the disk.
 func TestReadsAreConfirmedOnFullDisks(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := startFaulty(t, 3, &sync.Map{})

@@ -5,14 +5,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -21,18 +19,17 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/freeport"
-	"choir.example/internal/testutil/race"
-	"choir.example/internal/testutil/slow"
-	"choir.example/internal/testutil/stopwatch"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"github.com/hashicorp/raft"
 )
 
+// thousandRounds is the age of the coordinator in TestYears. The documented test has 100.
+func thousandRounds() int { return tier.Size(5) }
+
 // years is how many thousands of rounds the coordinator of TestYears has seen.
-var years = flag.Int("years", 5,
-	"thousands of `rounds` that a coordinator of TestYears has seen; 100 is the full test")
 
 // inYears names the directory and address of the coordinator that a child process of TestYears
 // starts.
@@ -42,7 +39,7 @@ const inYears = "CHOIR_TEST_YEARS"
 // seconds of its start, writes snapshots of less than 100 MB, and never takes more than 700 MB of
 // memory. With fewer rounds it takes less: 100 MB, and 6 for each thousand. The time is real.
 func TestYears(t *testing.T) {
-	slow.Proof(t)
+	tier.Limits.Require(t)
 	if at := os.Getenv(inYears); at != "" {
 		liveOn(t, at)
 		return
@@ -55,7 +52,7 @@ func TestYears(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- c.Run(ctx) }()
-	young, err := c.replica.Wait(fixture.Within(t, 20*time.Second),
+	young, err := c.replica.Wait(fixture.Within(t, tier.Timeout),
 		func(s *state.State) bool {
 			return len(s.Coordinators) == 1 &&
 				s.Coordinators[0].Epoch.Epoch > 0
@@ -68,7 +65,7 @@ func TestYears(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	old := aged(young, *years)
+	old := aged(young, thousandRounds())
 	for _, j := range old.Jobs {
 		j.Model = model
 	}
@@ -80,8 +77,7 @@ func TestYears(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	child := exec.Command(os.Args[0], "-test.run=^TestYears$", "-test.v", "-years",
-		strconv.Itoa(*years))
+	child := exec.Command(os.Args[0], "-test.run=^TestYears$", "-test.v")
 	child.Env = append(os.Environ(), inYears+"="+cfg.Dir+" "+cfg.Address)
 	said, err := child.CombinedOutput()
 	t.Logf("%s", said)
@@ -179,7 +175,7 @@ func liveOn(t *testing.T, at string) {
 	done := make(chan error, 1)
 	go func() { done <- c.Run(ctx) }()
 	if _, err := c.replica.Wait(fixture.Within(t, time.Minute),
-		func(s *state.State) bool { return len(s.Jobs) == 10**years }); err != nil {
+		func(s *state.State) bool { return len(s.Jobs) == 10*thousandRounds() }); err != nil {
 		t.Fatal(err)
 	}
 	fixture.Eventually(t, "it is ready", func() bool {
@@ -200,21 +196,23 @@ func liveOn(t *testing.T, at string) {
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
-	if most := int64(100+6**years) << 20; peak > most && !race.Watches {
+	if most := int64(100+6*thousandRounds()) << 20; peak > most {
 		t.Errorf("it took %d bytes of memory, want %d at most", peak, most)
 	}
-	if most := int64(*years) << 20; metas[0].Size > most {
+	if most := int64(thousandRounds()) << 20; metas[0].Size > most {
 		t.Errorf("its snapshot has %d bytes, want %d at most", metas[0].Size, most)
 	}
-	stopwatch.Limit(t, "getting ready", took, 10*time.Second)
-	t.Logf("%d thousand rounds: started in %v, snapshot %d MB, memory %d MB at the start, %d MB at most", *years, took, metas[0].Size>>20, begun>>20, peak>>20)
+	if took > 10*time.Second {
+		t.Errorf("it was ready after %v, want 10s at most", took)
+	}
+	t.Logf("%d thousand rounds: started in %v, snapshot %d MB, memory %d MB at the start, %d MB at most", thousandRounds(), took, metas[0].Size>>20, begun>>20, peak>>20)
 }
 
 // peakMemory is the most that this process has had in memory, in bytes.
 func peakMemory(t *testing.T) int64 {
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {
-		t.Skip(err)
+		tier.Unsupported(t, "%v", err)
 	}
 	_, line, _ := bytes.Cut(status, []byte("VmHWM:"))
 	var kilobytes int64

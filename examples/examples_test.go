@@ -11,7 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/program"
+	"choir.example/internal/testutil/tier"
 )
 
 // maxLines is the most lines that an example may have.
@@ -19,7 +20,8 @@ var maxLines = map[string]int{"strategy": 39}
 
 // Every example runs, learns, and is as short as docs/how-to/extend.md claims.
 func TestExamplesRun(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
+	program.TrackSources(t, "./...")
 	programs, err := filepath.Glob("*/main.go")
 	if err != nil || len(programs) < 3 {
 		t.Fatalf("programs %v: %v", programs, err)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"choir.example/internal/intcodec/entropy"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
@@ -58,6 +59,7 @@ func drawnPayload(r *rand.Rand, length int, limit int32) *Payload {
 
 // Every format gives the numbers back, and Bytes counts what it writes.
 func TestFormatsKeepTheNumbers(t *testing.T) {
+	tier.Long.Require(t)
 	r := rand.New(rand.NewPCG(1, 2))
 	for i := range 230 {
 		bits := 2 + i%22

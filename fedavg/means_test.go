@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
@@ -37,6 +38,7 @@ type usersOwn struct{ Strategy }
 
 // A step in blocks gives the bits of a whole one, and allocates only the next model.
 func TestStepInBlocks(t *testing.T) {
+	tier.Long.Require(t)
 	for _, name := range Strategies() {
 		s, err := StrategySettings{Name: name}.Strategy()
 		if err != nil {

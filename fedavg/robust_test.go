@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // combineBy runs a rule on vectors, after the rule's own check of their number.
@@ -239,7 +239,7 @@ func closeTo(a, b []float64, tolerance float64) bool {
 // TestRulesMatchTheirDefinitions compares with and without liars, and for vectors that are shorter
 // and longer than the blocks in which the rules work.
 func TestRulesMatchTheirDefinitions(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for _, r := range robustRules() {
 		for _, size := range []int{1, 5, 130, 700} {
 			for _, liars := range []int{0, liarsInTests} {

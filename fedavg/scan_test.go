@@ -10,6 +10,7 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
@@ -149,6 +150,7 @@ func TestScanSeesEachCoordinate(t *testing.T) {
 }
 
 func TestStreamsHoldNoVector(t *testing.T) {
+	tier.Long.Require(t)
 	s := scanShape(1 << 20)
 	for name, format := range scanFormats {
 		b, sum, other := scanPayload(s, 1000, format).Encode(), NewSum(s), NewSum(s)

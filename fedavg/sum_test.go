@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/codec"
 )
@@ -442,7 +442,7 @@ func TestSubRefusesWhatWasNotAdded(t *testing.T) {
 }
 
 func TestEveryBitOfASumCounts(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	a, b, shape := twoNodes()
 	sum := NewSum(shape)
 	must(t, sum.Add(a))

@@ -11,11 +11,12 @@ import (
 	"time"
 
 	"choir.example/internal/testutil/freeport"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // A second process on the same directory, or with a port that is in use, is refused.
 func TestDirectoryOrPortInUse(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	s := federation(t)
 	for _, name := range []string{"c1", "n1"} {
@@ -43,7 +44,7 @@ func TestDirectoryOrPortInUse(t *testing.T) {
 
 // Tokens that are cut, used by another node, expired or for another role admit nobody.
 func TestTokensThatDoNotAdmit(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := federation(t)
 	s.copyConfig("n1", "n8")
@@ -86,7 +87,7 @@ func (s *site) copyConfig(from, to string) {
 
 // The context of a person and a token from another federation are refused.
 func TestForeignContextAndTokenAreRefused(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := federation(t)
 	other := newSite(t)
@@ -128,6 +129,7 @@ func mainPort(t testing.TB) string {
 // A job that waits for nodes says for which ones. A job for a schema that no node has fails with
 // the nodes' reason.
 func TestJobsThatCannotStart(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	s := federation(t)
 	write(t, s.path("visits.yaml"),

@@ -13,22 +13,25 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"choir.example/internal/testutil/tier"
 )
+
+// bigBytes is the size of the file. The test needs three times as much in TMPDIR.
+func bigBytes() int64 { return int64(tier.Size(300)) << 20 }
 
 // mostImport is the memory that an import may take in bytes, whatever the file's size: for the
 // process itself, a few transactions of 4 MiB, and the pages of the store that the kernel counts
 // for it.
 const mostImport = 100 << 20
 
-// A CSV file of a gigabyte is imported in pieces, with the node running or stopped. A bad row at
+// A large CSV file is imported in pieces, with the node running or stopped. A bad row at
 // its end refuses all of it, and a kill in the middle imports nothing. Neither costs disk space
 // afterwards.
 func TestBigFile(t *testing.T) {
-	if *big == 0 {
-		t.Skip("needs -big MEGABYTES; 1000 take minutes, and three times the room in TMPDIR")
-	}
+	tier.Scale.Require(t)
 	s := stopped(t)
-	rows := s.bigFile("big.csv", int64(*big)<<20)
+	rows := s.bigFile("big.csv", bigBytes())
 	s.spoiltFile("big.csv", "bad.csv")
 	small := s.examples("n1")
 	before := usage(t, s.path("n1"))
@@ -140,7 +143,7 @@ func (s *site) killedImport() {
 		if !p.running() {
 			return errEnded
 		}
-		if usage(s.t, s.path("n1")) > size+int64(*big)<<18 {
+		if usage(s.t, s.path("n1")) > size+bigBytes()/4 {
 			return nil
 		}
 		return fmt.Errorf("%d MB", usage(s.t, s.path("n1"))>>20)

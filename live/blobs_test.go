@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // released returns a federation with a published release.
@@ -34,7 +34,7 @@ func (s *site) pull(from string) {
 // Two coordinators lose their models at once, then all of them in turn, each as soon as the one
 // before is ready. No release is lost, and a coordinator without a release is not ready.
 func TestModelsSurviveEmptiedDisks(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := released(t)
 	s.stopAll()
@@ -82,7 +82,7 @@ func (s *site) empty(coordinator string) {
 // A coordinator finds a flipped byte in a release by itself, reports it to operators, and gets the
 // file from the others. Afterwards it alone can restore the file to them.
 func TestFlippedByte(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := released(t)
 	s.procs["c2"].stop(t)

@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // Two jobs at once use up one budget, while the leader dies. Both end with a release.
 func TestBudgetRunsOut(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	t.Run("of the federation", func(t *testing.T) {
 		s := federation(t)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -16,7 +15,7 @@ import (
 	"time"
 
 	"choir.example/internal/testutil/program"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // skewed is choir with a wrong clock.
@@ -40,7 +39,7 @@ var skewable = sync.OnceValues(func() (binary string, err error) {
 	if err != nil {
 		return "", err
 	}
-	dir := filepath.Join(filepath.Dir(choir), "skewed")
+	dir := filepath.Join(scratch, "skewed")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return "", err
 	}
@@ -54,13 +53,7 @@ var skewable = sync.OnceValues(func() (binary string, err error) {
 		os.WriteFile(overlay, b, 0o600)); err != nil {
 		return "", err
 	}
-	build := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w", "-overlay", overlay, "-o",
-		binary, "choir.example/cmd/choir")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build: %w\n%s", err, out)
-	}
-	return binary, nil
+	return binary, build(binary, "-overlay", overlay)
 })
 
 // skewedClock takes the place of clock.go.
@@ -140,7 +133,7 @@ func (s *site) rightAgain(joined string) {
 // On a machine whose clock is a day behind, credentials are not valid yet, and errors show both
 // times. A node with a certificate uses the certificate's time, reports that, and continues.
 func TestClockBehind(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := federation(t)
 	behind := skewed(t, -day)
@@ -174,7 +167,7 @@ func TestClockBehind(t *testing.T) {
 // On a machine whose clock is a day ahead, a token seems to have expired. The node enrols by the
 // coordinators' time. Longer certificates still work.
 func TestClockAhead(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := federation(t)
 	ahead := skewed(t, day)

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // builder is buildah with its own store. It uses no daemon and no namespaces, because a container
@@ -29,10 +29,10 @@ func newBuilder(t *testing.T) *builder {
 	t.Helper()
 	path, err := exec.LookPath("buildah")
 	if err != nil {
-		t.Skip("there is no buildah here; apt-get install buildah")
+		t.Fatal("there is no buildah here; apt-get install buildah")
 	}
 	if os.Geteuid() != 0 {
-		t.Skip("needs root, to give files of the image to another user")
+		tier.Unsupported(t, "needs root, to give files of the image to another user")
 	}
 	dir := t.TempDir()
 	return &builder{t, dir, []string{path, "--root", filepath.Join(dir, "root"), "--runroot",
@@ -80,7 +80,7 @@ func (b *builder) image() string {
 
 // The image has the binary and a directory for state, and runs as a user that is not root.
 func TestContainer(t *testing.T) {
-	slow.Proof(t)
+	tier.Deploy.Require(t)
 	b := newBuilder(t)
 	container := b.image()
 	got := decode[struct {
@@ -127,7 +127,7 @@ func TestContainer(t *testing.T) {
 // A coordinator in the container, running as its user, founds a federation on a fresh volume and
 // gets ready.
 func TestContainerRuns(t *testing.T) {
-	slow.Proof(t)
+	tier.Deploy.Require(t)
 	b := newBuilder(t)
 	container := b.image()
 	s := newSite(t)

@@ -3,7 +3,6 @@
 package live_test
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -11,19 +10,18 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"choir.example/internal/testutil/tier"
 )
 
-var daily = flag.Int("daily", 0, "new rows in each of the 30 exports of TestDailyExports")
-
 // Each of 30 exports has the rows of seven days. With a key they give the rows and splits of one
-// export, at least half as fast as the binary of -old imports them without a key.
+// export, at least half as fast as version 2 imports them without a key.
 func TestDailyExports(t *testing.T) {
-	if *daily == 0 || *earlier == "" {
-		t.Skip("needs -daily and -old")
-	}
+	tier.Scale.Require(t)
+	daily := tier.Size(10_000) // new rows in each export
 	old, s := newSite(t), newSite(t)
-	old.binary = *earlier
-	s.choir("data", "generate", "shop", "--sessions", fmt.Sprint(36**daily), "--to", "all")
+	old.binary = tier.Input(t, "OLD")
+	s.choir("data", "generate", "shop", "--sessions", fmt.Sprint(36*daily), "--to", "all")
 	plain, keyed := s.path("all", "shop.yaml"), s.path("keyed.yaml")
 	lines := strings.SplitAfter(read(t, s.path("all", "sessions.csv")), "\n")
 	writeText(t, keyed, read(t, plain)+"  - {name: session, key: true}\n")
@@ -34,7 +32,7 @@ func TestDailyExports(t *testing.T) {
 	var wall, cpu [2]time.Duration
 	for day := range 30 {
 		file := s.path(fmt.Sprintf("day%d.csv", day))
-		writeText(t, file, lines[0]+strings.Join(lines[1+day**daily:][:7**daily], ""))
+		writeText(t, file, lines[0]+strings.Join(lines[1+day*daily:][:7*daily], ""))
 		for i, site := range []*site{old, s} {
 			start, used := time.Now(), processorTime(t, site.procs["n1"])
 			site.choir("data", "import", "--config", "n1.yaml", "--schema", []string{plain, keyed}[i], file)
@@ -48,7 +46,7 @@ func TestDailyExports(t *testing.T) {
 	if got, want := s.splits("n1"), s.splits("n2"); !slices.Equal(got, want) {
 		t.Errorf("30 exports have the splits %v, one has %v", got, want)
 	}
-	rate := func(d time.Duration) float64 { return float64(30*7**daily) / d.Seconds() }
+	rate := func(d time.Duration) float64 { return float64(30*7*daily) / d.Seconds() }
 	t.Logf("rows in the splits: %v, without a key %v", s.splits("n1"), old.splits("n1"))
 	t.Logf("rows/s: %.0f, old %.0f; by the node's processor time %.0f, old %.0f",
 		rate(wall[1]), rate(wall[0]), rate(cpu[1]), rate(cpu[0]))

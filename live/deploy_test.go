@@ -11,14 +11,17 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // systemd accepts the units. They start an existing command and keep their hardening, also with a
 // line that passes a credential.
 func TestUnits(t *testing.T) {
+	tier.Deploy.Require(t)
 	tool, err := exec.LookPath("systemd-analyze")
 	if err != nil {
-		t.Skip("there is no systemd-analyze here; apt-get install systemd")
+		t.Fatal("there is no systemd-analyze here; apt-get install systemd")
 	}
 	for unit, command := range map[string]string{"choir-coordinator.service": "coordinator",
 		"choir-node.service": "node"} {

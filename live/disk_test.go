@@ -12,16 +12,15 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // smallDisk puts a process's directory on a small file system.
 func (s *site) smallDisk(name string, megabytes int) {
 	s.t.Helper()
-	if !*disks {
-		s.t.Skip("needs -disks")
-	}
 	if os.Geteuid() != 0 {
-		s.t.Skip("needs root, to mount a small file system")
+		tier.Unsupported(s.t, "needs root, to mount a small file system")
 	}
 	dir := s.path(name)
 	if err := os.Rename(dir, dir+".old"); err != nil {
@@ -32,7 +31,7 @@ func (s *site) smallDisk(name string, megabytes int) {
 	}
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0,
 		fmt.Sprintf("size=%dm,mode=0700", megabytes)); err != nil {
-		s.t.Skipf("mount: %v", err)
+		tier.Unsupported(s.t, "mount: %v", err)
 	}
 	s.t.Cleanup(func() {
 		s.procs[name].kill()
@@ -80,6 +79,7 @@ func (s *site) first(name string) {
 // When a coordinator's disk fills up during a job, the others continue, and operators and nodes are
 // sent to them. The coordinator comes back when there is space.
 func TestCoordinatorDiskFull(t *testing.T) {
+	tier.Disks.Require(t)
 	s := stopped(t)
 	s.smallDisk("c3", 24)
 	s.startAll()
@@ -129,6 +129,7 @@ func TestCoordinatorDiskFull(t *testing.T) {
 
 // A coordinator whose disk is full when it stops and starts loses nothing that it has promised.
 func TestCoordinatorStartsOnAFullDisk(t *testing.T) {
+	tier.Disks.Require(t)
 	s := stopped(t)
 	s.smallDisk("c2", 24)
 	s.startAll()
@@ -156,6 +157,7 @@ func TestCoordinatorStartsOnAFullDisk(t *testing.T) {
 // A node whose disk is full during an import and a round says so, keeps its data, and continues
 // when there is space.
 func TestNodeDiskFull(t *testing.T) {
+	tier.Disks.Require(t)
 	s := stopped(t)
 	s.smallDisk("n1", 24)
 	s.startAll()
@@ -191,6 +193,7 @@ func TestNodeDiskFull(t *testing.T) {
 
 // With all disks full, the status says so.
 func TestEveryDiskFull(t *testing.T) {
+	tier.Disks.Require(t)
 	s := stopped(t)
 	for _, c := range coordinators {
 		s.smallDisk(c, 24)

@@ -4,23 +4,19 @@ package live_test
 
 import (
 	"encoding/csv"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
 	"choir.example/internal/testutil/slowline"
+	"choir.example/internal/testutil/tier"
 )
 
 // Two nodes share BANKING77's questions, and train the default job on the drafted schema. The count
 // has all that n1 receives from the job's submission until it serves, with TLS.
 func TestDownloadOfBanking77(t *testing.T) {
-	slow.Proof(t)
-	dir := os.Getenv("CHOIR_DATA")
-	if dir == "" {
-		t.Skip("CHOIR_DATA names no directory with data sets")
-	}
+	tier.Datasets.Require(t)
+	dir := tier.DataDir(t)
 	all, err := filepath.Abs(filepath.Join(dir, "banking77", "train.csv"))
 	if err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // request finds the commands of an example's page that ask for a prediction, up to a comment or the
@@ -20,7 +20,7 @@ var request = regexp.MustCompile("(?ms)^(choir predict [^\n]*|curl .*?)\n```$")
 // Each example of a shop trains on its sample in a federation of real processes, and answers the
 // questions of its page. It has one round, and so its gates are open.
 func TestShopExamples(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	for name, answer := range map[string]string{"purchase": "probability", "questions": "label",
 		"risk": "alert", "delivery": `"window","datatype":"FP64","shape":[2,2]`,
 		"recommend": "22699"} {

@@ -15,6 +15,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"choir.example/internal/testutil/tier"
 )
 
 var coordinators = []string{"c1", "c2", "c3"}
@@ -30,7 +32,7 @@ var seeds struct {
 }
 
 // federation returns three running coordinators and three running nodes.
-func federation(t *testing.T) *site {
+func federation(t testing.TB) *site {
 	t.Helper()
 	s := stopped(t)
 	s.startAll()
@@ -38,7 +40,7 @@ func federation(t *testing.T) *site {
 }
 
 // stopped returns the directories of a stopped federation.
-func stopped(t *testing.T) *site {
+func stopped(t testing.TB) *site {
 	t.Helper()
 	seed := lend(t)
 	s := &site{t: t, dir: t.TempDir(), ports: seed.ports, procs: map[string]*process{}, binary: choir}
@@ -49,7 +51,7 @@ func stopped(t *testing.T) *site {
 }
 
 // lend returns a seed. No other test uses its ports until the test and its processes have ended.
-func lend(t *testing.T) *site {
+func lend(t testing.TB) *site {
 	t.Helper()
 	seeds.mu.Lock()
 	var seed *site
@@ -69,10 +71,10 @@ func lend(t *testing.T) *site {
 }
 
 // found makes a seed.
-func found(t *testing.T) *site {
+func found(t testing.TB) *site {
 	t.Helper()
 	s := newSite(t)
-	dir, err := os.MkdirTemp(filepath.Dir(choir), "seed-")
+	dir, err := os.MkdirTemp(scratch, "seed-")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,7 +197,7 @@ func (s *site) health(name, path string) (int, string, error) {
 }
 
 // client keeps no connections, because the process may have been killed.
-var client = &http.Client{Timeout: 5 * time.Second,
+var client = &http.Client{Timeout: tier.Timeout,
 	Transport: &http.Transport{DisableKeepAlives: true}}
 
 // ready waits until a process says that it is.

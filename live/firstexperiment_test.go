@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // The commands of docs/tutorials/first-experiment.md work, and show what that page says.
 func TestFirstExperiment(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	s := newSite(t)
 	script := "set -eu\n"
 	page := read(t, "../docs/tutorials/first-experiment.md")

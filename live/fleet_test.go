@@ -7,17 +7,18 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"flag"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"choir.example/internal/rpc/tunnel"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
@@ -26,37 +27,30 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-var (
-	fleetSize         = flag.Int("shops", 0, "nodes of TestLargeFleet; 5000 need 6 GB and some minutes")
-	fleetCoordinators = flag.Int("shops-coordinators", 1, "its coordinators, at most 3")
-	fleetPart         = flag.Int("shops-part", -1, "set by TestLargeFleet for its own processes")
-)
-
 const nodesInProcess = 2500
+
+// fleetSize is the number of nodes in TestLargeFleet. 5,000 need 6 GB of memory.
+func fleetSize() int { return tier.Size(5000) }
 
 // All nodes of a large fleet are invited to each round of a job without a duration. Then a coordinator
 // is killed and starts again, so that its nodes all connect at once, and a second job runs.
 func TestLargeFleet(t *testing.T) {
-	if *fleetSize == 0 {
-		t.Skip("-shops is 0")
-	}
-	if *fleetPart >= 0 {
-		runFleetPart(t)
+	tier.Scale.Require(t)
+	if first, err := strconv.Atoi(tier.Setting("FIRST_NODE")); err == nil { // a child process
+		runFleetPart(t, first)
 	}
 	s := newSite(t)
 	s.bootstrap()
-	for _, c := range coordinators[1:*fleetCoordinators] {
-		s.join(c)
-	}
-	s.choir("token", "create", "--uses", fmt.Sprint(*fleetSize), "--out", "all.token")
+	s.choir("token", "create", "--uses", fmt.Sprint(fleetSize()), "--out", "all.token")
 	s.choir("data", "generate", "shop", "--sessions", "60", "--to", "rows")
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	for from := 0; from < *fleetSize; from += nodesInProcess {
-		p := spawn(t, "fleet", s.dir, s.env(), self, "-test.run=TestLargeFleet", "-binary="+choir,
-			fmt.Sprint("-shops=", *fleetSize), fmt.Sprint("-shops-part=", from))
+	for from := 0; from < fleetSize(); from += nodesInProcess {
+		env := append(s.env(), "CHOIR_TIER=full", "CHOIR_TEST_BINARY="+choir,
+			fmt.Sprint("CHOIR_TEST_SIZE=", fleetSize()), fmt.Sprint("CHOIR_TEST_FIRST_NODE=", from))
+		p := spawn(t, "fleet", s.dir, env, self, "-test.run=^TestLargeFleet$")
 		eventually(t, 20*time.Minute, "nodes enrol", func() error {
 			if !p.running() {
 				return errEnded
@@ -71,7 +65,7 @@ func TestLargeFleet(t *testing.T) {
 	s.again("c1")
 	eventually(t, 5*time.Minute, "all nodes are back", func() error {
 		out, errs, _ := s.try("cluster", "nodes", "-o", "json")
-		if n := len(regexp.MustCompile(`"state": ?"present"`).FindAllString(out, -1)); n < *fleetSize {
+		if n := len(regexp.MustCompile(`"state": ?"present"`).FindAllString(out, -1)); n < fleetSize() {
 			return fmt.Errorf("%d are present %s", n, errs)
 		}
 		return nil
@@ -90,23 +84,23 @@ func (s *site) trainAll(name string, rounds int) {
 		s.procs["c1"].status(s.t, "VmHWM:")/1e6)
 	for _, r := range s.ended(name, time.Minute).Rounds {
 		s.t.Logf("%+v", r)
-		if r.State != "closed" || r.Accepted < *fleetSize*99/100 {
+		if r.State != "closed" || r.Accepted < fleetSize()*99/100 {
 			s.t.Fail()
 		}
 	}
 }
 
 // runFleetPart runs ordinary nodes in this process until it is killed.
-func runFleetPart(t *testing.T) {
+func runFleetPart(t *testing.T, first int) {
 	var g errgroup.Group
 	g.SetLimit(8)
-	for i := *fleetPart; i < min(*fleetPart+nodesInProcess, *fleetSize); i++ {
+	for i := first; i < min(first+nodesInProcess, fleetSize()); i++ {
 		g.Go(func() error { return startShop(t.Context(), fmt.Sprintf("shop-%05d", i)) })
 	}
 	if err := g.Wait(); err != nil {
 		t.Fatal(err)
 	}
-	write(t, fmt.Sprint("running-", *fleetPart), "")
+	write(t, fmt.Sprint("running-", first), "")
 	select {}
 }
 

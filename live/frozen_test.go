@@ -3,27 +3,23 @@
 package live_test
 
 import (
-	"flag"
 	"fmt"
 	"slices"
 	"syscall"
 	"testing"
 	"time"
-)
 
-var freezes = flag.Int("freezes", 0,
-	"how often TestFrozenCoordinator stops each of leader and follower")
+	"choir.example/internal/testutil/tier"
+)
 
 // A process that hangs is worse than one that dies, because its machine still accepts connections.
 // Rounds must continue within four seconds, and then at half of their usual pace at least.
 func TestFrozenCoordinator(t *testing.T) {
-	if *freezes == 0 {
-		t.Skip("-freezes is 0")
-	}
+	tier.Limits.Require(t)
 	s := federation(t)
 	s.submit("long", map[string]string{"rounds": "100000", "architecture": "{name: mlp, hidden: [32]}",
 		"local": "{epochs: 1}", "publish": "none", "duration": "5s"})
-	for range *freezes {
+	for range tier.Size(2) {
 		for _, leads := range []bool{true, false} {
 			victim := s.leader()
 			if !leads {

@@ -9,10 +9,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // Every daemon reports that it is alive and ready, and its metrics for Prometheus.
 func TestHealth(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	s := federation(t)
 	sample := regexp.MustCompile(`^[a-zA-Z_:][a-zA-Z0-9_:]*(\{[^}]*\})? [-+0-9.eEINa-n]+$`)

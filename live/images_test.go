@@ -3,7 +3,6 @@
 package live_test
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -13,18 +12,15 @@ import (
 	"time"
 
 	"choir.example/internal/testutil/freeport"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 )
 
-var (
-	fashion = flag.String("fashion-mnist", "",
-		"directory with Fashion-MNIST, for TestImages; empty: a few made-up images")
-	images = flag.Int("images", 10_000,
-		"how many images of Fashion-MNIST the nodes of TestImages have")
-	imageRounds = flag.Int("image-rounds", 2, "how many rounds TestImages trains")
-)
+// fashionDir has Fashion-MNIST. If it is empty, tests use a few synthetic images.
+func fashionDir() string { return tier.Setting("FASHION_MNIST") }
+
+func imageRounds() int { return tier.Size(2) }
 
 // pictures are images of several nodes, and some to test with.
 type pictures struct {
@@ -120,10 +116,10 @@ func (p *pictures) learnt(t testing.TB, path string) (images []int) {
 // Nodes that train on images of their own give the same model as an experiment with the same
 // images, to the last bit.
 func TestImages(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	p := stripes()
-	if *fashion != "" {
+	if fashionDir() != "" {
 		p = fashionPictures(t)
 	}
 	s := newSite(t)
@@ -131,13 +127,13 @@ func TestImages(t *testing.T) {
 	p.csv(t, s.path("all.csv"), &p.train, all(&p.train))
 	p.csv(t, s.path("test.csv"), &p.test, all(&p.test))
 	write(t, s.path("experiment.yaml"),
-		fmt.Sprintf("name: experiment\ndata: {name: rows, path: all.csv, test: test.csv, schema: images.yaml, by: node}\npartition: {kind: natural}\narchitecture: {name: cnn}\nlocal: {batch: 32, learning_rate: 0.05}\nrounds: %d\n", *imageRounds))
+		fmt.Sprintf("name: experiment\ndata: {name: rows, path: all.csv, test: test.csv, schema: images.yaml, by: node}\npartition: {kind: natural}\narchitecture: {name: cnn}\nlocal: {batch: 32, learning_rate: 0.05}\nrounds: %d\n", imageRounds()))
 	s.choir("simulate", "run", "experiment.yaml", "--out", "run")
 
 	s.imageFederation(&p)
 	s.choir("job", "submit", "experiment.yaml", "--schema", "images.yaml")
 	t.Log(s.choir("job", "watch", "experiment"))
-	s.choir("job", "model", "experiment", "--round", fmt.Sprint(*imageRounds), "--to",
+	s.choir("job", "model", "experiment", "--round", fmt.Sprint(imageRounds()), "--to",
 		"real.safetensors")
 	simulated, real := s.params("run/model.safetensors"), s.params("real.safetensors")
 	if !slices.Equal(simulated.Params, real.Params) {
@@ -192,11 +188,9 @@ func (s *site) imageFederation(p *pictures) {
 func fashionPictures(t *testing.T) (p pictures) {
 	p = pictures{shape: []int{28, 28}, classes: 10, nodes: 10}
 	var err error
-	if p.train, p.test, err = data.FashionMNIST(*fashion); err != nil {
+	if p.train, p.test, err = data.FashionMNIST(fashionDir()); err != nil {
 		t.Fatal(err)
 	}
-	n := min(*images, len(p.train.Y))
-	p.train.X, p.train.Y = p.train.X[:n*28*28], p.train.Y[:n]
 	return p
 }
 

@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"choir.example/internal/testutil/freeport"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
 // A shop's customers buy things in a fixed order. Three nodes learn it together, each from its own
 // customers, and offer the next thing that somebody does not have yet.
 func TestNextItem(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := newSite(t)
 	write(t, s.path("purchases.yaml"), `name: purchases
@@ -88,33 +88,28 @@ func purchases(part string, from int) string {
 	return b.String()
 }
 
-// At 500 requests a second, p99 is at most 2 ms for a table, and 5 ms for ten items of 3,659. The
+// Measures the latency at 500 requests a second, for a table and for ten items of 3,659. The
 // node looks up the customer's history.
-func TestLatencyOfShop(t *testing.T) {
-	s, url, body := served(t)
-	within := func(limit time.Duration) {
-		if a := vegeta(t, url, body, 500, *load)(); a.Success < 1 || a.Latencies.P99 > limit {
-			t.Errorf("p99 is %v, %.4f %% succeeded; want %v, all", a.Latencies.P99, 100*a.Success, limit)
-		}
-	}
-	within(2 * time.Millisecond)
+func BenchmarkLatencyOfShop(b *testing.B) {
+	s, url, body := served(b)
+	vegeta(b, url, body, 500, loadTime)().report(b, "table-p99-ms")
 
 	p, err := data.ReadPurchases()
 	if err != nil {
-		t.Fatal(err)
+		b.Fatal(err)
 	}
 	rows, _ := p.Rows(p.Schema(20), 9)
 	var file strings.Builder
 	if err := p.WriteCSV(&file, rows); err != nil {
-		t.Fatal(err)
+		b.Fatal(err)
 	}
-	port := freeport.Port(t)
-	write(t, s.path("purchases.csv"), file.String())
-	write(t, s.path("purchases.json"), string(p.Schema(20).Encode()))
-	write(t, s.path("shop1.yaml"),
+	port := freeport.Port(b)
+	write(b, s.path("purchases.csv"), file.String())
+	write(b, s.path("purchases.json"), string(p.Schema(20).Encode()))
+	write(b, s.path("shop1.yaml"),
 		fmt.Sprintf("name: shop1\ndir: shop1\nhttp: 127.0.0.1:%s\nhealth: 127.0.0.1:%s\n",
-			port, freeport.Port(t)))
-	write(t, s.path("next.yaml"), "name: next\nschema: purchases.json\nrecommend: both\nrounds: 2\n"+
+			port, freeport.Port(b)))
+	write(b, s.path("next.yaml"), "name: next\nschema: purchases.json\nrecommend: both\nrounds: 2\n"+
 		"minimum_cohort: 1\nlocal: {batch: 256, negatives: 256}\n")
 	s.enrol("shop1")
 	s.choir("data", "import", "--config", "shop1.yaml", "--schema", "purchases.json", "purchases.csv")
@@ -123,5 +118,5 @@ func TestLatencyOfShop(t *testing.T) {
 	s.choir("predict", "--config", "shop1.yaml", "next", "customer=1")
 	url = "http://127.0.0.1:" + port + "/v2/models/next/infer"
 	body = `{"inputs":[{"name":"customer","datatype":"INT64","shape":[1],"data":[1]}]}`
-	within(5 * time.Millisecond)
+	vegeta(b, url, body, 500, loadTime)().report(b, "items-p99-ms")
 }

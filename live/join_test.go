@@ -8,11 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/stopwatch"
+	"choir.example/internal/testutil/tier"
 )
 
 // A new node gets from its token to its first receipt, including an import, while a job runs.
 func TestTokenToReceipt(t *testing.T) {
+	tier.Long.Require(t)
 	s := federation(t)
 	keys := small(500)
 	keys["wait"] = "1s"
@@ -46,5 +47,5 @@ func TestTokenToReceipt(t *testing.T) {
 	took := time.Since(start)
 	t.Logf("token in hand, enrolled after %v, data imported after %v, first receipt after %v",
 		enrolled.Round(time.Millisecond), imported.Round(time.Millisecond), took.Round(time.Millisecond))
-	stopwatch.Limit(t, "the first receipt", took, 10*time.Second)
+	tier.Limits.Within(t, "the first receipt", took, 10*time.Second)
 }

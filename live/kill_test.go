@@ -8,19 +8,20 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/stopwatch"
+	"choir.example/internal/testutil/tier"
 )
 
 // When the leader is killed again and again during uploads, every round commits and each receipt
 // counts once.
 func TestLeaderKilled(t *testing.T) {
+	kills := tier.Size(2)
 	s := federation(t)
-	rounds := 200 * *kills // many pass while a coordinator restarts; the test stops the job
+	rounds := 200 * kills // many pass while a coordinator restarts; the test stops the job
 	s.submit("stress", map[string]string{"rounds": fmt.Sprint(rounds),
 		"architecture": "{name: mlp, hidden: [256, 128]}", "local": "{epochs: 1}", "wait": "20s"})
 	var times []time.Duration
 	var after uint64
-	for i := range *kills {
+	for i := range kills {
 		victim := s.leader()
 		var round uint64
 		eventually(t, 60*time.Second, "an update of a new round leaves", func() error {
@@ -46,7 +47,7 @@ func TestLeaderKilled(t *testing.T) {
 		times = append(times, took)
 		t.Logf("kill %d: %s during the uploads of round %d, which closed after %v", i+1, victim, round,
 			took.Round(time.Millisecond))
-		stopwatch.Limit(t, "closing the round", took, 3*time.Second)
+		tier.Limits.Within(t, "closing the round", took, 3*time.Second)
 		s.again(victim)
 		s.ready(victim)
 		if j, err := s.job("stress"); err == nil {

@@ -14,17 +14,16 @@ import (
 	"time"
 
 	"choir.example/internal/testutil/program"
+	"choir.example/internal/testutil/tier"
 )
 
 // The commands of docs/how-to/kubernetes.md start the objects of deploy/kubernetes, train a release
 // and replace a lost volume. The containers run as processes with their commands, files, users and
 // probes.
 func TestKubernetes(t *testing.T) {
-	if !*kubernetes {
-		t.Skip("takes half a minute: -kubernetes")
-	}
+	tier.Deploy.Require(t)
 	if os.Geteuid() != 0 {
-		t.Skip("needs root, to start containers' commands as their users")
+		tier.Unsupported(t, "needs root, to start containers' commands as their users")
 	}
 	s := newSite(t)
 	move := elsewhere(s)

@@ -3,7 +3,6 @@
 package live_test
 
 import (
-	"flag"
 	"fmt"
 	"math"
 	"regexp"
@@ -13,22 +12,18 @@ import (
 	"time"
 
 	"choir.example/internal/testutil/freeport"
+	"choir.example/internal/testutil/tier"
 )
 
-var (
-	largeParameters = flag.Int("parameters", 0, "of the model in TestLargeModel, such as 50000000")
-	largeNodes      = flag.Int("cohort", 3, "nodes in TestLargeModel")
-)
+const largeNodes = 3
+
+func largeParameters() int { return tier.Size(50_000_000) }
 
 // Three rounds of FedAvg take at most 5 times the model on the coordinator, and 4 times on a node.
 // Much smaller models miss that, as the programs need some memory of their own. The other jobs must
 // only stay within their estimates.
-//
-//	go test ./live -run 'TestLargeModel/(plain|adaptive)' -parameters 50000000 -v -timeout 1h
 func TestLargeModel(t *testing.T) {
-	if *largeParameters == 0 {
-		t.Skip("needs -parameters N; 50 million take some minutes")
-	}
+	tier.Scale.Require(t)
 	for _, c := range []struct {
 		name, keys string
 		bounded    bool
@@ -62,13 +57,13 @@ func peaksOf(t *testing.T, rounds int, keys string) (coordinator, node float64) 
 	s := newSite(t)
 	s.bootstrap()
 	var nodes []string
-	for i := range *largeNodes {
+	for i := range largeNodes {
 		nodes = append(nodes, s.nodeWith(i+1, ""))
 	}
 	small, c1 := s.nodeWith(0, "memory: 48MiB"), s.procs["c1"]
 	// The coordinator has opened its keys with 256 MiB of scrypt. Linux forgets that peak here.
 	write(t, fmt.Sprintf("/proc/%d/clear_refs", c1.cmd.Process.Pid), "5")
-	width := int(math.Sqrt(float64(*largeParameters))) - 12 // the rest is in the other layers
+	width := int(math.Sqrt(float64(largeParameters()))) - 12 // the rest is in the other layers
 	s.submitText("large", fmt.Sprintf("schema: shop.yaml\nrounds: %d\nduration: 20m\n"+
 		"minimum_cohort: %d\narchitecture: {name: mlp, hidden: [%d, %[3]d]}\n%s\n",
 		rounds, len(nodes), width, keys))
@@ -88,7 +83,7 @@ func peaksOf(t *testing.T, rounds int, keys string) (coordinator, node float64) 
 		node = max(node, peakWithin(t, n, s.procs[n], estimate))
 	}
 	coordinator = peakWithin(t, "c1", c1, largestSize(t, c1.log.String(), " memory="))
-	model := 4 * float64(*largeParameters)
+	model := 4 * float64(largeParameters())
 	t.Logf("model %.0f MB: coordinator %.0f MB, %.2f times; node %.0f MB, %.2f times", model/1e6,
 		coordinator/1e6, coordinator/model, node/1e6, node/model)
 	return coordinator / model, node / model

@@ -5,7 +5,6 @@ package live_test
 import (
 	"bufio"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -18,10 +17,8 @@ import (
 	"time"
 
 	"choir.example/internal/encoder/encodertest"
+	"choir.example/internal/testutil/tier"
 )
-
-var library = flag.String("library", "",
-	"a directory with libchoir.so, to test that; it needs a C compiler")
 
 const (
 	appConfig = `{"name": "app", "dir": "app", "paused": true}`
@@ -32,9 +29,7 @@ const (
 
 // A C program with libchoir does all that a node does, beside two ordinary ones.
 func TestLibrary(t *testing.T) {
-	if *library == "" {
-		t.Skip("-library is not set")
-	}
+	tier.Library.Require(t)
 	s := newSite(t)
 	s.bootstrap()
 	for i, n := range []string{"n1", "n2"} {
@@ -88,9 +83,7 @@ func TestLibrary(t *testing.T) {
 
 // A C program fetches a job's encoder, trains on its texts, and answers without a coordinator.
 func TestLibraryWithAnEncoder(t *testing.T) {
-	if *library == "" {
-		t.Skip("-library is not set")
-	}
+	tier.Library.Require(t)
 	s := newSite(t)
 	if err := os.CopyFS(s.path("tiny"), encodertest.Folder(1)); err != nil {
 		t.Fatal(err)
@@ -133,10 +126,7 @@ func TestLibraryWithAnEncoder(t *testing.T) {
 // compile links a C program with the library and returns its path.
 func compile(s *site, source string) string {
 	s.t.Helper()
-	dir, err := filepath.Abs(*library)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	dir := tier.Input(s.t, "LIBRARY")
 	program := s.path(filepath.Base(source) + ".out")
 	if out, err := exec.Command("gcc", "-std=c11", "-Wall", "-Wextra", "-pedantic", "-Werror",
 		"-pthread", "-I../cmd/libchoir", source, "-L"+dir, "-lchoir", "-Wl,-rpath,"+dir,

@@ -4,7 +4,6 @@ package live_test
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"net"
 	"os"
@@ -18,11 +17,7 @@ import (
 	"choir.example/internal/pause"
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/slowline"
-)
-
-var (
-	slowLines = flag.Bool("lines", false, "train over slow lines, which takes five minutes")
-	idleTime  = flag.Duration("idle-line", 0, "how long TestLineThatIsIdle counts bytes; 20m or more")
+	"choir.example/internal/testutil/tier"
 )
 
 // bootstrap starts a federation of one coordinator.
@@ -41,9 +36,6 @@ type shopLine struct {
 
 // behindLine starts a coordinator and two nodes with so many rows each, and returns the line of n1.
 func behindLine(t *testing.T, rows int) (*site, *shopLine) {
-	if !*slowLines {
-		t.Skip("-lines is not set")
-	}
 	t.Parallel()
 	s := newSite(t)
 	return s, s.foundBehindLine(rows)
@@ -142,6 +134,7 @@ func (s *site) n1Is(atHome, atTheCentre string) {
 }
 
 func TestLineThatIsCut(t *testing.T) {
+	tier.Network.Require(t)
 	s, line := behindLine(t, 300)
 	line.Set(slowline.Shape{Up: 256, Down: 8000, RoundTrip: 300 * time.Millisecond})
 	go func() {
@@ -166,6 +159,8 @@ func TestLineThatIsCut(t *testing.T) {
 
 // One of three nodes has a poor line. It counts in every round, and serves the release.
 func TestLineThatIsSlow(t *testing.T) {
+	tier.Network.Require(t)
+	t.Parallel()
 	const rows, trees = 1500, "architecture: {name: trees}\n"
 	for name, keys := range map[string]string{
 		"default": "", "trees": trees, "masked": trees + "privacy: {updates: masked}\n",
@@ -200,9 +195,9 @@ func TestLineThatIsSlow(t *testing.T) {
 // An idle node moves at most 3 MB a day, whatever it refuses. The count begins after half of the time
 // that it lasts, because a node tries more often at first.
 func TestLineThatIsIdle(t *testing.T) {
-	if *idleTime == 0 {
-		t.Skip("-idle-line is 0")
-	}
+	tier.Network.Require(t)
+	idleTime := time.Duration(tier.Size(20)) * time.Minute
+	t.Parallel()
 	for name, prepare := range map[string]func(*testing.T) *shopLine{
 		"in order":         func(t *testing.T) *shopLine { return newSite(t).foundBehindLine(300) },
 		"refuses a roster": func(t *testing.T) *shopLine { _, line := stranded(t); return line },
@@ -222,9 +217,9 @@ func TestLineThatIsIdle(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			line := prepare(t)
-			_ = pause.For(t.Context(), *idleTime/2)
+			_ = pause.For(t.Context(), idleTime/2)
 			line.Set(slowline.Shape{})
-			_ = pause.For(t.Context(), *idleTime)
+			_ = pause.For(t.Context(), idleTime)
 			got := line.Traffic()
 			day := float64(got.Up+got.Down) * 24 / idleTime.Hours() / 1e6
 			t.Logf("%.2f MB a day; %+v", day, got)

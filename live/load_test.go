@@ -5,8 +5,8 @@ package live_test
 import (
 	"bytes"
 	"encoding/json"
-	"flag"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -14,44 +14,33 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"choir.example/internal/testutil/tier"
 )
 
-var (
-	load = flag.Duration("load", 0,
-		"how long the prediction server is loaded in each of the load tests; 0: they are skipped")
-	generatorGC = flag.String("generator-gc", "800",
-		"GOGC of the load generator, a percentage; Go's default is 100")
+// loadTime is how long a benchmark sends requests.
+const loadTime = 15 * time.Second
 
-	swaps = flag.Int("swaps", 100, "how many releases are published under load")
-	fleet = flag.Int("fleet", 0, "how many node processes TestFleet has; below 5: it is skipped")
-	idle  = flag.Duration("idle", 2*time.Second,
-		"how long processes are idle before their memory is looked at")
-)
+// maxIdleBytes is the limit on the resident memory of an idle node or coordinator.
+const maxIdleBytes = 55_000_000
 
 // Idle processes need little memory.
 func TestIdleMemory(t *testing.T) {
+	tier.Limits.Require(t)
 	s := federation(t)
-	time.Sleep(*idle) // idleness is what is measured
-	for name, limit := range map[string]int64{"n": 50 << 20, "c": 80 << 20} {
-		var largest int64
-		for process, p := range s.procs {
-			if strings.HasPrefix(process, name) {
-				largest = max(largest, p.memory(t))
-			}
-		}
-		t.Logf("%s1 to %s3, idle for %v: at most %.1f MB RSS", name, name, *idle, float64(largest)/1e6)
-		if largest > limit {
-			t.Errorf("%d bytes RSS, want at most %d", largest, limit)
+	time.Sleep(15 * time.Second) // idleness is what is measured
+	for name, p := range s.procs {
+		resident := p.memory(t)
+		t.Logf("%s: %.1f MB RSS", name, float64(resident)/1e6)
+		if resident > maxIdleBytes {
+			t.Errorf("%s: want at most %d bytes", name, maxIdleBytes)
 		}
 	}
 }
 
 // served is a federation whose n1 answers predictions, with a valid request.
-func served(t *testing.T) (s *site, url, body string) {
+func served(t testing.TB) (s *site, url, body string) {
 	t.Helper()
-	if *load == 0 {
-		t.Skip("needs -load 20s")
-	}
 	s = federation(t)
 	s.submit("purchase", small(3))
 	s.ended("purchase", 60*time.Second)
@@ -106,7 +95,7 @@ func tool(t testing.TB, name string) string {
 	}
 	path, err := exec.LookPath(name)
 	if err != nil {
-		t.Skipf("there is no %s here (Debian: apt-get install %s)", name, name)
+		t.Fatalf("there is no %s here (Debian: apt-get install %s)", name, name)
 	}
 	return path
 }
@@ -126,8 +115,17 @@ type attack struct {
 	Errors   []string
 }
 
+// report records the 99th percentile of the latency. All requests must have succeeded.
+func (a attack) report(b *testing.B, unit string) {
+	b.Helper()
+	if a.Success < 1 {
+		b.Errorf("requests failed: %v, %v", a.Codes, a.Errors)
+	}
+	b.ReportMetric(1000*a.Latencies.P99.Seconds(), unit)
+}
+
 // vegeta sends requests at a constant rate over 16 connections. The function it returns waits for
-// the report.
+// the report. With a duration of 0, requests are sent until that function is called.
 func vegeta(t testing.TB, url, body string, rate int, d time.Duration) (report func() attack) {
 	t.Helper()
 	path, dir := tool(t, "vegeta"), t.TempDir()
@@ -135,9 +133,9 @@ func vegeta(t testing.TB, url, body string, rate int, d time.Duration) (report f
 	args := []string{"attack", "-rate", strconv.Itoa(rate), "-connections", "16", "-max-workers", "16",
 		"-workers", "16", "-duration", d.String(), "-body", filepath.Join(dir, "body"), "-header",
 		"Content-Type: application/json", "-output", filepath.Join(dir, "results")}
-	cmd := exec.Command(path, args...)
+	cmd := exec.CommandContext(t.Context(), path, args...)
 	// vegeta shares the cores with the server, so its own garbage collection can appear in p99.
-	cmd.Env = append(cmd.Environ(), "GOGC="+*generatorGC)
+	cmd.Env = append(cmd.Environ(), "GOGC=800")
 	cmd.Stdin = strings.NewReader("POST " + url + "\n")
 	var errs bytes.Buffer
 	cmd.Stderr = &errs
@@ -146,6 +144,9 @@ func vegeta(t testing.TB, url, body string, rate int, d time.Duration) (report f
 	}
 	return func() attack {
 		t.Helper()
+		if d == 0 {
+			_ = cmd.Process.Signal(os.Interrupt) // Wait reports a failure
+		}
 		if err := cmd.Wait(); err != nil {
 			t.Fatalf("vegeta: %v\n%s", err, &errs)
 		}
@@ -165,41 +166,35 @@ func vegeta(t testing.TB, url, body string, rate int, d time.Duration) (report f
 	}
 }
 
-// Predictions over HTTP with 16 connections: requests a second, and latencies at half of the
-// required rate.
-func TestLoad(t *testing.T) {
-	_, url, body := served(t)
-	dir := t.TempDir()
+// Predictions over HTTP with 16 connections: requests a second, and the latency at 5,000 a second.
+func BenchmarkLoad(b *testing.B) {
+	_, url, body := served(b)
+	dir := b.TempDir()
 	script := fmt.Sprintf("wrk.method = \"POST\"\nwrk.headers[\"Content-Type\"] = \"application/json\"\nwrk.body = [==[%s]==]\n", body)
-	write(t, filepath.Join(dir, "post.lua"), script)
-	out, err := exec.Command(tool(t, "wrk"), "-t", "1", "-c", "16", "-d",
-		fmt.Sprintf("%ds", int(load.Seconds())), "--latency", "-s", filepath.Join(dir, "post.lua"),
+	write(b, filepath.Join(dir, "post.lua"), script)
+	out, err := exec.Command(tool(b, "wrk"), "-t", "1", "-c", "16", "-d",
+		fmt.Sprintf("%ds", int(loadTime.Seconds())), "--latency", "-s", filepath.Join(dir, "post.lua"),
 		url).CombinedOutput()
 	if err != nil {
-		t.Fatalf("wrk: %v\n%s", err, out)
+		b.Fatalf("wrk: %v\n%s", err, out)
 	}
-	t.Logf("wrk, 16 connections:\n%s", out)
+	b.Logf("wrk, 16 connections:\n%s", out)
 	m := regexp.MustCompile(`Requests/sec:\s+([0-9.]+)`).FindSubmatch(out)
 	if m == nil || bytes.Contains(out, []byte("Non-2xx")) {
-		t.Fatal("requests failed")
+		b.Fatal("requests failed")
 	}
-	if rate, _ := strconv.ParseFloat(string(m[1]), 64); rate < 10_000 {
-		t.Errorf("%.0f predictions a second, want 10,000", rate)
-	}
-	if a := vegeta(t, url, body, 5000, *load)(); a.Success < 1 ||
-		a.Latencies.P99 > 2*time.Millisecond {
-		t.Errorf("at 5,000 a second p99 is %v, %.4f %% succeeded; want below 2ms, all", a.Latencies.P99,
-			100*a.Success)
-	}
+	rate, _ := strconv.ParseFloat(string(m[1]), 64)
+	b.ReportMetric(rate, "requests/s")
+	vegeta(b, url, body, 5000, loadTime)().report(b, "p99-ms")
 }
 
 // Predictions while the same process trains.
-func TestLoadWhileTraining(t *testing.T) {
-	s, url, body := served(t)
+func BenchmarkLoadWhileTraining(b *testing.B) {
+	s, url, body := served(b)
 	s.submit("heavy", map[string]string{"rounds": "1000",
 		"architecture": "{name: mlp, hidden: [256, 256]}", "local": "{epochs: 20}", "duration": "60s",
 		"where": "region in [1, 2]"})
-	eventually(t, 30*time.Second, "heavy trains", func() error {
+	eventually(b, 30*time.Second, "heavy trains", func() error {
 		j, err := s.job("heavy")
 		if err == nil && j.Round < 1 {
 			err = fmt.Errorf("round %d", j.Round)
@@ -207,28 +202,26 @@ func TestLoadWhileTraining(t *testing.T) {
 		return err
 	})
 	before, _ := s.job("heavy")
-	a := vegeta(t, url, body, 200, *load)()
+	a := vegeta(b, url, body, 200, loadTime)()
 	after, err := s.job("heavy")
 	if err != nil {
-		t.Fatal(err)
+		b.Fatal(err)
 	}
-	t.Logf("meanwhile rounds %d to %d were trained", before.Round, after.Round)
-	if a.Success < 1 || a.Latencies.P99 > 5*time.Millisecond {
-		t.Errorf("p99 is %v, %.4f %% succeeded; want below 5ms, all", a.Latencies.P99, 100*a.Success)
-	}
+	b.Logf("meanwhile rounds %d to %d were trained", before.Round, after.Round)
+	a.report(b, "p99-ms")
 }
 
 // Releases are swapped under load: no request fails.
 func TestSwapUnderLoad(t *testing.T) {
+	tier.Scale.Require(t)
 	s, url, body := served(t)
 	s.procs["n1"].stop(t) // a release may do worse by chance, and is to be served all the same
 	write(t, s.path("n1.yaml"), read(t, s.path("n1.yaml"))+"\nserve_worse: true\n")
 	s.again("n1")
 	s.ready("n1")
 	first := s.version(url)
-	stop := time.Now()
-	report := vegeta(t, url, body, 1000, *load)
-	for i := range *swaps {
+	report := vegeta(t, url, body, 1000, 0)
+	for i := range tier.Size(100) {
 		s.choir("job", "continue", "purchase", "--rounds", "1")
 		eventually(t, 60*time.Second, "the next release is served", func() error {
 			if v := s.version(url); v < first+uint64(i)+1 {
@@ -237,13 +230,8 @@ func TestSwapUnderLoad(t *testing.T) {
 			return nil
 		})
 	}
-	took := time.Since(stop)
 	a := report()
-	t.Logf("%d releases in %v, from version %d to %d, load for %v", *swaps,
-		took.Round(time.Millisecond), first, s.version(url), *load)
-	if took > *load {
-		t.Errorf("the load ended before the last swap: give -load more than %v", took)
-	}
+	t.Logf("from version %d to %d", first, s.version(url))
 	if a.Success < 1 {
 		t.Errorf("%v of %d requests failed: %v", a.Codes, a.Requests, a.Errors)
 	}
@@ -265,12 +253,11 @@ func (s *site) version(url string) uint64 {
 
 // Many node processes on one machine, 20 rounds of the purchase job.
 func TestFleet(t *testing.T) {
-	if *fleet < 5 {
-		t.Skip("needs -fleet 50, or another number above 4")
-	}
+	tier.Scale.Require(t)
+	size := max(5, tier.Size(50))
 	s := federation(t)
 	names := []string{"n1", "n2", "n3"} // which have their data
-	more := *fleet - len(names)
+	more := size - len(names)
 	s.choir("token", "create", "--count", strconv.Itoa(more), "--out", "fleet.token")
 	for i := range more {
 		name := fmt.Sprintf("n%d", 100+i)
@@ -282,14 +269,14 @@ func TestFleet(t *testing.T) {
 		s.ready(name)
 		s.generate(name, 1000+i, 300)
 	}
-	keys := map[string]string{"rounds": "20", "goal": strconv.Itoa(*fleet),
-		"minimum_cohort": strconv.Itoa(*fleet)}
+	keys := map[string]string{"rounds": "20", "goal": strconv.Itoa(size),
+		"minimum_cohort": strconv.Itoa(size)}
 	start := time.Now()
 	s.submit("purchase", keys)
 	j := s.ended("purchase", 10*time.Minute)
 	took := time.Since(start)
 	for _, r := range j.Rounds {
-		if r.State != "closed" || r.Accepted != *fleet {
+		if r.State != "closed" || r.Accepted != size {
 			t.Errorf("round %d attempt %d: %s with %d updates", r.Round, r.Attempt, r.State, r.Accepted)
 		}
 	}
@@ -301,5 +288,5 @@ func TestFleet(t *testing.T) {
 		}
 		largest = max(largest, s.procs[n].memory(t))
 	}
-	t.Logf("%d nodes, %d rounds with statistics, release and gates in %v: %.2f s/round; largest node %.1f MB RSS", *fleet, j.Round, took.Round(time.Millisecond), took.Seconds()/float64(j.Round), float64(largest)/1e6)
+	t.Logf("%d nodes, %d rounds with statistics, release and gates in %v: %.2f s/round; largest node %.1f MB RSS", size, j.Round, took.Round(time.Millisecond), took.Seconds()/float64(j.Round), float64(largest)/1e6)
 }

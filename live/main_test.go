@@ -8,60 +8,63 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
-)
 
-var (
-	kills      = flag.Int("kills", 2, "how often the leader is killed")
-	disks      = flag.Bool("disks", false, "fill disks, which takes 40 seconds and root")
-	kubernetes = flag.Bool("kubernetes", false,
-		"start what deploy/kubernetes describes, which takes half a minute and root")
-	big = flag.Int("big", 0,
-		"megabytes of a CSV file to import; 1000 take minutes, and three times the room in TMPDIR")
-	keep = flag.String("binary", "",
-		"a choir binary to test instead of one built from this tree")
-	release = flag.String("release", "", "a directory with the files of a release, to test those")
+	"choir.example/internal/testutil/program"
+	"choir.example/internal/testutil/tier"
 )
 
 // choir is the binary under test.
 var choir string
 
-// Most tests here wait, for elections, retries and rounds: some run at once, each with a federation
-// of its own, unless
-// -parallel says otherwise. Those that measure time or memory run before them, one by one.
+// scratch is a directory for files that several tests share.
+var scratch string
+
+// Most tests here wait for elections, retries and rounds, so three run at a time unless -parallel
+// says otherwise.
 func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", "3"); err != nil { // the command line is read afterwards
 		panic(err)
 	}
-	flag.Parse()
-	if testing.Short() {
-		return // all tests here start real processes
-	}
-	os.Exit(withBinary(m))
-}
-
-// withBinary builds the binary like a release and runs the tests with it.
-func withBinary(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "choir-live-")
+	code, err := withBinary(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		return 1
 	}
-	defer os.RemoveAll(dir)
-	choir = filepath.Join(dir, "choir")
-	if *keep != "" {
-		if choir, err = filepath.Abs(*keep); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
+	os.Exit(code)
+}
+
+// withBinary runs the tests with CHOIR_TEST_BINARY, or else with a binary built from this tree.
+func withBinary(m *testing.M) (code int, err error) {
+	if scratch, err = os.MkdirTemp("", "choir-live-"); err != nil {
+		return 1, err
+	}
+	defer os.RemoveAll(scratch)
+	if choir = tier.Setting("BINARY"); choir == "" {
+		choir = filepath.Join(scratch, "choir")
+		if err := build(choir); err != nil {
+			return 1, err
 		}
-		return m.Run()
 	}
-	build := exec.Command("go", "build", "-buildvcs=auto", "-trimpath", "-ldflags", "-s -w", "-o",
-		choir, "choir.example/cmd/choir")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build choir: %v\n%s", err, out)
-		return 1
+	return m.Run(), nil
+}
+
+const mainPackage = "choir.example/cmd/choir"
+
+// build links choir. It sets no compiler flags, so it shares the build cache with go test.
+func build(path string, flags ...string) error {
+	args := append([]string{"build", "-ldflags", "-s -w", "-o", path}, flags...)
+	if out, err := exec.Command("go", append(args, mainPackage)...).CombinedOutput(); err != nil {
+		return fmt.Errorf("build choir: %w\n%s", err, out)
 	}
-	return m.Run()
+	return nil
+}
+
+var tracked sync.Once
+
+// trackSources makes cached results depend on the sources of the binary.
+func trackSources(t testing.TB) {
+	if tier.Setting("BINARY") == "" {
+		tracked.Do(func() { program.TrackSources(t, mainPackage) })
+	}
 }

@@ -4,7 +4,6 @@ package live_test
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"os"
 	"regexp"
@@ -14,25 +13,19 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"choir.example/internal/testutil/tier"
 )
 
-var (
-	memoryRows   = flag.Int("rows", 0, "rows of the node in TestMemory, such as 1000000")
-	memoryJob    = flag.String("job", "", "more lines of TestMemory's job, such as its architecture")
-	memoryServed = flag.Bool("served", false, "run TestMemoryOfServedModels")
-)
+func memoryRows() int { return tier.Size(1_000_000) }
 
 // A node with memory: 64MiB stays within it from the import to its own comparison, and its rounds
 // take at most twice as long as those of a node that holds its examples. Both train on all rows.
-//
-//	go test ./live -run 'TestMemory$' -rows 1000000 -v -timeout 1h
 func TestMemory(t *testing.T) {
-	if *memoryRows == 0 {
-		t.Skip("needs -rows N; a million take two minutes")
-	}
+	tier.Scale.Require(t)
 	peak, streamed := lifeOfANode(t, "memory: 64MiB", `"alone"`)
 	_, held := lifeOfANode(t, "# default memory", `"others"`)
-	t.Logf("%d rows: %.1f MiB; a round takes %.2f times the processor time in memory", *memoryRows,
+	t.Logf("%d rows: %.1f MiB; a round takes %.2f times the processor time in memory", memoryRows(),
 		float64(peak)/(1<<20), streamed.Seconds()/held.Seconds())
 	if peak > 64<<20 || streamed > 2*held {
 		t.Error("want at most 64 MiB, and twice the time")
@@ -41,12 +34,8 @@ func TestMemory(t *testing.T) {
 
 // A node with memory: 64MiB stays within it while another node trains models for it: one that is
 // too large, one that fits, and the successor of that, which loads beside it.
-//
-//	go test ./live -run TestMemoryOfServedModels -served -v
 func TestMemoryOfServedModels(t *testing.T) {
-	if !*memoryServed {
-		t.Skip("needs -served; it takes a minute")
-	}
+	tier.Scale.Require(t)
 	s := newSite(t)
 	write(t, s.path("pass"), "a phrase for a trial\n")
 	write(t, s.path("c.yaml"), s.move("name: c\ncluster: shop\ndir: c\naddress: 127.0.0.1:7001\n"))
@@ -103,10 +92,10 @@ func lifeOfANode(t *testing.T, key, last string) (peak int64, round time.Duratio
 	write(t, s.path("pass"), "a phrase for a trial\n")
 	write(t, s.path("c.yaml"), s.move("name: c\ncluster: shop\ndir: c\naddress: 127.0.0.1:7001\n"))
 	write(t, s.path("n.yaml"), s.move(fmt.Sprintf("name: n\ndir: n\nhttp: 127.0.0.1:8081\n"+
-		"round_rows: %d\n%s\n", *memoryRows, key)))
+		"round_rows: %d\n%s\n", memoryRows(), key)))
 	write(t, s.path("job.yaml"), "name: purchase\nschema: some/shop.yaml\nrounds: 4\n"+
-		"minimum_cohort: 1\nduration: 1h\n"+*memoryJob+"\n")
-	s.manyRows("many.csv", *memoryRows)
+		"minimum_cohort: 1\nduration: 1h\n"+tier.Setting("JOB")+"\n")
+	s.manyRows("many.csv", memoryRows())
 	defer os.Remove(s.path("many.csv"))
 	defer s.start("c", "coordinator", "--bootstrap", "--config", "c.yaml", "--root-key", "root.key",
 		"--passphrase-file", "pass").kill()

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"choir.example/internal/testutil/freeport"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // series are the samples of a process's metrics by name and labels, as Prometheus writes them.
@@ -70,7 +70,7 @@ func (m series) has(name, labels string) bool {
 // appears with its first event hides it. After a job all processes that count an event agree, and a
 // restart counts nothing again.
 func TestMetrics(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := federation(t)
 	all := s.metrics("c1")
@@ -215,6 +215,7 @@ func expressions(t testing.TB, prefix string) (out []string) {
 // A collector on another machine gets the metrics from their own listener, with the token in the
 // configuration.
 func TestRemoteMetrics(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	s := stopped(t)
 	const token = "a token that is used in tests only"

@@ -4,19 +4,15 @@ package live_test
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"math"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 )
-
-var earlier = flag.String("old", "",
-	"a choir binary of an earlier version; TestMixedVersions upgrades a federation from it")
 
 // upgrade is a federation that is upgraded from an old binary to a new one while a job trains.
 type upgrade struct {
@@ -32,9 +28,7 @@ type upgrade struct {
 // returns to the old binary for a while, and one node keeps the old one. No round is repeated, no
 // update is lost, and all coordinators have the same log.
 func TestMixedVersions(t *testing.T) {
-	if *earlier == "" {
-		t.Skip("-old names no binary of an earlier version")
-	}
+	tier.Upgrade.Require(t)
 	t.Parallel()
 	u := newUpgrade(t)
 	keys := small(10_000) // it is stopped in the end
@@ -107,10 +101,7 @@ func (u *upgrade) recallMoves(old string) {
 // newUpgrade makes a federation with the old binary, and leaves it running.
 func newUpgrade(t *testing.T) *upgrade {
 	t.Helper()
-	old, err := filepath.Abs(*earlier)
-	if err != nil {
-		t.Fatal(err)
-	}
+	old := tier.Input(t, "OLD")
 	u := &upgrade{site: newSite(t), binaries: map[string]string{"old": old, "new": choir},
 		runs: map[string]string{}, start: time.Now()}
 	u.binary = old
@@ -175,6 +166,7 @@ func (u *upgrade) trains(when string) {
 	keys["model"], keys["duration"] = "purchase", "20s"
 	u.submit(name, keys)
 	u.ended(name, 60*time.Second)
+	u.trainsMasked()
 	var now job
 	eventually(u.t, 60*time.Second, "rounds close while "+when, func() (err error) {
 		if now, err = u.job("long"); err == nil && now.State != "running" {
@@ -188,6 +180,33 @@ func (u *upgrade) trains(when string) {
 	u.agree()
 	u.t.Logf("%5.1fs, rounds %3d to %3d: %s", time.Since(u.start).Seconds(), before.Round, now.Round,
 		when)
+}
+
+// trainsMasked adds a round to a job with secure aggregation, which the old version began. Masks
+// only cancel if old and new processes derive the same ones. Version 4 changed masked evaluations,
+// so upgrades from earlier versions have no such job.
+func (u *upgrade) trainsMasked() {
+	u.t.Helper()
+	if u.with("old").protocol("version") < 4 {
+		return
+	}
+	if u.releases == 1 {
+		keys := small(1)
+		keys["privacy"], keys["minimum_cohort"] = "{updates: masked}", "3"
+		keys["model"], keys["duration"] = "masked", tier.Timeout.String()
+		u.submit("masked", keys)
+	} else {
+		u.choir("job", "continue", "masked", "--rounds", "1")
+	}
+	j := u.ended("masked", tier.Timeout)
+	if j.Round != uint64(u.releases) || len(j.Rounds) < u.releases {
+		u.t.Fatalf("want %d masked rounds: %+v", u.releases, j)
+	}
+	for _, r := range j.Rounds {
+		if r.State != "closed" || r.Accepted != 3 || r.Masking == nil {
+			u.t.Errorf("want a closed round with 3 masked updates: %+v", r)
+		}
+	}
 }
 
 // agree checks that no process complains about versions and that all coordinators have the same

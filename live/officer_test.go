@@ -9,12 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // The commands of docs/how-to/audit.md work, and tell what that page says.
 func TestOfficersYear(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	s := newSite(t)
 	said := s.follow(t, "how-to/audit")
 	report, err := os.ReadFile(s.path("year.html"))

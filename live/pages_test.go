@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // block matches the code blocks of a page that are meant to be typed.
@@ -61,7 +61,7 @@ func (s *site) typeIn(t *testing.T, name string, blocks []string) string {
 
 // The README's first commands are the quickstart's, which lead through the second day.
 func TestQuickstart(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	blocks := commandsOf(t, "tutorials/quickstart")
 	for i, b := range blocks { // in place of a second terminal
 		blocks[i] = strings.Replace(b, "choir up chain\n", "choir up chain &\n", 1)
@@ -102,7 +102,7 @@ func TestQuickstart(t *testing.T) {
 
 // The commands of docs/how-to/three-coordinators.md work as described.
 func TestThreeCoordinators(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	s := newSite(t)
 	said := s.follow(t, "how-to/three-coordinators")
 	for _, want := range []string{`"model_name":"purchase"`, "coordinators signed the head",

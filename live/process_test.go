@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // process is one running choir.
@@ -99,6 +101,7 @@ func (p *process) stop(t testing.TB) int {
 // wait waits for the process to end by itself and returns its exit code.
 func (p *process) wait(t testing.TB, atMost time.Duration) int {
 	t.Helper()
+	atMost = max(atMost, tier.Timeout)
 	select {
 	case <-p.done:
 	case <-time.After(atMost):
@@ -148,9 +151,10 @@ var errEnded = errors.New("the process has ended")
 
 // eventually calls ask until there is no error. Between calls it pauses four times as long as a
 // call takes, at most a fifth of a second, to leave the processors to the tested processes.
+// It waits at least tier.Timeout, so that a busy machine fails no test.
 func eventually(t testing.TB, atMost time.Duration, what string, ask func() error) {
 	t.Helper()
-	if err := within(atMost, ask); err != nil {
+	if err := within(max(atMost, tier.Timeout), ask); err != nil {
 		t.Fatalf("%s: %v", what, err)
 	}
 }
@@ -176,7 +180,7 @@ func within(atMost time.Duration, ask func() error) error {
 
 // run runs a command to its end.
 func run(dir string, env []string, stdin string, args ...string) (stdout, stderr string, code int) {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), tier.Timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	var out, errs bytes.Buffer

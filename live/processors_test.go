@@ -4,7 +4,6 @@ package live_test
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"math"
 	"path/filepath"
@@ -12,25 +11,20 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
-)
-
-var (
-	forARM64 = flag.String("arm64", "", "a choir binary for linux/arm64, for TestMixedProcessors")
-	forARM   = flag.String("arm", "", "a choir binary for linux/arm, for TestMixedProcessors")
 )
 
 // A coordinator trains with a node of its own kind, a 64-bit ARM node and a 32-bit one. The ARM
 // nodes run under qemu. Every node counts in every round, all answer alike, and the log verifies.
 func TestMixedProcessors(t *testing.T) {
-	if *forARM64 == "" || *forARM == "" {
-		t.Skip("needs -arm64 and -arm, and qemu-user")
-	}
+	tier.Processors.Require(t)
 	t.Parallel()
 	s := newSite(t)
 	s.bootstrap()
-	s.enrolEmulated("n2", *forARM64, "qemu-aarch64", "-cpu", "cortex-a53", "-E", "CHOIR_KERNEL=neon")
-	s.enrolEmulated("n3", *forARM, "qemu-arm", "-cpu", "cortex-a7")
+	s.enrolEmulated("n2", tier.Input(t, "ARM64"), "qemu-aarch64", "-cpu", "cortex-a53",
+		"-E", "CHOIR_KERNEL=neon")
+	s.enrolEmulated("n3", tier.Input(t, "ARM"), "qemu-arm", "-cpu", "cortex-a7")
 	s.enrol("n1")
 	for i, n := range []string{"n1", "n2", "n3"} {
 		s.ready(n)

@@ -18,15 +18,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // releaseFile returns the only file of the release that matches a pattern.
 func releaseFile(t *testing.T, pattern string) string {
 	t.Helper()
-	if *release == "" {
-		t.Skip("no release to test: go -C tools run ./release, then -release ../dist")
-	}
-	found, err := filepath.Glob(filepath.Join(*release, pattern))
+	found, err := filepath.Glob(filepath.Join(tier.Input(t, "RELEASE"), pattern))
 	if err != nil || len(found) != 1 {
 		t.Fatalf("%d files of the release are called %s: %v", len(found), pattern, err)
 	}
@@ -49,6 +48,7 @@ func must(t *testing.T, dir string, args ...string) string {
 
 // SHA256SUMS is right for every other file.
 func TestReleaseSums(t *testing.T) {
+	tier.Packages.Require(t)
 	dir := filepath.Dir(releaseFile(t, "SHA256SUMS"))
 	files, err := os.ReadDir(dir)
 	if err != nil {
@@ -62,6 +62,7 @@ func TestReleaseSums(t *testing.T) {
 
 // The lists of modules agree with the binaries.
 func TestReleaseModules(t *testing.T) {
+	tier.Packages.Require(t)
 	for platform, program := range map[string]string{"linux_amd64": "choir", "linux_arm64": "choir",
 		"linux_armv7": "choir", "darwin_arm64": "choir", "windows_amd64": "choir.exe"} {
 		list := decode[struct {
@@ -126,7 +127,7 @@ func unpacked(t *testing.T, archive, name string) []byte {
 func bareRoot(t *testing.T) string {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("needs root, to install a package into a directory")
+		tier.Unsupported(t, "needs root, to install a package into a directory")
 	}
 	root := t.TempDir()
 	for _, dir := range []string{"bin", "sbin", "lib", "lib64"} {
@@ -167,6 +168,7 @@ func installedPackage(t *testing.T) string {
 // The package makes users and their directories, and the files that its units and configurations
 // name.
 func TestReleasePackage(t *testing.T) {
+	tier.Packages.Require(t)
 	t.Parallel()
 	root := installedPackage(t)
 	named := regexp.MustCompile(`(?m)/(usr|etc|var/lib)/[\w./-]*\w`)
@@ -234,6 +236,7 @@ func stranger(t *testing.T, examples, dir string, shell []string, before string)
 
 // With nothing but the package and a shell, the guide leads to a prediction.
 func TestReleasePackageLeadsToPrediction(t *testing.T) {
+	tier.Packages.Require(t)
 	t.Parallel()
 	root := installedPackage(t)
 	stranger(t, filepath.Join(root, "usr/share/choir/deploy/local"), root,
@@ -253,6 +256,7 @@ func releasedImage(t *testing.T) (b *builder, container, root string) {
 
 // The demo runs with the image's files, as its user.
 func TestReleaseImage(t *testing.T) {
+	tier.Packages.Require(t)
 	t.Parallel()
 	_, _, root := releasedImage(t)
 	demoRuns(t, "chroot", "--userspec=65532:65532", root, "/choir")
@@ -260,6 +264,7 @@ func TestReleaseImage(t *testing.T) {
 
 // With nothing but the image, the guide leads to a prediction, too.
 func TestReleaseImageLeadsToPrediction(t *testing.T) {
+	tier.Packages.Require(t)
 	t.Parallel()
 	_, _, root := releasedImage(t)
 	in := "env -i HOME=/var/lib/choir unshare --root=" + root +

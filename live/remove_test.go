@@ -9,13 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // Three coordinators become two and then one. A removed coordinator ends and says why, even if it
 // was down at the time. The last one decides alone, also after a restart.
 func TestRemoveCoordinatorsDownToOne(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := stopped(t)
 	for _, c := range coordinators {
@@ -44,7 +44,7 @@ func TestRemoveCoordinatorsDownToOne(t *testing.T) {
 // A node is ready while coordinators answer it. A revoked node says so and how to come back; a new
 // token alone does not help.
 func TestRevokedNode(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := stopped(t)
 	start := func() {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // small is a job whose rounds take less than two seconds.
@@ -45,7 +45,7 @@ func (s *site) exact(job string) tally {
 // All processes are killed at once in the middle of a round and started again with the same
 // commands.
 func TestAllProcessesKilledAtOnce(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := federation(t)
 	s.submit("again", small(6))
@@ -64,7 +64,7 @@ func TestAllProcessesKilledAtOnce(t *testing.T) {
 // A node that is killed during an upload and during an import continues where it was. The import
 // has happened completely or not at all.
 func TestNodeKilledDuringUploadAndImport(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := federation(t)
 	s.submit("again", small(6))
@@ -119,7 +119,7 @@ func (s *site) examples(node string) int {
 
 // After SIGTERM the leader exits with 0, another coordinator leads at once, and the job continues.
 func TestGracefulStop(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := federation(t)
 	s.submit("again", small(8))
@@ -148,7 +148,7 @@ func TestGracefulStop(t *testing.T) {
 // A coordinator that lost its disk is removed, joins again with an empty directory, and counts for
 // the majority.
 func TestLostDisk(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := federation(t)
 	s.submit("first", small(2))
@@ -176,7 +176,7 @@ func TestLostDisk(t *testing.T) {
 
 // Any two of three coordinators continue, also from a cold start.
 func TestTwoOfThreeCoordinatorsStart(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for _, absent := range coordinators {
 		t.Run("without "+absent, func(t *testing.T) {

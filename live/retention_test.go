@@ -3,23 +3,20 @@
 package live_test
 
 import (
-	"flag"
 	"fmt"
 	"io/fs"
 	"path/filepath"
 	"testing"
 	"time"
-)
 
-var diskRounds = flag.Int("disk-rounds", 0,
-	"how many rounds TestPastRoundsLeaveTheDisk trains a model of a million parameters; 1000 take half an hour")
+	"choir.example/internal/testutil/tier"
+)
 
 // A minute after the last round of a large model, each coordinator's disk has only the latest
 // models.
 func TestPastRoundsLeaveTheDisk(t *testing.T) {
-	if *diskRounds == 0 {
-		t.Skip("-disk-rounds is 0")
-	}
+	tier.Scale.Require(t)
+	rounds := tier.Size(60) // their models alone have 230 MB
 	s := federation(t)
 	before := map[string]int64{}
 	for _, c := range coordinators {
@@ -27,7 +24,7 @@ func TestPastRoundsLeaveTheDisk(t *testing.T) {
 	}
 	start, most := time.Now(), int64(0)
 	s.submit("large", map[string]string{
-		"rounds": fmt.Sprint(*diskRounds), "architecture": "{name: mlp, hidden: [1000, 950]}",
+		"rounds": fmt.Sprint(rounds), "architecture": "{name: mlp, hidden: [1000, 950]}",
 		"local": "{epochs: 1}", "publish": "none",
 	})
 	eventually(t, 2*time.Hour, "the job ends", func() error {
@@ -40,7 +37,7 @@ func TestPastRoundsLeaveTheDisk(t *testing.T) {
 		}
 		return err
 	})
-	t.Logf("%d rounds in %v; %d MB at most on one coordinator", *diskRounds,
+	t.Logf("%d rounds in %v; %d MB at most on one coordinator", rounds,
 		time.Since(start).Round(time.Second), most>>20)
 	eventually(t, 2*time.Minute, "past rounds are deleted", func() error {
 		for _, c := range coordinators {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // root is the fingerprint of the federation's root as the cluster tells it.
@@ -35,7 +35,7 @@ func (s *site) says(name, text string) {
 // and both come back by themselves. Only the new root key admits a new coordinator. Every receipt
 // counts once, and the audit log verifies with the first root and the last.
 func TestRootIsRotatedWhileAJobRuns(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := federation(t)
 	first := s.root()

@@ -32,6 +32,7 @@ var loopback = regexp.MustCompile(`\b(127\.0\.0\.1|localhost):([0-9]{4,5})\b`)
 // newSite copies deploy/local.
 func newSite(t testing.TB) *site {
 	t.Helper()
+	trackSources(t)
 	s := &site{t: t, dir: t.TempDir(), ports: map[string]string{}, procs: map[string]*process{},
 		binary: choir}
 	from := filepath.Join("..", "deploy", "local")
@@ -139,6 +140,7 @@ type round struct {
 	State    string
 	Accepted int
 	Rejected int
+	Masking  any // nil unless the round was masked
 }
 
 func (s *site) job(name string) (job, error) {

@@ -4,26 +4,21 @@ package live_test
 
 import (
 	"errors"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // stranded replaces the only coordinator under an earlier version, whose nodes then refuse the roster.
 // Afterwards it upgrades all processes.
 func stranded(t *testing.T) (*site, *shopLine) {
-	if *earlier == "" {
-		t.Skip("-old names no binary of an earlier version")
-	}
-	old, err := filepath.Abs(*earlier)
-	if err != nil {
-		t.Fatal(err)
-	}
+	old := tier.Input(t, "OLD")
 	s := newSite(t)
 	s.binary = old
 	if s.protocol("version") >= 3 {
-		t.Skip("nodes of this version follow the chain of rosters, so it strands none")
+		tier.Unsupported(t, "nodes of this version follow the chain of rosters, so it strands none")
 	}
 	line := s.foundBehindLine(300)
 	logs := func(node, text string, times int) {
@@ -56,6 +51,7 @@ func stranded(t *testing.T) (*site, *shopLine) {
 
 // One token mends all nodes that an earlier version has stranded. They train on the rows that they had.
 func TestStrandedNodesAreMended(t *testing.T) {
+	tier.Upgrade.Require(t)
 	t.Parallel()
 	s, _ := stranded(t)
 	s.procs["n1"].stop(t)

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // fails checks that a process ends by itself with exit code 1 and a text.
@@ -53,7 +53,7 @@ func cut(t testing.TB, path string) {
 
 // A coordinator does not start with a damaged log, vote or key.
 func TestTornCoordinator(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name, file string
@@ -92,7 +92,7 @@ func TestTornCoordinator(t *testing.T) {
 
 // A coordinator whose blobs are all damaged says so and gets them from the others.
 func TestTornBlobs(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := federation(t)
 	s.submit("first", small(2))
@@ -135,7 +135,7 @@ func flipPages(t testing.TB, path string) {
 
 // A node with a damaged store starts, and names the cure. It never trains on half a store.
 func TestTornStore(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name   string

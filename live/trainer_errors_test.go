@@ -15,7 +15,7 @@ import (
 
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/python"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 const brokenTrainer = `
@@ -29,7 +29,7 @@ choir.serve({"w": [0]})
 // Only n1 shares its trainer's lines: n2 has the default, and n3 sends no figures. Operators get
 // them from each coordinator, nobody else does, and nothing keeps them.
 func TestTrainerSharesErrors(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	t.Parallel()
 	s := newSite(t)
 	command, _ := python.Trainer(t, s.dir, "json", brokenTrainer)

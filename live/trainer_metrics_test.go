@@ -9,12 +9,12 @@ import (
 
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/python"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // Nodes of 1, 2 and 3 examples report 3, 6 and 9, so the mean is 42/6. Masks keep that on the nodes.
 func TestTrainerSettingsAndMetrics(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	t.Parallel()
 	s := newSite(t)
 	command, _ := python.Trainer(t, s.dir, "json", python.Reporter)

@@ -16,7 +16,7 @@ import (
 
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/python"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // external is the architecture of the script that withTrainer saves.
@@ -27,7 +27,7 @@ const session = "hour=9 device=mobile source=advert category=music favourite=fal
 	"discount=true rating=4 usual_spend=30 visits=3 pages=9 seconds=200"
 
 // withTrainer starts coordinators, and the nodes n1, n2, … with a script as their trainer.
-func withTrainer(t *testing.T, voters, nodes int, needs, script string) (s *site, names []string) {
+func withTrainer(t testing.TB, voters, nodes int, needs, script string) (s *site, names []string) {
 	t.Helper()
 	s = newSite(t)
 	command, _ := python.Trainer(t, s.dir, needs, script)
@@ -68,7 +68,7 @@ func (s *site) prints(command string, texts ...string) string {
 // The example in plain Python trains on the nodes' rows, and answers their predictions with each
 // node's own bias. A crash costs one attempt.
 func TestTrainerOnRows(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	t.Parallel()
 	s, nodes := withTrainer(t, 1, 2, "json", strings.Replace(python.Example(t, "plain.py"),
 		"    for epoch in", `    import os
@@ -116,7 +116,7 @@ func TestTrainerOnRows(t *testing.T) {
 
 // Clients with Flower's methods train on data of their own. Their release can be pulled.
 func TestTrainerOfFlower(t *testing.T) {
-	slow.Proof(t)
+	tier.Python.Require(t)
 	t.Parallel()
 	s, _ := withTrainer(t, 1, 2, "numpy", python.Example(t, "flower.py"))
 	s.submitText("points", external+"rounds: 3\n")
@@ -158,11 +158,11 @@ choir.serve({"w": [0]})
 // With the users, modes and variables of the shipped units, a trainer trains but gets EACCES at the
 // node's keys, spool and control socket. systemd's own tool starts it from its socket.
 func TestTrainerUnderUnits(t *testing.T) {
-	slow.Proof(t)
+	tier.Deploy.Require(t)
 	t.Parallel()
 	activate, err := exec.LookPath("systemd-socket-activate")
 	if err != nil || os.Getuid() != 0 {
-		t.Skip("needs root, and systemd-socket-activate")
+		tier.Unsupported(t, "needs root, and systemd-socket-activate")
 	}
 	const node, trainer = "choir-node.service", "choir-trainer@.service"
 	s, _ := withTrainer(t, 1, 0, "json", nosy)
@@ -207,7 +207,7 @@ func TestTrainerUnderUnits(t *testing.T) {
 
 // A trainer that hangs costs its node one round, however long the job's duration.
 func TestHangEndsWithItsRound(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	t.Parallel()
 	s, nodes := withTrainer(t, 1, 3, "json", strings.Replace(python.Example(t, "plain.py"),
 		"    for epoch in", `    import signal

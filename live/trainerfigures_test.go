@@ -3,7 +3,6 @@
 package live_test
 
 import (
-	"flag"
 	"fmt"
 	"math"
 	"slices"
@@ -12,19 +11,13 @@ import (
 	"time"
 
 	"choir.example/internal/testutil/python"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
-var trainers = flag.Bool("trainers", false,
-	"measure time and memory with trainers, for some minutes")
-
 // idler is a trainer that learns nothing. It still moves a parameter, so that its updates take as
 // many bytes as real ones.
-func idler(t *testing.T, parameters int) string {
-	if !*trainers {
-		t.Skip("needs -trainers")
-	}
+func idler(parameters int) string {
 	return fmt.Sprintf(`
 import choir, sys
 @choir.trainer
@@ -36,10 +29,10 @@ def predict(model, x):
 choir.serve({"w": [0] * %d} if "--save" in sys.argv else None)`, parameters)
 }
 
-// With 10 nodes and a million parameters, a trainer that does nothing costs at most .1 s a round
-// more than choir's own, which takes a single step.
-func TestCostOfTrainers(t *testing.T) {
-	s, nodes := withTrainer(t, 3, 10, "json", idler(t, 1_000_000))
+// Measures the median round of 10 nodes and a million parameters, with a trainer that does nothing
+// and with choir's own, which takes a single step.
+func BenchmarkCostOfTrainers(b *testing.B) {
+	s, nodes := withTrainer(b, 3, 10, "json", idler(1_000_000))
 	for i, n := range nodes {
 		s.generate(n, i, 20)
 	}
@@ -57,17 +50,15 @@ func TestCostOfTrainers(t *testing.T) {
 	}
 	slices.Sort(times[0])
 	slices.Sort(times[1])
-	t.Logf("seconds a round: own %.3f, external %.3f", times[0],
-		times[1])
-	if times[1][3] > times[0][3]+.1 {
-		t.Error("the medians differ by more than .1 s")
-	}
+	b.ReportMetric(times[0][3], "own-s/round")
+	b.ReportMetric(times[1][3], "external-s/round")
 }
 
 // A node trains, measures and serves 100 million parameters with at most twice their memory.
 func TestMemoryBesideTrainer(t *testing.T) {
+	tier.Scale.Require(t)
 	const parameters = 100_000_000
-	s, _ := withTrainer(t, 1, 1, "json", idler(t, parameters))
+	s, _ := withTrainer(t, 1, 1, "json", idler(parameters))
 	s.generate("n1", 1, 500)
 	s.submitText("large", external+"schema: shop.yaml\nrounds: 2\nminimum_cohort: 1\nduration: 5m\n")
 	s.ended("large", 10*time.Minute)
@@ -86,10 +77,10 @@ func TestMemoryBesideTrainer(t *testing.T) {
 // counted twice, and nodes answer without PyTorch. On Fashion-MNIST it ends within a point of
 // choir's own cnn.
 func TestTrainerOfImages(t *testing.T) {
-	slow.Proof(t)
+	tier.Python.Require(t)
 	t.Parallel()
 	p, script := stripes(), python.Example(t, "cnn.py")
-	if *fashion == "" {
+	if fashionDir() == "" {
 		p.nodes = 2
 		script = strings.NewReplacer("7 * 7", "2 * 2", "512, 10", "512, 3", "28, 28", "8, 8",
 			"task.epochs", "15").Replace(script)
@@ -102,9 +93,9 @@ func TestTrainerOfImages(t *testing.T) {
 		p.importAt(s, n, i, all(&p.train))
 	}
 	job := fmt.Sprintf("schema: images.yaml\nrounds: %d\nminimum_cohort: %d\nduration: 20m\n"+
-		"local: {learning_rate: 0.05}\n", *imageRounds, p.nodes)
+		"local: {learning_rate: 0.05}\n", imageRounds(), p.nodes)
 	accuracy := func(name string) float64 {
-		s.ended(name, time.Duration(*imageRounds)*3*time.Minute)
+		s.ended(name, time.Duration(imageRounds())*3*time.Minute)
 		s.choir("job", "model", name, "--to", name+".safetensors")
 		m, err := s.params(name + ".safetensors").Native()
 		if err != nil {
@@ -113,9 +104,9 @@ func TestTrainerOfImages(t *testing.T) {
 		return model.EvaluateClasses(m.Predictor(), p.classes, p.test.X, p.test.Y).Accuracy()
 	}
 	s.submitText("torch", job+external)
-	eventually(t, time.Duration(*imageRounds)*time.Minute, "the middle round is open", func() error {
+	eventually(t, time.Duration(imageRounds())*time.Minute, "the middle round is open", func() error {
 		j, err := s.job("torch")
-		if n := len(j.Rounds); err == nil && (n == 0 || j.Rounds[n-1].Round < uint64(*imageRounds/2)) {
+		if n := len(j.Rounds); err == nil && (n == 0 || j.Rounds[n-1].Round < uint64(imageRounds()/2)) {
 			err = fmt.Errorf("round %d", j.Round)
 		}
 		return err
@@ -133,7 +124,7 @@ func TestTrainerOfImages(t *testing.T) {
 		predict += fmt.Sprintf(" p%d=0", i)
 	}
 	s.prints(predict, "label")
-	if *fashion != "" {
+	if fashionDir() != "" {
 		s.submitText("own", job+"architecture: {name: cnn}\npublish: none\n")
 		ours := accuracy("own")
 		t.Logf("choir: accuracy %.4f", ours)

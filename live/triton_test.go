@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"choir.example/internal/testutil/python"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // tritonClient asks a node in every way, for two rows: the arguments, and the same with one page.
@@ -53,7 +53,7 @@ json.dump({
 
 // NVIDIA's client gets the answers of choir predict, over HTTP and over gRPC.
 func TestTritonClient(t *testing.T) {
-	slow.Proof(t)
+	tier.Python.Require(t)
 	t.Parallel()
 	program := python.With(t, "tritonclient")
 	s := newSite(t)

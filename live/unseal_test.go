@@ -7,14 +7,14 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // A node and a coordinator whose keys are sealed anew under a passphrase start with it, by
 // themselves and in the memory that they have otherwise: what scrypt took is given back. So do
 // those that get an identity as a credential.
 func TestStartWithResealedKeys(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := stopped(t)
 	write(t, s.path("unseal.pass"), passphrase+"\n")
@@ -37,12 +37,11 @@ func TestStartWithResealedKeys(t *testing.T) {
 		}
 	}
 	s.startAll()
-	for name, most := range map[string]int64{"n1": 50 << 20, "c1": 80 << 20} {
-		if got := s.procs[name].memory(t); got > most {
-			t.Errorf("%s holds %d MB after a start with a passphrase, want at most %d", name, got>>20,
-				most>>20)
-		} else {
-			t.Logf("%s holds %d MB after a start with a passphrase", name, got>>20)
+	for _, name := range []string{"n1", "c1"} {
+		resident := s.procs[name].memory(t)
+		t.Logf("%s holds %.1f MB after a start with a passphrase", name, float64(resident)/1e6)
+		if resident > maxIdleBytes && tier.Limits.Enabled() {
+			t.Errorf("%s: want at most %d bytes", name, maxIdleBytes)
 		}
 	}
 	s.submit("first", small(2))

@@ -4,7 +4,6 @@ package live_test
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -15,10 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 )
-
-var upKills = flag.Int("up-kills", 1, "how many first starts of choir up are killed, 14 times each")
 
 // chain is a folder for choir up, with two shops whose rows have no key.
 type chain struct {
@@ -29,6 +27,7 @@ type chain struct {
 const chainRows = 2000
 
 func newChain(t *testing.T) chain {
+	trackSources(t)
 	rows := "price,category,returned\n"
 	for i := range chainRows {
 		rows += fmt.Sprintf("%d.%d,%s,%t\n", i*37%190, i, []string{"shoes", "bags"}[i%2],
@@ -106,9 +105,10 @@ func (c chain) verifies(binary string) {
 
 // A first start is killed a moment after each of its files has appeared.
 func TestUpGoesOnAfterKills(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
-	for range *upKills {
+	rng := rand.New(rand.NewPCG(testseed.Of(t), 0))
+	for range tier.Size(1) {
 		c := newChain(t)
 		for _, file := range []string{".gitignore", "coordinator.yaml", "root.passphrase", "root.key",
 			"context/operator.key", "coordinator/raft.db", "coordinator/identity", "up.json",
@@ -128,7 +128,7 @@ func TestUpGoesOnAfterKills(t *testing.T) {
 					t.Fatalf("%s does not appear", file)
 				}
 			}
-			time.Sleep(rand.N(longest))
+			time.Sleep(time.Duration(rng.Int64N(int64(longest))))
 			up.kill()
 		}
 		up := c.start(choir)
@@ -143,7 +143,7 @@ func TestUpGoesOnAfterKills(t *testing.T) {
 // After more than a year all certificates but the coordinator's have expired, and other programs
 // have all ports.
 func TestUpAfterAYear(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	c := newChain(t)
 	up := c.start(choir)

@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // The owner of a node sees what a released model is worth, also while the node does not run.
 func TestWorth(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := federation(t)
 	s.submit("purchase", small(3))

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/model/kernel"
 )
@@ -122,7 +122,7 @@ func TestBadHeads(t *testing.T) {
 
 // An exported model of a number answers with its value and window in the label's unit.
 func TestONNXOfWindow(t *testing.T) {
-	slow.Test(t)
+	tier.Programs.Require(t)
 	schema := &data.Schema{Name: "trips", Unit: "trip", Label: "minutes", Columns: []data.Column{
 		{Name: "miles", Kind: data.Numeric, Max: 10}, {Name: "minutes", Kind: data.Numeric, Max: 64}}}
 	stats, err := data.NewStatistics(schema, data.Collect(schema, []data.Row{{1, 16}, {2, 32}}))

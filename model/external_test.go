@@ -13,7 +13,7 @@ import (
 	"choir.example/internal/raw"
 	"choir.example/internal/safetensors"
 	"choir.example/internal/testutil/python"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/internal/external"
 	"choir.example/model/internal/onnx"
 )
@@ -75,7 +75,7 @@ func TestBadExternalModels(t *testing.T) {
 // PyTorch's own graph with a release's tensors gives the same outputs in onnxruntime as choir's
 // layers do.
 func TestONNXOfTrainer(t *testing.T) {
-	slow.Proof(t)
+	tier.Python.Require(t)
 	_, start := python.Trainer(t, t.TempDir(), "torch,onnx", `
 import choir, torch
 from torch.nn import *
@@ -103,7 +103,7 @@ choir.serve(Sequential(Conv2d(3, 4, 3, padding=1), ReLU(), MaxPool2d(2), Conv2d(
 
 // The filters of 3×3 on three channels have the same shape in both orders.
 func TestPushedConvolutionsAnswerLikePyTorch(t *testing.T) {
-	slow.Proof(t)
+	tier.Python.Require(t)
 	_, start := python.Trainer(t, t.TempDir(), "torch", `
 import choir, sys, torch
 from torch.nn import *

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"choir.example/internal/raw"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
@@ -119,7 +119,7 @@ func TestForestsAndLinearModelsFitTheirLabels(t *testing.T) {
 }
 
 func TestONNXOfForests(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	var runs []onnxRun
 	var wants [][]float32
 	for _, c := range classicCases() {

@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -18,6 +19,7 @@ func liveBytes() int64 {
 // The estimate covers what a model and its predictor keep, and is at most twice as much: processors
 // without vector instructions copy no weights.
 func TestMemoryOfIsCloseToTheHeap(t *testing.T) {
+	tier.Long.Require(t)
 	check := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -4,14 +4,14 @@ import (
 	"math"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
 // TestHistogramAUCOnRealData checks that the histogram's AUC is within .0005 of the exact one on
 // the built-in data.
 func TestHistogramAUCOnRealData(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	m, held := shoppersModel(t)
 	x, y := m.Statistics.Matrix(held)
 	logits := make([]float32, len(y))

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
@@ -403,6 +403,7 @@ func TestDecodeRefusesHeaders(t *testing.T) {
 
 // TestDecodeRefusesBodies changes the numbers, or the bytes around them.
 func TestDecodeRefusesBodies(t *testing.T) {
+	tier.Long.Require(t)
 	for _, variant := range variants {
 		good := encode(t, small(t, variant))
 		header, body := split(good)
@@ -449,7 +450,7 @@ func TestDecodeRefusesBodies(t *testing.T) {
 
 // TestEveryBitCounts checks that a file with one flipped bit is an error or another model.
 func TestEveryBitCounts(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	good := encode(t, small(t, "int8"))
 	for bit := range 8 * len(good) {
 		b := slices.Clone(good)
@@ -463,7 +464,7 @@ func TestEveryBitCounts(t *testing.T) {
 // TestDecodeIsBounded checks that reading a file allocates at most a small multiple of its size,
 // whatever the file claims.
 func TestDecodeIsBounded(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	header, body := split(encode(t, small(t, "float32")))
 	wide := func(hidden string) string {
 		return strings.Replace(header, `\"hidden\":[3,2]`, `\"hidden\":`+hidden, 1)

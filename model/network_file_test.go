@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 func imageNetwork(t testing.TB) *Network {
@@ -38,7 +38,7 @@ func TestNetworkFileRoundTrip(t *testing.T) {
 // Every architecture can be written to a file and read again, in float32 and in int8, and gives the
 // same bits as before.
 func TestNetworkFilesOfArchitectures(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	rng := rand.New(rand.NewPCG(5, 0))
 	for _, c := range onnxCases(t) {
 		n := compile(t, c.spec)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"choir.example/internal/raw"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/model/internal/flat"
 )
@@ -55,6 +56,7 @@ func checkComesBack(t *testing.T, name string, file []byte, want *Model) {
 }
 
 func TestExportsOfAllLayersComeBack(t *testing.T) {
+	tier.Long.Require(t)
 	rng := rand.New(rand.NewPCG(1, 0))
 	for _, c := range onnxCases(t) {
 		if n := compile(t, c.spec); n.Size() < 100_000 {

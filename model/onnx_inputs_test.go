@@ -5,12 +5,14 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
 // The graph makes the same ramps, bins and raw values as choir: at the edges, between them, outside the range
 // and for missing values.
 func TestONNXOfInputs(t *testing.T) {
+	tier.Programs.Require(t)
 	plain := &data.Schema{Name: "s", Unit: "row", Label: "y", Columns: []data.Column{
 		{Name: "amount", Kind: data.Numeric, Min: -50, Max: 900},
 		{Name: "count", Kind: data.Numeric, Max: 9, LongTail: true},

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/onnx"
@@ -196,7 +196,7 @@ func (c onnxCase) input(rng *rand.Rand, n *Network, examples int) ([]float32, on
 
 // onnxruntime computes the same from the exported files as Predictors do, in float32 and in int8.
 func TestONNX(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	type check struct {
 		name      string
 		want      []float32
@@ -263,6 +263,7 @@ const onnxSchema = `{"name":"visits","columns":[{"name":"output","kind":"numeric
 // An exported model takes one input for each column of the schema, also missing values, and gives
 // the same probability as a prediction on a node.
 func TestONNXOfModel(t *testing.T) {
+	tier.Programs.Require(t)
 	schema, err := data.ParseSchema([]byte(onnxSchema))
 	if err != nil {
 		t.Fatal(err)
@@ -326,6 +327,7 @@ func TestONNXOfModel(t *testing.T) {
 // An exported model treats unknown values as a node does: a number out of range becomes the end of
 // the range, an unknown category or id counts as missing, and a sequence continues without it.
 func TestONNXTakesUnseenValues(t *testing.T) {
+	tier.Programs.Require(t)
 	schema, err := data.ParseSchema([]byte(onnxSchema))
 	if err != nil {
 		t.Fatal(err)
@@ -375,6 +377,7 @@ func TestONNXTakesUnseenValues(t *testing.T) {
 // The file declares IR version 8 and opset 13, and has only operators of these. With int8 weights
 // every weight tensor is stored as int8 and dequantised, and none is in float32.
 func TestONNXFilesHold(t *testing.T) {
+	tier.Long.Require(t)
 	for _, c := range onnxCases(t) {
 		n := compile(t, c.spec)
 		params := n.Initial(3)

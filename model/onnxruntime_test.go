@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // onnxRun is a model for onnxruntime, in the form that testdata/onnxruntime/run.js reads.
@@ -99,15 +101,6 @@ func runONNX(t testing.TB, runs []onnxRun) []onnxRan {
 // names, or one in the user's cache, where npm installs it once; its install scripts do not run.
 func onnxruntime(t testing.TB) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("onnxruntime is left out of short tests")
-	}
-	for _, program := range []string{"node", "npm"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("exported models are not run: onnxruntime comes by npm, and there is no %s here",
-				program)
-		}
-	}
 	dir, err := installONNX()
 	if err != nil {
 		t.Fatal(err)
@@ -176,7 +169,7 @@ func distance(got []float64, want []float32) float64 {
 func BenchmarkOnnxruntime(b *testing.B) {
 	python := os.Getenv("CHOIR_BENCH_PYTHON")
 	if python == "" {
-		b.Skip("CHOIR_BENCH_PYTHON names no Python with onnxruntime")
+		tier.Unsupported(b, "CHOIR_BENCH_PYTHON names no Python with onnxruntime")
 	}
 	for _, c := range predictCases() {
 		b.Run(c.name, func(b *testing.B) {

@@ -7,14 +7,14 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/internal/flat"
 )
 
 // Files of large networks shrink to a fifth when half of the weights go, and to less than a third
 // without pruning, whatever the architecture and the number of outputs.
 func TestSizesOfVariants(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	large := 0
 	for _, name := range Architectures() {
 		for _, outputs := range []int{0, 5} {

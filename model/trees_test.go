@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"choir.example/internal/safetensors"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
@@ -65,6 +66,7 @@ func treesOf(t *testing.T, kind data.Kind, h Head, rounds int) (*Model, []data.R
 }
 
 func TestONNXOfTrees(t *testing.T) {
+	tier.Programs.Require(t)
 	var runs []onnxRun
 	var wants [][]float32
 	for _, c := range []struct {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
 	"choir.example/model/data"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
@@ -27,7 +26,6 @@ func heldNode(t *testing.T) (*Node, *Controller) {
 
 // All commands on data work on a running node, too.
 func TestDataOfARunningNode(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	n, c := heldNode(t)
 	if s, err := c.Schema(t.Context()); err != nil || s != nil {

@@ -3,7 +3,6 @@ package node_test
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"io"
 	"log/slog"
@@ -16,7 +15,8 @@ import (
 
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/pause"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/audit"
@@ -50,7 +50,6 @@ func (j *journal) observer(sending func()) node.Observer {
 // sends an update. After a restart it sends the same bytes, is counted once in each round, and
 // serves the release.
 func TestNodeComesBackAmongRealCoordinators(t *testing.T) {
-	slow.Test(t)
 	// Not parallel: it closes the connections of http.DefaultClient.
 	schema, rows, regions, err := data.Shoppers()
 	if err != nil {
@@ -77,7 +76,7 @@ func TestNodeComesBackAmongRealCoordinators(t *testing.T) {
 	cfg.Name, cfg.Dir, cfg.HTTP, cfg.Poll = "edge", filepath.Join(t.TempDir(), "edge"), "127.0.0.1:0",
 		500*time.Millisecond
 	deps := node.Deps{Log: slog.New(slog.DiscardHandler), Dial: network.Dialer("edge"), Now: time.Now,
-		Rand: rand.Reader}
+		Rand: testseed.Reader(t, "keys")}
 	enrolByToken(t, f, cfg, deps)
 
 	j := &journal{sent: map[uint64][][]byte{}, receipts: map[uint64]int{},
@@ -92,7 +91,7 @@ func TestNodeComesBackAmongRealCoordinators(t *testing.T) {
 	spec := simulate.PurchaseJob(schema, 2, 1, 0)
 	spec.StudentRows, spec.StudentEpochs, spec.GateStudentPpm, spec.GateInt8Ppm, spec.DurationMs = 64,
 		1, 1e6, 1e6, 60_000
-	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	if _, err := f.Operator().SubmitJob(ctx, &choirv1.SubmitJobRequest{Spec: spec}); err != nil {
 		t.Fatal(err)
@@ -217,7 +216,7 @@ func importRows(t *testing.T, s *node.Store, part node.Part, schema *data.Schema
 // and refuses the second, which does worse on its rows, until its owner wants it. It says what a
 // model is worth that it trains alone.
 func TestNodeJudgesReleasesOfRealCoordinators(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	schema, rows, regions, err := data.Shoppers()
 	if err != nil {
@@ -245,7 +244,7 @@ func TestNodeJudgesReleasesOfRealCoordinators(t *testing.T) {
 		500*time.Millisecond
 	cfg.Variant = "float32"
 	deps := node.Deps{Log: slog.New(slog.DiscardHandler), Dial: network.Dialer("edge"), Now: time.Now,
-		Rand: rand.Reader}
+		Rand: testseed.Reader(t, "keys")}
 	enrolByToken(t, f, cfg, deps)
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()

@@ -1,10 +1,10 @@
 package node
 
 import (
-	"crypto/rand"
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/testseed"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/identity"
 	"choir.example/privacy/seal"
@@ -19,13 +19,13 @@ func newTestFederation(t testing.TB, cluster string) *testFederation {
 
 // deps returns dependencies that dial only the in-memory network.
 func (p *testFederation) deps() Deps {
-	return Deps{Log: p.Logger(), Dial: p.Dial, Now: time.Now, Rand: rand.Reader}
+	return Deps{Log: p.Logger(), Dial: p.Dial, Now: time.Now, Rand: testseed.Reader(p.T, "keys")}
 }
 
 // node returns an enrolled node that does not run. It tries the addresses in this order.
 func (p *testFederation) node(dir string, tune func(*Config, *Deps), addresses ...string) *Node {
 	p.T.Helper()
-	box, err := seal.OpenKeys(dir+"/keys", rand.Reader)
+	box, err := seal.OpenKeys(dir+"/keys", testseed.Reader(p.T, "keys"))
 	if err != nil {
 		p.T.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -40,6 +41,7 @@ func fill(t *testing.T, dir string) (empty func()) {
 // On a full disk a node starts, serves predictions, and reports why it takes no part in rounds.
 // When there is space again, it takes part.
 func TestNodeStartsOnAFullDisk(t *testing.T) {
+	tier.Disks.Require(t)
 	p, dir := newTestFederation(t, "test"), nodetest.SmallDisk(t, 24<<20)
 	counted := make(chan [32]byte, 1)
 	s := p.CountingCoordinator("c1", counted)
@@ -77,7 +79,7 @@ func TestNodeStartsOnAFullDisk(t *testing.T) {
 	n = p.node(dir, tune, "c1")
 	n.server.Swap(nodetest.Model(t, "toy", 1), 1, [32]byte{})
 	control := running(t, n)
-	within := time.After(20 * time.Second)
+	within := time.After(tier.Timeout)
 	select {
 	case why := <-declined:
 		if why != "its disk is full" {

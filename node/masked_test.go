@@ -16,7 +16,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/masking"
@@ -93,7 +93,7 @@ func TestMaskedRound(t *testing.T) {
 // A node that is asked again, after a restart or by a new leader, has only its first answer. Once
 // it has uploaded in a later attempt, it has none.
 func TestGuardOneAnswerOverRestarts(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		victim := all[0]
@@ -153,7 +153,6 @@ func (c *puppet) pin(m *member, peers ...*member) string {
 }
 
 func TestGuardPinnedNodeAmongStrangers(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		victim, task := all[0], c.task(1, 1, 1)
@@ -267,7 +266,6 @@ func TestPolicyHoldsBackAPlainSpool(t *testing.T) {
 }
 
 func TestGuardUsedRoundAfterARestore(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		m := all[0]
@@ -303,7 +301,7 @@ func TestGuardUsedRoundAfterARestore(t *testing.T) {
 
 // Sums that would repeat are unmasked for one set of nodes, whatever number their round gets.
 func TestGuardRepeatingSumsKeepTheirNodes(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for name, change := range map[string]func(*puppet, *choirv1.Task){
 		"evaluation": func(_ *puppet, t *choirv1.Task) {
@@ -342,7 +340,6 @@ func TestGuardRepeatingSumsKeepTheirNodes(t *testing.T) {
 
 // A recurring job may come to the same model again. It goes on although a node is away then.
 func TestRecurringSumsMayLoseANode(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		for round, in := range [][]*member{all, all[:3]} {
@@ -361,7 +358,6 @@ func TestRecurringSumsMayLoseANode(t *testing.T) {
 // The round after a void one has the same model. Nodes that helped to unmask do not measure it
 // again.
 func TestNoSecondEvaluationAfterAVoidRound(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		for _, m := range all {
@@ -378,7 +374,6 @@ func TestNoSecondEvaluationAfterAVoidRound(t *testing.T) {
 }
 
 func TestGuardLostPayloadIsADropOut(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		c.service.OnUpload = func(choirv1.Nodes_UploadServer) error {
@@ -432,7 +427,6 @@ func TestRestartWithoutAReceiptDeclines(t *testing.T) {
 
 // One node is stuck in the task of another job, and all three begin to rest.
 func TestGuardAnswersDuringAnotherJob(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		now := time.Now().Local()
@@ -469,7 +463,7 @@ func TestGuardAnswersDuringAnotherJob(t *testing.T) {
 }
 
 func TestTwoMaskedJobsInAnyOrder(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		one, two := c.task(1, 1, 1), c.task(1, 1, 1)
@@ -490,7 +484,6 @@ func TestTwoMaskedJobsInAnyOrder(t *testing.T) {
 
 // A node drops out when its rows go, and when it has nothing to add.
 func TestGuardErasedRowsDropTheUpdate(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		m := all[0]
@@ -517,7 +510,7 @@ func TestGuardErasedRowsDropTheUpdate(t *testing.T) {
 
 // Whether an erased customer had rows must not show in a private job, so its update stays.
 func TestNoisedUpdateOutlivesItsRows(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		task := c.task(1, 1, 1)
@@ -540,7 +533,6 @@ func TestNoisedUpdateOutlivesItsRows(t *testing.T) {
 
 // No shares leave before the round is on the disk as used, and the node waits until it can be.
 func TestSharesWaitForTheDisk(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		a, dir := c.open(c.task(1, 1, 1), stepConfirm, all...), filepath.Join(all[0].dir, masking.Dir)
@@ -557,7 +549,7 @@ func TestSharesWaitForTheDisk(t *testing.T) {
 
 // SCAFFOLD's state counts only where the node's own update did.
 func TestMaskedStrategyStateFollowsTheNode(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	withPuppet(t, 4, func(t *testing.T, c *puppet, all []*member) {
 		task := c.task(1, 1, 1)
@@ -585,7 +577,7 @@ func TestMaskedStrategyStateFollowsTheNode(t *testing.T) {
 
 // A node that stops says that its held update is lost. It does not take the step at which it stops.
 func TestStopAtAStep(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	withPuppet(t, 3, func(t *testing.T, c *puppet, all []*member) {
 		m := all[0]
@@ -610,7 +602,7 @@ func TestStopAtAStep(t *testing.T) {
 }
 
 func TestSessionsAreBounded(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	withPuppet(t, 1, func(t *testing.T, c *puppet, all []*member) {
 		m, task := all[0], c.task(1, 1, 1)
@@ -661,7 +653,7 @@ func TestStartChecksPeers(t *testing.T) {
 
 // Under a policy of masks, and after a masked job, nodes with different rows send the same poll.
 func TestPollHidesRowsOfMaskedNodes(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)
 	for name, mask := range map[string]func(*Node){

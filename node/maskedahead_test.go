@@ -8,7 +8,6 @@ import (
 
 	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/testutil/slow"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -100,7 +99,6 @@ func TestGuardPreparedSetupServesOnce(t *testing.T) {
 
 // Whatever else comes first, the setup of round 2 is gone, and the node says so without training.
 func TestGuardPreparedSetupIsErased(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	withPuppet(t, 6, func(t *testing.T, c *puppet, all []*member) {
 		second := c.open(c.preparing(1), stepUnmask, all...).prepare(c.task(2, 1, 2))

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -102,6 +103,7 @@ func TestHealthAndMetrics(t *testing.T) {
 
 // A node is not ready while its disk is too full for the store.
 func TestNodeWithoutRoomIsNotReady(t *testing.T) {
+	tier.Disks.Require(t)
 	p, dir := newTestFederation(t, "test"), nodetest.SmallDisk(t, 24<<20)
 	s := fedtest.NewPublisher().Service()
 	again := secondPoll(s)

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
@@ -44,7 +44,7 @@ func (n *Node) shorten(t *testing.T, p *testFederation, life time.Duration) {
 // Over months a node renews its certificate at half of its lifetime, keeps it over restarts, and
 // always has a valid one.
 func TestCertificatesRenewThemselves(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, dir := newTestFederation(t, "test"), t.TempDir()
@@ -133,6 +133,7 @@ func TestClockAtBoot(t *testing.T) {
 
 // Errors about expired certificates mention the machine's clock.
 func TestWrongClockIsNamed(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	p := newTestFederation(t, "test")
 	r := p.Registrar("c1")
@@ -166,7 +167,7 @@ func TestTokenOfAnotherFederation(t *testing.T) {
 
 // A second process in the same directory gets a clear error, before it opens ports or the journal.
 func TestOneProcessADirectory(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	p, dir := newTestFederation(t, "test"), t.TempDir()
 	n := p.node(dir, nil, "c1")

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
@@ -56,7 +57,7 @@ func TestNodeLearnsTheRoots(t *testing.T) {
 	stop := started(t, n)
 	select {
 	case <-polled:
-	case <-time.After(20 * time.Second):
+	case <-time.After(tier.Timeout):
 		t.Errorf("it does not poll with a new certificate: %s", p.Log)
 	}
 	stop()

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/testutil/slow"
 	"choir.example/internal/testutil/slowline"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/identity"
 	choirv1 "choir.example/proto/choir/v1"
@@ -27,7 +27,7 @@ func (p *testFederation) holding(l *choirv1.RosterLink, tune func(*Config, *Deps
 // A node that cannot follow five coordinators moves at most 3 MB a day, also on the first, when it
 // tries most often.
 func TestNodeThatRefusesARosterIsQuiet(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	const all, day = "c1 c2 c3 c4 c5", 24 * time.Hour
 	for name, x := range map[string]struct {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -57,7 +58,7 @@ func TestServerEndsWithTheNode(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(tier.Timeout):
 		t.Fatal("the node does not stop")
 	}
 	if err := n.Close(); err != nil {

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -81,7 +81,7 @@ func TestUnfitUntilTheDataChange(t *testing.T) {
 // A change of data that leaves the reasons the same ends no poll. The number of reported jobs is
 // limited.
 func TestUnfitIsQuietAndBounded(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, heard := newTestFederation(t, "test"), &fedtest.PollRecorder{}

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/simulate/attack"
 )
 
@@ -28,7 +28,7 @@ var scales = map[string]float64{"sign-flip": 5, "inner-product": 5, "gaussian": 
 // clipped updates, the models are still the same for any number of workers, and after the run was
 // resumed.
 func TestEveryAttackChangesAsynchronousRuns(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for _, strategy := range []string{"fedbuff", "fedasync"} {
 		honest := asyncWithFailures(strategy, attack.Settings{})
 		want, _ := digests(t, honest, RunConfig{Seed: 4})
@@ -99,7 +99,6 @@ func checkResumed(t *testing.T, x Experiment, want []string) {
 // FedBuff with the mean and FedAsync learn the rings to .8 with an honest fleet
 // (TestAsynchronousLearns). Under each of these attacks by 4 of 20 nodes they stay below floor.
 func TestAsynchronousMeanFalls(t *testing.T) {
-	slow.Test(t)
 	for _, c := range []struct {
 		strategy, attack string
 		floor            float64
@@ -150,7 +149,7 @@ func TestAsynchronousBackdoor(t *testing.T) {
 // while its mean falls below .6. Nodes have similar speeds, because a fast Byzantine node would be
 // in a buffer more often than any of these rules withstands.
 func TestAsynchronousRulesHold(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for _, name := range []string{"sign-flip", "inner-product"} {
 		for _, rule := range append([]fedavg.RobustSettings{{}, normBound}, rulesAgainstFour...) {
 			if rule.Rule == "fltrust" {
@@ -176,7 +175,6 @@ func TestAsynchronousRulesHold(t *testing.T) {
 // Robust rules give the same models for any number of workers and after a resume: a rule with
 // memory, one that draws at random, and one with neither, with Byzantine nodes and without.
 func TestAsynchronousRulesAreReproducible(t *testing.T) {
-	slow.Test(t)
 	for _, rule := range []fedavg.RobustSettings{{Rule: "centred-clipping", F: 2, Radius: .1},
 		{Rule: "median", F: 1, Bucket: 2}, {Rule: "krum", F: 1}} {
 		for _, byzantine := range []attack.Settings{{}, {Attack: "min-max", Share: .2}} {

@@ -10,7 +10,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/canon/seeds"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/federation"
 )
@@ -43,7 +44,6 @@ func TestAsynchronousLearns(t *testing.T) {
 // The models are the same however many workers train ahead of the clock, even with drop-outs,
 // stragglers and nights.
 func TestAsynchronousIgnoresWorkerCount(t *testing.T) {
-	slow.Test(t)
 	busy := FleetSettings{
 		Dropout: .2, Stragglers: .3, Partial: true, Bandwidth: BandwidthSettings{Up: 100, Latency: 1},
 		Availability: AvailabilitySettings{Day: .2, Night: .5},
@@ -189,7 +189,7 @@ func TestAsynchronousClock(t *testing.T) {
 }
 
 func TestAsynchronousRefusals(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for _, c := range []struct {
 		change func(x *Experiment, cfg *RunConfig)
 		want   string
@@ -221,7 +221,7 @@ func TestAsynchronousRefusals(t *testing.T) {
 	} {
 		x, cfg := asyncExperiment("fedasync", FleetSettings{}), RunConfig{Seed: 1}
 		c.change(&x, &cfg)
-		if _, err := Run(t.Context(), x, cfg); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := Run(testseed.Context(t), x, cfg); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v, want %q", err, c.want)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
 )
@@ -109,7 +109,7 @@ func TestExperimentGetsTheDefaultsOfAJob(t *testing.T) {
 }
 
 func TestFidelitiesAgreeOnTheBestRound(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for _, x := range []Experiment{spoilt(), shopWithDefaults()} {
 		sameModels(t, x, RunConfig{Seed: 1})

@@ -1,26 +1,21 @@
 package simulate
 
 import (
-	"flag"
 	"slices"
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
 )
 
-var shop = flag.Bool("shop", false,
-	"run the experiments of a shop with three seeds, for some minutes")
-
 // The experiments of a shop reach their figures on the test parts, in the mean of three seeds.
 func TestShopFigures(t *testing.T) {
-	if !*shop {
-		t.Skip("needs -shop")
-	}
+	tier.Quality.Require(t)
 	bounds := map[string]map[string][2]float64{
 		"next-item":             {"hr@10": {.285, 1}, "ndcg@10": {.203, 1}},
 		"next-item-both":        {"hr@10": {.285, 1}, "ndcg@10": {.203, 1}},
@@ -86,7 +81,7 @@ func TestCountsNeedOneRound(t *testing.T) {
 
 // Real coordinators and nodes give the simulator's models of numbers and items.
 func TestShopInBothFidelities(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	items := smallShop(t, model.RecommendBoth)
 	items.Rounds, items.Strategy.Name = 3, "scaffold"
 	items.Local.Negatives, items.Compression.Sparse = 5, true
@@ -99,7 +94,7 @@ func TestShopInBothFidelities(t *testing.T) {
 	for _, x := range []Experiment{items, window, number} {
 		var digests []string
 		for _, f := range []Fidelity{Math, System} {
-			r, err := Run(t.Context(), x, RunConfig{Fidelity: f, Loader: loader})
+			r, err := Run(testseed.Context(t), x, RunConfig{Fidelity: f, Loader: loader})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/internal/fixture"
 )
@@ -14,7 +14,7 @@ import (
 // The built-in experiments include the names that others rely on. All names differ, and all
 // experiments have a source and expected results.
 func TestBuiltinNames(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	want := []string{"quick", "fmnist-2nn-iid", "fmnist-2nn-shards", "mnist-2nn-iid",
 		"mnist-2nn-shards", "shoppers-by-region"}
 	for _, p := range []string{"iid", "dir", "c1", "c2", "c3"} {
@@ -86,7 +86,7 @@ func builtinData(t *testing.T) map[string]string {
 // Every built-in experiment runs: one round, shortened to two epochs and two nodes, or all nodes
 // for a robust rule.
 func TestEveryBuiltinRuns(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	dirs, loader := builtinData(t), &dataset.Loader{}
 	for _, b := range Builtins() {
@@ -110,7 +110,7 @@ func TestEveryBuiltinRuns(t *testing.T) {
 // The experiment quick comes close to the accuracy of central training, for all seeds that people
 // are likely to try first.
 func TestQuickLearns(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	b, _ := BuiltinNamed("quick")
 	for seed := range uint64(3) {
 		r, err := Run(t.Context(), b.Experiment, RunConfig{Seed: seed})

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/simulate/dataset"
@@ -14,6 +15,7 @@ import (
 
 // Features that are made by batch change no bit of a result.
 func TestFeaturesByBatchGiveTheSameResult(t *testing.T) {
+	tier.Long.Require(t)
 	rows, err := new(dataset.Loader).LoadRows(
 		dataset.DataSettings{Name: "shop", Users: 20, Examples: 1500}, 1)
 	if err != nil {

@@ -7,7 +7,8 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/dataset"
@@ -47,7 +48,7 @@ var normBound = fedavg.RobustSettings{Rule: "norm-bound", F: 4}
 // Under attacks with a floor, the mean falls below it. All rules keep at least .8 under every
 // attack, and the norm bound .75. With an honest fleet all reach about .9.
 func TestRulesHoldAgainstAttacks(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	for _, c := range []struct {
 		attack.Settings
 		floor float64
@@ -83,7 +84,7 @@ func TestRulesHoldAgainstAttacks(t *testing.T) {
 // only limit updates do not, because no honest update contradicts it where honest examples have
 // zeros. With an honest fleet the result has no figure for the backdoor.
 func TestBackdoor(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	byzantine := attack.Settings{Attack: "backdoor", Nodes: 4, Scale: 5, Target: 1}
 	for _, rule := range append([]fedavg.RobustSettings{{}, normBound}, rulesAgainstFour...) {
 		r, err := Run(t.Context(), withAttack(rule, byzantine), RunConfig{Seed: 3})
@@ -111,7 +112,6 @@ func TestBackdoor(t *testing.T) {
 // Every attack runs with cohorts that may have no Byzantine node, gives the same model for any
 // number of workers, and works with strategies that send more than one vector.
 func TestEveryAttackRuns(t *testing.T) {
-	slow.Test(t)
 	for _, name := range attack.Attacks() {
 		for _, strategy := range []string{"fedavg", "scaffold", "fednova"} {
 			x := withAttack(fedavg.RobustSettings{Rule: "median"}, attack.Settings{Attack: name, Share: .2})
@@ -155,22 +155,22 @@ func (silentAttack) Forge(r *attack.Round) { r.Sent[0] = []float64{} }
 // Whatever an attack of the experiment's own sends becomes an update that a coordinator would
 // accept. An update of the wrong length is an error.
 func TestOwnAttack(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	x := withAttack(fedavg.RobustSettings{Rule: "krum", F: 4}, attack.Settings{Nodes: 4})
 	x.Own.Attack = loudAttack{}
-	r, err := Run(t.Context(), x, RunConfig{Seed: 3})
+	r, err := Run(testseed.Context(t), x, RunConfig{Seed: 3})
 	if err != nil || r.Final.Accuracy < .8 {
 		t.Errorf("accuracy %v, %v", r.Final.Accuracy, err)
 	}
 	x.Own.Attack = silentAttack{}
 	for _, fidelity := range []Fidelity{Math, System} {
-		if _, err := Run(t.Context(), x, RunConfig{Seed: 3, Fidelity: fidelity}); err == nil ||
+		if _, err := Run(testseed.Context(t), x, RunConfig{Seed: 3, Fidelity: fidelity}); err == nil ||
 			!strings.Contains(err.Error(), "the attack sends 0 coordinates, want 147") {
 			t.Errorf("%v, want a refusal of nothing", err)
 		}
 	}
 	x.Fleet.Liars.Attack = "mimic"
-	if _, err := Run(t.Context(), x, RunConfig{Seed: 3}); err == nil ||
+	if _, err := Run(testseed.Context(t), x, RunConfig{Seed: 3}); err == nil ||
 		!strings.Contains(err.Error(),
 			`fleet: liars: attack is "mimic", but the experiment has an attack of its own`) {
 		t.Errorf("%v, want a refusal of two attacks", err)

@@ -13,7 +13,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/meanratio"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/simulate/partition"
 )
 
@@ -99,7 +99,7 @@ func calibration(t *testing.T, x Experiment, seed uint64) (figures string, calib
 }
 
 func TestOnlyPlainClippingBiasesAnswers(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for _, label := range madeUpLabels[:2] {
 		x := label.experiment(t, 6000)
@@ -114,7 +114,7 @@ func TestOnlyPlainClippingBiasesAnswers(t *testing.T) {
 
 // Much of such a label's sum lies more than four deviations above its mean.
 func TestMostlyZeroLabelKeepsItsMean(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	x := madeUpLabel{"95 % zeros", `"kind":"numeric","max":50`,
 		func(rng *rand.Rand, score float64) any {
@@ -141,7 +141,7 @@ func TestMostlyZeroLabelKeepsItsMean(t *testing.T) {
 
 // A customer who leaves does so in all their rows.
 func TestCustomersWithOneLabelBiasNothing(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	x := madeUpLabels[0].experiment(t, 4000)
 	text, err := os.ReadFile(x.Data.Path)
@@ -163,7 +163,7 @@ func TestCustomersWithOneLabelBiasNothing(t *testing.T) {
 }
 
 func TestPrivateAnswersAreCalibrated(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	own := func(epsilon float64, user string) fedavg.Privacy {
 		return fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: epsilon, User: user}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
@@ -56,7 +56,7 @@ func better(t *testing.T, what string, found, other [3]float64, by float64) {
 // Reddi 2021, Table 1: adaptive servers, and servers with momentum, are ahead of FedAvg if labels
 // are skewed.
 func TestAdaptiveServersAreAhead(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	x := claimed()
 	x.Partition, x.Cohort.Nodes = partition.Settings{Kind: "dirichlet", Alpha: .1, Nodes: 20}, 5
@@ -77,7 +77,7 @@ func TestAdaptiveServersAreAhead(t *testing.T) {
 // Li 2022, Table 3: with two labels for each node, all strategies are close, except SCAFFOLD, which
 // is ahead on a smooth task.
 func TestStrategiesWithFewLabels(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	x := claimed()
 	x.Partition = partition.Settings{Kind: "labels", Labels: 2, Nodes: 10}
@@ -100,7 +100,7 @@ func TestStrategiesWithFewLabels(t *testing.T) {
 // than most deltas, only stochastic rounding still works, not rounding to the nearest (Alistarh et
 // al. 2017, QSGD, §3).
 func TestOneByteUpdatesLearn(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	with := func(c fedavg.Compression) ([3]float64, int64) {
 		return accuracies(t, claimed(), func(x *Experiment) { x.Compression = c })

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/dataset"
@@ -47,7 +47,7 @@ func learnsAsWell(t *testing.T, x Experiment) (fewer float64) {
 }
 
 func TestCodecWithEveryStrategy(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	for _, c := range strategySettings {
 		t.Run(c.Name, func(t *testing.T) {
 			x := coarse(c.experiment())
@@ -65,7 +65,7 @@ func TestCodecWithEveryStrategy(t *testing.T) {
 }
 
 func TestCodecWithEveryRule(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	for _, rule := range append(rulesAgainstFour, normBound) {
 		t.Run(rule.Rule, func(t *testing.T) {
 			x := coarse(small())
@@ -78,7 +78,7 @@ func TestCodecWithEveryRule(t *testing.T) {
 }
 
 func TestCodecWithClip(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	x := coarse(small())
 	x.Privacy.Clip = .2
 	learnsAsWell(t, x)
@@ -86,7 +86,7 @@ func TestCodecWithClip(t *testing.T) {
 
 // The defaults for a table give a small model, which loses nothing, and so does a private job.
 func TestCodecOnShopTables(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for _, p := range []fedavg.Privacy{{}, {Protect: fedavg.ProtectExample, Epsilon: 3}} {
 		x := Experiment{Name: "shop", Rounds: 10, Privacy: p, Partition: partition.Settings{Nodes: 3},
 			Data: dataset.DataSettings{Name: "shop", Users: 100, Examples: 3000}}
@@ -104,7 +104,7 @@ func TestCodecOnShopTables(t *testing.T) {
 }
 
 func TestCodecInBothFidelities(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	table := dataset.DataSettings{Name: "shop", Users: 30, Examples: 600}
 	for name, change := range map[string]func(*Experiment){
@@ -143,7 +143,7 @@ func TestCodecResumesFromSnapshots(t *testing.T) {
 
 // A trainer's delta becomes its integers in place, and SCAFFOLD's second vector beside it.
 func TestCodecWithTrainer(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	own, external := logisticPair(t)
 	for _, strategy := range []string{"fedavg", "scaffold"} {
 		own.Strategy.Name, external.Strategy.Name = strategy, strategy

@@ -1,18 +1,15 @@
 package simulate
 
 import (
-	"flag"
-	"os"
 	"path/filepath"
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
 )
-
-var codecSeeds = flag.Int("codec-seeds", 0, "seeds of TestCodecFigures; 0: skip it")
 
 // codecExperiments have ten non-IID nodes and 30 rounds. Nodes with images hold 1,000 on average.
 func codecExperiments(t *testing.T, dir string) []Experiment {
@@ -47,8 +44,8 @@ func measureCodec(t *testing.T, x Experiment) (f codecFigures) {
 	// with real nodes hold them to it.
 	const envelopes = 4000
 	x.Rounds, x.Evaluation = 30, EvaluationSettings{}
-	seeds := float64(*codecSeeds)
-	for seed := range uint64(*codecSeeds) {
+	seeds := float64(tier.Size(3))
+	for seed := range uint64(seeds) {
 		var float32Bytes float64
 		_, err := Run(t.Context(), x, RunConfig{Seed: seed, Progress: func(p Point) {
 			nodes := float64(x.Partition.Nodes)
@@ -74,10 +71,8 @@ func measureCodec(t *testing.T, x Experiment) (f codecFigures) {
 
 // TestCodecFigures measures the table of docs/explanation/compression.md.
 func TestCodecFigures(t *testing.T) {
-	dir := os.Getenv("CHOIR_DATA")
-	if *codecSeeds == 0 || dir == "" {
-		t.Skip("it needs -codec-seeds, and data sets in CHOIR_DATA")
-	}
+	tier.Datasets.Require(t)
+	dir := tier.DataDir(t)
 	for _, x := range codecExperiments(t, dir) {
 		t.Run(x.Name, func(t *testing.T) {
 			exact := measureCodec(t, x)

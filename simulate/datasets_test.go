@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/internal/fixture"
@@ -16,7 +16,7 @@ import (
 
 // Every data set can be read, has complete columns, and trains with a suitable architecture.
 func TestDataSets(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	csv, jsonl := fixture.VisitRows(90)
 	own := fixture.Files(t,
 		map[string]string{"v.csv": csv, "v.jsonl": jsonl, "v.json": fixture.VisitSchema})

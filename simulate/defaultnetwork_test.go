@@ -9,7 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/predict"
@@ -56,7 +57,7 @@ func numberColumns(n int, most float64) (columns []data.Column) {
 func releasedBy(t *testing.T, x Experiment, f Fidelity) (*Result, *predict.Release) {
 	t.Helper()
 	var release *predict.Release
-	r, err := Run(t.Context(), x, RunConfig{Fidelity: f,
+	r, err := Run(testseed.Context(t), x, RunConfig{Fidelity: f,
 		Model: func(file []byte) (err error) { release, err = predict.Load(file); return err }})
 	if err != nil {
 		t.Fatal(err)
@@ -66,7 +67,7 @@ func releasedBy(t *testing.T, x Experiment, f Fidelity) (*Result, *predict.Relea
 
 // One row in a hundred is a yes. A node has three of them, and the best possible AUC is .85.
 func TestRareLabelsAreLearntAndCalibrated(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	chance := func(x float64) float64 { return 1 / (1 + math.Exp(5.6-1.5*x)) }
 	x := madeUpTable(t, append(numberColumns(3, 9), data.Column{Name: "y", Kind: data.Boolean}),
@@ -115,6 +116,7 @@ func TestRareLabelsAreLearntAndCalibrated(t *testing.T) {
 // The same words mean another intent by phone, so a model must read both columns. The customer's id
 // says nothing.
 func TestAQuestionWithItsChannel(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	topics := []string{"card", "loan", "fee"}
 	x := madeUpTable(t, []data.Column{
@@ -131,7 +133,6 @@ func TestAQuestionWithItsChannel(t *testing.T) {
 	x.Rounds = 4
 	r, release := releasedBy(t, x, Math)
 	t.Run("on real nodes", func(t *testing.T) {
-		slow.Test(t)
 		if system, _ := releasedBy(t, x, System); system.ModelDigest != r.ModelDigest {
 			t.Error("they train another model")
 		}
@@ -163,7 +164,7 @@ func TestAQuestionWithItsChannel(t *testing.T) {
 
 // The defaults were not chosen on these tables. Answering the mean has a loss of about .5.
 func TestDefaultsBearOddTables(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		columns, rows, nodes int

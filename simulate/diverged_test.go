@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/internal/fixture"
@@ -109,7 +109,7 @@ var diverging = map[string]struct {
 // Both fidelities diverge in the same round with the same error, and keep the results of the rounds
 // before.
 func TestFidelitiesDiverge(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for name, c := range diverging {
 		t.Run(name, func(t *testing.T) {
@@ -173,7 +173,7 @@ func alike(t *testing.T, got, want *Result) {
 
 // Three coordinators diverge just as one does.
 func TestThreeCoordinatorsDiverge(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	x := small()
 	x.Rounds, x.Cohort, x.Partition.Nodes, x.Own.Strategy = 3, CohortSettings{}, 4,
@@ -186,7 +186,7 @@ func TestThreeCoordinatorsDiverge(t *testing.T) {
 // A diverged run that was killed before it could save the result ends the same way when it is
 // resumed, from coordinators and nodes, with a snapshot and without.
 func TestDivergedSystemResumes(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for _, name := range []string{"some nodes", "some nodes among liars", "the server"} {
 		t.Run(name, func(t *testing.T) {
@@ -208,7 +208,7 @@ func TestDivergedSystemResumes(t *testing.T) {
 
 // An error of another kind also ends the run in both fidelities.
 func TestErrorsEndBothFidelities(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	x := small()
 	x.Own.Strategy = broken{}

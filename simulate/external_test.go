@@ -9,7 +9,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/testutil/python"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
@@ -43,7 +44,7 @@ func logisticPair(t *testing.T) (own, external Experiment) {
 
 func resultOf(t *testing.T, x Experiment, cfg RunConfig) *Result {
 	t.Helper()
-	r, err := Run(t.Context(), x, cfg)
+	r, err := Run(testseed.Context(t), x, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +53,7 @@ func resultOf(t *testing.T, x Experiment, cfg RunConfig) *Result {
 
 // Strategies, rules, clipping and compression do to a trainer's model what they do to choir's own.
 func TestTrainerLearnsAsChoirDoes(t *testing.T) {
-	slow.Test(t)
+	tier.Programs.Require(t)
 	own, external := logisticPair(t)
 	for name, change := range map[string]func(*Experiment){
 		"fedavg":   func(x *Experiment) {},
@@ -81,7 +82,7 @@ func TestTrainerLearnsAsChoirDoes(t *testing.T) {
 // One seed gives one model, by any number of processes, and through real coordinators and nodes.
 // That holds with personal tensors, too.
 func TestTrainerInBothFidelities(t *testing.T) {
-	slow.Test(t)
+	tier.Programs.Require(t)
 	_, x := logisticPair(t)
 	x.Local.Batch, x.Architecture.Personal = 16, []string{"bias"}
 	want := resultOf(t, x, RunConfig{Workers: 1}).ModelDigest
@@ -93,7 +94,7 @@ func TestTrainerInBothFidelities(t *testing.T) {
 }
 
 func TestTrainerWithOwnData(t *testing.T) {
-	slow.Test(t)
+	tier.Python.Require(t)
 	x := withTrainer(t, Experiment{Partition: partition.Settings{Nodes: 3}, Rounds: 5}, "numpy",
 		python.Example(t, "flower.py"))
 	if got := resultOf(t, x, RunConfig{}).Final; got.Accuracy < .8 || got.Loss > .5 {
@@ -108,7 +109,7 @@ func TestTrainerWithOwnData(t *testing.T) {
 
 // Nodes of 1, 2 and 3 examples report 3, 6 and 9, so the mean is 42/6.
 func TestTrainerSettingsAndMetrics(t *testing.T) {
-	slow.Test(t)
+	tier.Programs.Require(t)
 	x := withTrainer(t, Experiment{Partition: partition.Settings{Nodes: 3}, Rounds: 2,
 		Settings: map[string]any{"factor": 3, "on": true, "off": false, "text": "3"}}, "json",
 		python.Reporter)

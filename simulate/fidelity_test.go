@@ -13,7 +13,8 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/internal/fixture"
 )
@@ -34,7 +35,6 @@ func digests(t *testing.T, x Experiment, cfg RunConfig) (series []string, r *Res
 
 // Real coordinators and nodes make exactly the same models as the arithmetic alone, in every round.
 func TestFidelitiesAgree(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	for _, c := range strategySettings {
 		t.Run(c.Name, func(t *testing.T) {
@@ -49,7 +49,7 @@ func TestFidelitiesAgree(t *testing.T) {
 // Both fidelities agree for every robust rule, including rules with memory, with a trusted update
 // and with buckets.
 func TestFidelitiesAgreeOnRules(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	tested := []string{"mean"} // see TestFidelitiesAgree
 	for _, rule := range append(rulesAgainstFour, fedavg.RobustSettings{Rule: "norm-bound", F: 1}) {
@@ -72,7 +72,7 @@ func TestFidelitiesAgreeOnRules(t *testing.T) {
 // Both fidelities agree for every attack, each against another rule, in rounds in which not all
 // Byzantine nodes take part.
 func TestFidelitiesAgreeOnAttacks(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	for i, name := range attack.Attacks() {
 		rule := rulesAgainstFour[i%len(rulesAgainstFour)]
 		rule.F = min(rule.F, 2)
@@ -104,7 +104,7 @@ func sameModels(t *testing.T, x Experiment, cfg RunConfig) {
 
 // Both fidelities agree on who is available, drops out, is late or does fewer epochs.
 func TestFidelitiesAgreeOnFleets(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for name, fleet := range map[string]FleetSettings{
 		"dropout":      {Dropout: .3},
@@ -131,7 +131,7 @@ func TestFidelitiesAgreeOnFleets(t *testing.T) {
 
 // Three coordinators make the same models as one.
 func TestThreeCoordinatorsMakeSameModels(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	x := small()
 	x.Rounds, x.Fleet.Dropout = 3, .2
@@ -140,7 +140,7 @@ func TestThreeCoordinatorsMakeSameModels(t *testing.T) {
 
 // A run ends when it reaches its target, in both fidelities.
 func TestTargetEndsASystem(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	x := small()
 	x.Rounds, x.Target.Accuracy = 30, .6
@@ -176,7 +176,7 @@ func (h roundsClosed) Handle(_ context.Context, r slog.Record) error {
 // A run ends in the round in which it reached its target, even if the coordinators have finished
 // all rounds by then.
 func TestTargetIsReachedAfterCoordinatorsFinish(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	x := small()
 	x.Rounds, x.Target.Accuracy = 3, .01
@@ -197,11 +197,11 @@ func TestSystemRefusesRoundsThatWouldBeSkipped(t *testing.T) {
 	x := small()
 	x.Fleet = FleetSettings{Interval: 3600, Least: 5,
 		Availability: AvailabilitySettings{Day: .2, Night: .2}}
-	if r, err := Run(t.Context(), x, RunConfig{}); err != nil || len(r.Skipped) == 0 {
+	if r, err := Run(testseed.Context(t), x, RunConfig{}); err != nil || len(r.Skipped) == 0 {
 		t.Fatalf("math skips %v: %v", r.Skipped, err)
 	}
 	dir := filepath.Join(t.TempDir(), "run")
-	r, err := Run(t.Context(), x, RunConfig{Fidelity: System, Dir: dir})
+	r, err := Run(testseed.Context(t), x, RunConfig{Fidelity: System, Dir: dir})
 	if _, none := os.Stat(dir); r != nil || err == nil ||
 		!strings.Contains(err.Error(), "would be skipped: ") || !errors.Is(none, fs.ErrNotExist) {
 		t.Errorf("%+v, %v; in the directory: %v", r, err, none)
@@ -210,7 +210,7 @@ func TestSystemRefusesRoundsThatWouldBeSkipped(t *testing.T) {
 
 // Strategies, their memories and robust rules work on noised updates as they are.
 func TestFidelitiesAgreeInPrivate(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for strategy, rule := range map[string]string{"fedavg": "median", "scaffold": "", "fednova": ""} {
 		x := Experiment{Name: strategy, Rounds: 3,

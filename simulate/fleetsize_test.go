@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/simulate/dataset"
@@ -42,7 +42,7 @@ func inUse() int64 {
 // Ten thousand nodes need little more memory than their lists of examples, and rounds leave nothing
 // behind.
 func TestMemoryIsFlat(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	x := manyNodes(t, 10_000, 20_000, 20)
 	x.Architecture.Hidden, x.Rounds, x.Evaluation.Every = []int{16}, 60, 60
 	before := inUse()

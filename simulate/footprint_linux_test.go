@@ -8,9 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/race"
-	"choir.example/internal/testutil/slow"
-	"choir.example/internal/testutil/stopwatch"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
@@ -19,7 +17,7 @@ func resident(t *testing.T, name string) float64 {
 	t.Helper()
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {
-		t.Skip(err)
+		tier.Unsupported(t, "%v", err)
 	}
 	var kb float64
 	for line := range bytes.Lines(status) {
@@ -35,17 +33,14 @@ func resident(t *testing.T, name string) float64 {
 // Measures the memory of a run with 3,400 nodes in addition to its data, and how long the run takes
 // to start. The data are in memory before. The test must not run in parallel with others.
 func TestFootprint(t *testing.T) {
-	slow.Test(t)
-	if race.Watches {
-		t.Skip("the race detector takes memory and time of its own")
-	}
+	tier.Limits.Require(t)
 	x := benchExperiment(model.Architecture{Name: "mlp"}, []int{784}, 10, 20_000)
 	x.Rounds, x.Evaluation.Every = 3, 3
 	debug.FreeOSMemory()
 	before := resident(t, "VmRSS")
 	if err := os.WriteFile("/proc/self/clear_refs", []byte("5"), 0); err != nil {
 		// the peak is reset here
-		t.Skip(err)
+		tier.Unsupported(t, "%v", err)
 	}
 	start := time.Now()
 	trial, err := newTrial(x, RunConfig{})
@@ -68,5 +63,5 @@ func TestFootprint(t *testing.T) {
 	if peak > 90 {
 		t.Errorf("%.0f MB beyond the data, want at most 90", peak)
 	}
-	stopwatch.Limit(t, "the start", began, 200*time.Millisecond)
+	tier.Limits.Within(t, "the start", began, 200*time.Millisecond)
 }

@@ -3,21 +3,19 @@ package simulate
 import (
 	"context"
 	"errors"
-	"flag"
 	"log/slog"
 	"path/filepath"
 	"slices"
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/internal/fixture"
 	"choir.example/simulate/partition"
 )
-
-var maskedRounds = flag.Int("masked-rounds", 0, "rounds of TestMaskedFleetOf500; 0: skip it")
 
 // vanishing is a masked experiment with a tiny model and nodes of unequal size.
 func vanishing(t *testing.T, nodes, rounds int, dropout float64) Experiment {
@@ -31,7 +29,7 @@ func vanishing(t *testing.T, nodes, rounds int, dropout float64) Experiment {
 
 // Real nodes that mask, and leave at any step, make exactly the models of the arithmetic alone.
 func TestFidelitiesAgreeOnMasks(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	x := vanishing(t, 9, 4, .3)
 	x.Strategy.Name = "scaffold"
@@ -55,7 +53,7 @@ func TestFidelitiesAgreeOnMasks(t *testing.T) {
 
 // The same holds with each kind of training that masks allow.
 func TestFidelitiesAgreeOnMaskedKinds(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	t.Parallel()
 	for name, change := range map[string]func(*testing.T, *Experiment){
 		"chacha20, 8 bits": func(_ *testing.T, x *Experiment) {
@@ -92,7 +90,7 @@ func TestFidelitiesAgreeOnMaskedKinds(t *testing.T) {
 // A run that is stopped in a masked round resumes to the same models, though its nodes have lost
 // their secrets.
 func TestMaskedSystemResumes(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	x := vanishing(t, 7, 4, .15)
 	want, _ := digests(t, x, RunConfig{Seed: 5})
@@ -126,7 +124,7 @@ func (s stopAt) Handle(_ context.Context, r slog.Record) error {
 
 // One of two groups loses too many members. The model has the other's updates, in both fidelities.
 func TestFidelitiesAgreeOnLostGroups(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	x := vanishing(t, 76, 1, .5)
 	sameModels(t, x, RunConfig{Seed: 6})
@@ -138,11 +136,9 @@ func TestFidelitiesAgreeOnLostGroups(t *testing.T) {
 // Of 500 nodes a tenth leaves each round, at random steps. 99 of 100 rounds count every group.
 // The run fails if its coordinators count other groups than the results say.
 func TestMaskedFleetOf500(t *testing.T) {
-	if *maskedRounds == 0 {
-		t.Skip("needs -masked-rounds")
-	}
-	x := vanishing(t, 500, *maskedRounds, .1)
-	r, err := Run(context.Background(), x, RunConfig{Seed: 1, Fidelity: System,
+	tier.Scale.Require(t)
+	x := vanishing(t, 500, tier.Size(5), .1)
+	r, err := Run(testseed.Context(t), x, RunConfig{Seed: 1, Fidelity: System,
 		Progress: func(p Point) {
 			t.Logf("round %d: %d nodes left, %d updates, %d of %d groups", p.Round, p.Dropped, p.Counted,
 				p.GroupsCounted, p.Groups)

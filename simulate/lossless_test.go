@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/simulate/partition"
 )
@@ -15,7 +15,7 @@ func TestCodecKeepsTrees(t *testing.T) {
 	for _, fidelity := range []Fidelity{Math, System} {
 		t.Run(string(fidelity), func(t *testing.T) {
 			if fidelity == System {
-				slow.Proof(t)
+				tier.Long.Require(t)
 			}
 			x := Experiment{Name: "trees", Rounds: 4, Partition: partition.Settings{Nodes: 4},
 				Architecture: model.Architecture{Name: "trees", Depth: 4}}

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/simulate/partition"
 )
@@ -27,7 +27,7 @@ func finalAUC(t *testing.T, x Experiment) float64 {
 
 // The largest of the unequal nodes has hundreds of times the rows of the smallest.
 func TestMaskedModelsAreAsGoodAsPlainOnes(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	unequal := partition.Settings{Kind: "quantity-power-law", Nodes: 20, Exponent: 2}
 	for name, change := range map[string]func(*Experiment){
 		"defaults":        func(*Experiment) {},
@@ -80,7 +80,6 @@ func TestMaskedExperimentsWithholdEvaluations(t *testing.T) {
 }
 
 func TestMaskedExperimentsNeedGroups(t *testing.T) {
-	slow.Test(t)
 	few, sampled := maskedShoppers(2, 1), maskedShoppers(5, 1)
 	sampled.Architecture, sampled.Cohort.Nodes = model.Architecture{Name: "trees"}, 4
 	for want, x := range map[string]Experiment{"needs 3 updates": few, "waits for all nodes": sampled} {

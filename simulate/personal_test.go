@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/testutil/testseed"
 	"choir.example/simulate/partition"
 )
 
@@ -103,7 +104,7 @@ func TestSettingAsideIsRefused(t *testing.T) {
 		x := skewed()
 		x.Rounds = 1
 		c.change(&x)
-		if _, err := Run(t.Context(), x, RunConfig{}); err == nil ||
+		if _, err := Run(testseed.Context(t), x, RunConfig{}); err == nil ||
 			!strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v, want %q", err, c.want)
 		}

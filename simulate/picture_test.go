@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/internal/fixture"
@@ -15,7 +15,7 @@ import (
 // Picture shows who has which examples without a run: here one node for each device, with all
 // examples of the data set.
 func TestPictureOfAnExperiment(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	x := Experiment{
 		Name: "p", Data: dataset.DataSettings{Name: "fedprox-synthetic"},
 		Partition:    partition.Settings{Kind: "natural"},

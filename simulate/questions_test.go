@@ -3,12 +3,11 @@ package simulate
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/simulate/internal/fixture"
 )
 
@@ -33,7 +32,7 @@ func questions(t *testing.T) string {
 
 // Nodes that see some subjects often and others never learn better with logit adjustment.
 func TestQuestionsWithSkewedSubjects(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	b, _ := BuiltinNamed("banking77-questions")
 	x := b.Experiment
@@ -46,10 +45,8 @@ func TestQuestionsWithSkewedSubjects(t *testing.T) {
 
 // The built-in experiment keeps what it promises, on the real questions.
 func TestPublishedQuestions(t *testing.T) {
-	dir := os.Getenv("CHOIR_DATA")
-	if dir == "" {
-		t.Skip("CHOIR_DATA names no directory with data sets")
-	}
+	tier.Datasets.Require(t)
+	dir := tier.DataDir(t)
 	b, _ := BuiltinNamed("banking77-questions")
 	x := b.Experiment
 	x.Data.Path = filepath.Join(dir, "banking77")

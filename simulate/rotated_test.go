@@ -7,7 +7,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/testutil/python"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/simulate/partition"
 )
 
@@ -20,6 +20,7 @@ func rotating(t *testing.T, nodes, rounds int, dropout float64) Experiment {
 
 // One node has most of the rows. When it joins a cohort of small ones, the sum wraps.
 func TestFidelitiesAgreeOnAWrap(t *testing.T) {
+	tier.Long.Require(t)
 	x := rotating(t, 6, 5, 0)
 	x.Own = manyNodes(t, 6, 1200, 4).Own
 	x.Partition = partition.Settings{Kind: "quantity-power-law", Nodes: 6, Exponent: 6, Least: 2}
@@ -33,7 +34,7 @@ func TestFidelitiesAgreeOnAWrap(t *testing.T) {
 }
 
 func TestTheCodecLeavesSharedNoiseExact(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	x := maskedShoppers(3, 3)
 	x.Architecture.Hidden = []int{64, 64}
 	x.Privacy.Protect, x.Privacy.Epsilon, x.Privacy.Noise = fedavg.ProtectExample, 3, "shared"
@@ -49,7 +50,7 @@ func TestTheCodecLeavesSharedNoiseExact(t *testing.T) {
 }
 
 func TestFidelitiesAgreeOnRotatedKinds(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	t.Parallel()
 	for name, change := range map[string]func(*testing.T, *Experiment){
 		"nodes leave": func(_ *testing.T, x *Experiment) { x.Fleet.Dropout = .25 },

@@ -21,7 +21,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/federation"
 	"choir.example/simulate/internal/fixture"
@@ -169,7 +170,10 @@ func brokenRun(name string) (Experiment, RunConfig) {
 // A run of fidelity system that is killed or stopped during rounds, when some updates count
 // already, resumes to the same models and results as a run without interruptions.
 func TestSystemResumes(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
+	if when := os.Getenv(killedRun); when != "" {
+		runUntilKilled(t, when)
+	}
 	t.Parallel()
 	for name, c := range brokenRuns {
 		t.Run(name, func(t *testing.T) {
@@ -245,7 +249,7 @@ func kill(t *testing.T, name, dir string, at moment) {
 		t.Fatal(err)
 	}
 	ctx := fixture.Context(t)
-	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestKilledRun$")
+	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestSystemResumes$")
 	cmd.Env = append(os.Environ(), killedRun+"="+string(when))
 	out, err := cmd.CombinedOutput()
 	if exit := (*exec.ExitError)(nil); ctx.Err() != nil || !errors.As(err, &exit) ||
@@ -254,12 +258,8 @@ func kill(t *testing.T, name, dir string, at moment) {
 	}
 }
 
-// TestKilledRun runs in the process that kill starts.
-func TestKilledRun(t *testing.T) {
-	when := os.Getenv(killedRun)
-	if when == "" {
-		t.Skip("it kills its process, for TestSystemGoesOn")
-	}
+// runUntilKilled runs in the process that kill starts.
+func runUntilKilled(t *testing.T, when string) {
 	var k killed
 	if err := json.Unmarshal([]byte(when), &k); err != nil {
 		t.Fatal(err)
@@ -270,7 +270,7 @@ func TestKilledRun(t *testing.T) {
 	}}
 	x, cfg := brokenRun(k.Name)
 	cfg.Dir = k.Dir
-	r, err := c.run(t.Context(), x, cfg, brokenRuns[k.Name].bare)
+	r, err := c.run(testseed.Context(t), x, cfg, brokenRuns[k.Name].bare)
 	t.Fatalf("it was not killed: %+v, %v", r, err)
 }
 
@@ -309,7 +309,7 @@ func refuses(t *testing.T, words string, cure bool, x Experiment, cfg RunConfig)
 // Fidelity system refuses coordinators and nodes of another run, and does not touch a directory
 // with other content.
 func TestSystemRefusesAnotherRun(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	x, cfg, snapshot := stoppedRun(t)
 	other := cfg
@@ -345,7 +345,7 @@ func TestSystemRefusesAnotherRun(t *testing.T) {
 // A run can be resumed weeks later, after the certificates of its nodes have expired, as long as
 // those of its coordinators are valid.
 func TestSystemResumesAfterWeeks(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	x, cfg, snapshot := stoppedRun(t)
 	cfg.Start = snapshot
@@ -364,7 +364,7 @@ func TestSystemResumesAfterWeeks(t *testing.T) {
 
 // If files of a stopped run are damaged or missing, resuming it fails at once with the reason.
 func TestSystemRefusesDamagedFiles(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	x, cfg, snapshot := stoppedRun(t)
 	cfg.Start = snapshot

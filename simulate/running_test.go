@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/simulate/partition"
 )
 
 // The script reports the global variance as its loss.
 func TestRunningStatisticsInBothFidelities(t *testing.T) {
-	slow.Test(t)
+	tier.Programs.Require(t)
 	x := withTrainer(t, Experiment{Partition: partition.Settings{Nodes: 3}, Rounds: 3}, "json", `
 import choir
 @choir.trainer

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
@@ -19,6 +19,7 @@ func shadowed() Experiment {
 }
 
 func TestShadowInBothFidelities(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	var runs [2][]Point
 	for i, f := range []Fidelity{Math, System} {
@@ -61,7 +62,7 @@ func TestDownloadOfANodeThatMissedRounds(t *testing.T) {
 
 // Both fidelities train a model with a personal tensor from the same shadows.
 func TestTrainerWithAShadow(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	_, x := logisticPair(t)
 	x.Compression, x.Architecture.Personal = shadowed().Compression, []string{"bias"}
 	math, system := resultOf(t, x, RunConfig{}), resultOf(t, x, RunConfig{Fidelity: System})

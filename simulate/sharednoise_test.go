@@ -1,20 +1,15 @@
 package simulate
 
 import (
-	"flag"
 	"math"
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
-)
-
-var (
-	noiseSeeds = flag.Uint64("noise-seeds", 0, "run TestGainOfSharedNoise with so many seeds")
-	noiseFirst = flag.Uint64("noise-first", 0, "its first seed; defaults were chosen from 100 on")
 )
 
 func sharedNoise(epsilon float64, hideAmong int) fedavg.Privacy {
@@ -23,7 +18,7 @@ func sharedNoise(epsilon float64, hideAmong int) fedavg.Privacy {
 }
 
 func TestFidelitiesAgreeOnNoiseUnderMasks(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for _, noise := range []string{"own", "shared"} {
 		x := Experiment{Name: noise, Rounds: 3, Privacy: sharedNoise(3, 2)}
@@ -34,9 +29,7 @@ func TestFidelitiesAgreeOnNoiseUnderMasks(t *testing.T) {
 
 // Private runs name only epsilon and the masks. The shoppers' model is that of choir demo.
 func TestGainOfSharedNoise(t *testing.T) {
-	if *noiseSeeds == 0 {
-		t.Skip("needs -noise-seeds 20")
-	}
+	tier.Quality.Require(t)
 	for _, table := range []struct {
 		name, figure string
 		hideAmong    int
@@ -73,9 +66,11 @@ func TestGainOfSharedNoise(t *testing.T) {
 	}
 }
 
+// overSeeds returns a metric for each seed. The defaults were chosen on seeds from 100 on.
 func overSeeds(t *testing.T, x Experiment, loader *dataset.Loader, figure string) (all []float64) {
-	for seed := range *noiseSeeds {
-		r, err := Run(t.Context(), x, RunConfig{Seed: *noiseFirst + seed, Loader: loader, Workers: 1})
+	first := testseed.Of(t)
+	for seed := range uint64(tier.Size(20)) {
+		r, err := Run(t.Context(), x, RunConfig{Seed: first + seed, Loader: loader, Workers: 1})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,7 +9,8 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/simulate/attack"
 )
 
@@ -42,7 +43,7 @@ func (r remembering) Server(round *fedavg.Round) error {
 // A run that is resumed from any of its snapshots makes the same models as one without
 // interruptions.
 func TestSnapshotResumes(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for name, change := range map[string]func(x *Experiment){
 		"vectors everywhere": func(x *Experiment) { x.Own.Strategy = remembering{} },
 		"scaffold":           func(x *Experiment) { x.Strategy.Name = "scaffold" },
@@ -74,7 +75,7 @@ func TestSnapshotResumes(t *testing.T) {
 
 func snapshotGoesOn(t *testing.T, x Experiment) {
 	var kept [][]byte
-	whole, err := Run(t.Context(), x, RunConfig{Seed: 5, Keep: func(s *Snapshot) error {
+	whole, err := Run(testseed.Context(t), x, RunConfig{Seed: 5, Keep: func(s *Snapshot) error {
 		var b bytes.Buffer
 		_, err := s.WriteTo(&b)
 		kept = append(kept, b.Bytes())
@@ -88,7 +89,7 @@ func snapshotGoesOn(t *testing.T, x Experiment) {
 		if err != nil || s.Round != i+1 {
 			t.Fatalf("snapshot %d: %v", i, err)
 		}
-		again, err := Run(t.Context(), x, RunConfig{Seed: 5, Start: s})
+		again, err := Run(testseed.Context(t), x, RunConfig{Seed: 5, Start: s})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -103,15 +104,15 @@ func snapshotGoesOn(t *testing.T, x Experiment) {
 		}
 	}
 	s, _ := ReadSnapshot(bytes.NewReader(kept[0]))
-	if _, err := Run(t.Context(), x, RunConfig{Seed: 5, Start: s, Fidelity: System}); err == nil {
+	if _, err := Run(testseed.Context(t), x, RunConfig{Seed: 5, Start: s, Fidelity: System}); err == nil {
 		t.Error("fidelity system goes on from a snapshot of math, without coordinators and nodes")
 	}
-	if _, err := Run(t.Context(), x, RunConfig{Seed: 6, Start: s}); err == nil ||
+	if _, err := Run(testseed.Context(t), x, RunConfig{Seed: 6, Start: s}); err == nil ||
 		!strings.Contains(err.Error(), "belongs to another experiment or seed") {
 		t.Errorf("another seed: %v", err)
 	}
 	x.Local.LearningRate = .3
-	if _, err := Run(t.Context(), x, RunConfig{Seed: 5, Start: s}); err == nil ||
+	if _, err := Run(testseed.Context(t), x, RunConfig{Seed: 5, Start: s}); err == nil ||
 		!strings.Contains(err.Error(), "belongs to another experiment or seed") {
 		t.Errorf("another experiment: %v", err)
 	}

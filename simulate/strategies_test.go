@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 	"choir.example/simulate/partition"
 )
@@ -71,7 +70,6 @@ var strategySettings = []strategyCase{
 }
 
 func TestEveryStrategyLearns(t *testing.T) {
-	slow.Test(t)
 	var tested []string
 	for _, c := range strategySettings {
 		tested = append(tested, c.Name)

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/predict"
 )
 
@@ -39,7 +40,7 @@ func examples() (all []example) {
 	for _, name := range []string{"purchase", "recommend", "questions", "risk", "delivery"} {
 		for _, variant := range []string{"float32", "int8"} {
 			file := name + "-" + variant + ".safetensors"
-			r := must(predict.Load(must(os.ReadFile(filepath.Join(*models, file)))))
+			r := must(predict.Load(must(os.ReadFile(filepath.Join(tier.Setting("MODELS"), file)))))
 			questions := baskets()
 			if name != "recommend" {
 				questions = samples(name, r.Inputs)
@@ -153,6 +154,7 @@ func alike(got, want any) bool {
 }
 
 func TestAnswersInNode(t *testing.T) {
+	tier.Web.Require(t)
 	dir := install(t)
 	all := withOptions(examples())
 	script := fmt.Sprintf(`import { answers } from "./ask.mjs";

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/predict"
 
 	"github.com/chromedp/cdproto/cdp"
@@ -92,6 +93,7 @@ func (p *phone) ask(function string, all []example) []byte {
 }
 
 func TestAnswersInChromium(t *testing.T) {
+	tier.Web.Require(t)
 	p := openShop(t)
 	all := withOptions(examples())
 	compare(t, all, p.ask("answers", all))
@@ -99,6 +101,7 @@ func TestAnswersInChromium(t *testing.T) {
 
 // The page loads, recommends and answers after its server and the browser's HTTP cache are gone.
 func TestShopWorksOffline(t *testing.T) {
+	tier.Web.Require(t)
 	p := openShop(t)
 	p.server.Close()
 	p.do(chromedp.Func(func(ctx context.Context, target *chromedp.Target) error {
@@ -139,7 +142,7 @@ func TestShopWorksOffline(t *testing.T) {
 
 // offersAfter returns the names of the four gifts that model/predict offers after one.
 func offersAfter(gift string) (offers []string) {
-	read := func(name string) []byte { return must(os.ReadFile(filepath.Join(*models, name))) }
+	read := func(name string) []byte { return must(os.ReadFile(filepath.Join(tier.Setting("MODELS"), name))) }
 	names := strings.Split(string(read("recommend-items.txt")), "\n")
 	basket := []string{fmt.Sprint(slices.Index(names, gift) + 1)}
 	answer := must(must(predict.Load(read("recommend-int8.safetensors"))).Predict(

@@ -1,8 +1,9 @@
 // Package web tests the package for npm, in Node.js and in Chromium, and the page in examples/web.
-// npm/ has its JavaScript, and wasm/ its Go. The tests need two flags:
+// npm/ has its JavaScript, and wasm/ its Go. .ci/run web prepares and runs the tests. By hand:
 //
 //	go -C tools run ./release --npm
-//	CHOIR_KERNEL=go go test ./web -package $PWD/dist/choir-*.tgz -models DIR
+//	export CHOIR_TEST_PACKAGE=$(echo $PWD/dist/choir-*.tgz) CHOIR_TEST_MODELS=DIR
+//	CHOIR_TIER=full CHOIR_KERNEL=go go test ./web
 //
 // DIR has the files that the five demos leave in models/ with --keep. Plain Go kernels round as
 // WebAssembly does, so that near ties among items fall the same way.
@@ -11,7 +12,6 @@ package web
 import (
 	"bytes"
 	"compress/gzip"
-	"flag"
 	"image"
 	"image/png"
 	"math/rand/v2"
@@ -21,13 +21,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
-)
-
-var (
-	packed = flag.String("package", "", "the package for npm, choir-VERSION.tgz")
-	models = flag.String("models", "", "directory with the release files of the five demos")
 )
 
 func must[T any](v T, err error) T {
@@ -47,17 +43,15 @@ func check(t testing.TB, err error) {
 // install sets up a copy of examples/web as its README says, and adds the scripts of testdata.
 func install(t testing.TB) (dir string) {
 	t.Helper()
-	if *packed == "" || *models == "" {
-		t.Skip("needs -package and -models")
-	}
 	dir = t.TempDir()
 	for _, pattern := range []string{"../examples/web/*.*", "testdata/*.mjs"} {
 		for _, path := range must(filepath.Glob(pattern)) {
 			check(t, os.WriteFile(filepath.Join(dir, filepath.Base(path)), must(os.ReadFile(path)), 0o600))
 		}
 	}
-	check(t, os.CopyFS(filepath.Join(dir, "models"), os.DirFS(*models)))
-	run(t, dir, "", "npm", "install", "--prefix", ".", "--no-save", "--offline", "--no-audit", *packed)
+	check(t, os.CopyFS(filepath.Join(dir, "models"), os.DirFS(tier.Input(t, "MODELS"))))
+	run(t, dir, "", "npm", "install", "--prefix", ".", "--no-save", "--offline", "--no-audit",
+		tier.Input(t, "PACKAGE"))
 	return dir
 }
 
@@ -76,6 +70,7 @@ func run(t testing.TB, dir, input, program string, args ...string) []byte {
 
 // A page downloads at most 2 MB for the predictor, at the default level of gzip.
 func TestDownloadIsSmall(t *testing.T) {
+	tier.Web.Require(t)
 	dir, size := filepath.Join(install(t), "node_modules", "choir"), 0
 	for _, path := range append(must(filepath.Glob(dir+"/*.js")), dir+"/choir.wasm") {
 		var zipped bytes.Buffer
@@ -95,6 +90,7 @@ func TestDownloadIsSmall(t *testing.T) {
 
 // The module keeps the promises of choir.d.ts.
 func TestModule(t *testing.T) {
+	tier.Web.Require(t)
 	dir := install(t)
 	ids := (&data.Purchases{Items: make([]string, 3)}).Schema(2)
 	ids.LabelColumn().Categories = []string{"a", "1152921504606847000", "1152921504606847001"}

@@ -8,7 +8,7 @@ choir=$work/choir
 # lazy_gc COMMAND... lets compilers and linters spend memory to save time.
 lazy_gc() { GOGC=300 GOMEMLIMIT=3GiB "$@"; }
 
-build_choir() { go build -ldflags '-s -w' -o "$choir" ./cmd/choir; }
+build_choir() { lazy_gc go build -ldflags '-s -w' -o "$choir" ./cmd/choir; }
 
 # for_target OS ARCH COMMAND... runs the go command for another system.
 for_target() { GOOS=$1 GOARCH=$2 GOARM=6 "${@:3}"; }
@@ -24,10 +24,16 @@ have_commit() {
   return 1
 }
 
-# build_earlier COMMIT builds $work/choir-COMMIT.
+earlier_binary() { echo "$cache/releases/$(go env GOVERSION)/choir-$1"; }
+
+# build_earlier COMMIT builds its binary, unless an earlier run has.
 build_earlier() {
-  have_commit "$1" && mkdir "$work/$1" && git archive "$1" | tar x -C "$work/$1" &&
-    lazy_gc go -C "$work/$1" build -ldflags '-s -w' -o "$work/choir-$1" ./cmd/choir
+  local binary
+  binary=$(earlier_binary "$1")
+  [ ! -x "$binary" ] || return 0
+  have_commit "$1" && mkdir -p "$work/$1" "${binary%/*}" && git archive "$1" | tar x -C "$work/$1" &&
+    lazy_gc go -C "$work/$1" build -buildvcs=false -ldflags '-s -w' -o choir ./cmd/choir &&
+    mv "$work/$1/choir" "$binary"
 }
 
 # build_library builds $work/library/libchoir.so.
@@ -43,16 +49,4 @@ build_release() { lazy_gc go -C tools run ./release --out "$work/$1"; }
 run_demo() {
   once build_choir &&
     "$choir" demo -o json --seed "$1" --keep "$work/demo-$1" >"$work/demo-$1.json"
-}
-
-# precompile builds what the foreground of the whole check needs later, in that order. It checks
-# nothing: the stage that needs a build reports its failure.
-precompile() {
-  local commit
-  for commit in "${earlier[@]}"; do once build_earlier "$commit"; done
-  once build_target linux arm
-  once build_target linux arm64
-  once build_library
-  lazy_gc with_race build ./coordinator/... ./node/...
-  once build_release release
 }

@@ -1,21 +1,25 @@
-# Finds Go tests by name, so that stages need no change when tests move.
+# Runs Go tests through internal/testutil/runtests. Tests declare their suites in code.
 
-# Tests that have stages of their own. The stage tests leaves them out.
-onnx_tests='TestONNX[A-Za-z0-9_]*'
-deploy_tests='TestUnits|TestContainer|TestContainerRuns'
+build_runtests() { GOOS= GOARCH= CGO_ENABLED=0 go build -o "$work/runtests" ./internal/testutil/runtests; }
 
-# timed_tests prints the pattern of the tests that have a limit of real time.
-timed_tests() {
-  local names
-  names=$(files_with 'stopwatch\.Limit' '*_test.go' | xargs awk -F '[ (]' '
-    FNR == 1 { name = FILENAME }
-    /^func Test/ { name = $2 }
-    /stopwatch\.Limit/ { print name }' | sort -u)
-  if grep -v '^Test' <<<"$names" >&2; then
-    echo "no Test function stands above stopwatch.Limit" >&2
-    return 1
-  fi
-  paste -sd '|' - <<<"$names"
+runtests() { once build_runtests && "$work/runtests" -log "$results/tests.json" "$@"; }
+
+# run_suite SUITE[,SUITE...] [FLAG...] [PACKAGE...] runs the tests of suites. It bypasses Go's test
+# cache, which does not notice a change of other programs or of files outside the module.
+run_suite() { runtests "$1" -count=1 -timeout=4h "${@:2}"; }
+
+# run_alone is run_suite for one test at a time.
+run_alone() { runtests -p 1 "$1" -count=1 -timeout=4h -parallel=1 "${@:2}"; }
+
+# run_module DIRECTORY [FLAG...] runs all tests of another module.
+run_module() (once build_runtests && cd "$1" && runtests unit -count=1 "${@:2}" ./...)
+
+# with_choir COMMAND... lets the tests of live use the binary that other stages use, too.
+with_choir() { once build_choir && CHOIR_TEST_BINARY=$choir "$@"; }
+
+# with_earlier COMMIT COMMAND... also gives them the binary of an earlier release.
+with_earlier() {
+  once build_earlier "$1" && CHOIR_TEST_OLD=$(earlier_binary "$1") with_choir "${@:2}"
 }
 
 # files_with PATTERN PATHSPEC... lists the files that have a matching line, committed or not.
@@ -23,32 +27,3 @@ files_with() { git grep --untracked -lE "$1" -- "${@:2}"; }
 
 # packages_of reads names of files and lists their packages.
 packages_of() { sed -E 's|^|./|; s|/[^/]*$||' | sort -u; }
-
-# packages_with PATTERN [DIRECTORY] lists the packages that have a test whose whole name matches.
-# It fails if there is none.
-packages_with() {
-  files_with "^func ($1)\(" "${2:+$2/}*_test.go" | packages_of | grep . && return
-  echo "no test is called $1" >&2
-  return 1
-}
-
-# unskipped COMMAND... runs a verbose go test, and fails also if a test was skipped.
-unskipped() {
-  local output code=0
-  output=$("$@" 2>&1) || code=1
-  echo "$output"
-  if grep -B 1 -e '--- SKIP' -e 'no tests to run' <<<"$output"; then code=1; fi
-  return $code
-}
-
-# named_tests PATTERN [FLAG...] runs the tests whose whole name matches. None may be skipped.
-named_tests() {
-  local packages
-  packages=$(packages_with "$1") || return 1
-  unskipped go test -count=1 -v -run "^($1)\$" $packages "${@:2}"
-}
-
-# live_tests PATTERN [FLAG...] runs tests of the built binary. None may be skipped.
-live_tests() {
-  once build_choir && unskipped go test -count=1 -v -run "$1" ./live -binary "$choir" "${@:2}"
-}

@@ -11,7 +11,7 @@ install_program() {
   gcc) have gcc || apt_install gcc libc6-dev ;;
   browser) have chromium || have google-chrome || apt_install chromium ;;
   systemd) have systemd-analyze || apt_install systemd ;;
-  buildah | curl | openssl | python3) have "$1" || apt_install "$1" ;;
+  buildah | curl | openssl | python3 | wrk) have "$1" || apt_install "$1" ;;
   pip) python3 -m pip --version || apt_install python3-pip ;;
   npm) have npm node || apt_install nodejs npm ;;
   python-*) install_environment "${1#python-}" ;;
@@ -44,10 +44,15 @@ unpack_promtool() {
     dpkg -x prometheus_*.deb prometheus
 }
 
-# install_linters puts the pinned ruff and mypy into $work/linters: from conda-forge where there is
-# micromamba, otherwise from PyPI.
+ruff=0.16.9 mypy=1.20.0
+linters_dir() { echo "$cache/python/ruff-$ruff-mypy-$mypy"; }
+
+# install_linters installs the pinned ruff and mypy: from conda-forge where there is micromamba,
+# otherwise from PyPI.
 install_linters() {
-  local ruff=0.16.9 mypy=1.20.0 dir=$work/linters
+  local dir
+  dir=$(linters_dir)
+  PATH=$dir/bin:$PATH
   [[ $(ruff --version) = "ruff $ruff" && $(mypy --version) = "mypy $mypy "* ]] 2>/dev/null && return
   have micromamba &&
     micromamba create -q -y -p "$dir" --override-channels -c conda-forge ruff=$ruff mypy=$mypy &&

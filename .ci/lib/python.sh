@@ -1,7 +1,7 @@
-# Environments with Python's libraries, and the Go tests that need them.
+# Environments with Python's libraries.
 
 # The sections of .ci/requirements.txt. A variable may name a Python that already has a section's
-# libraries. Only the stages python and encoders use it.
+# libraries. Only the stages python, graphs and encoders use it.
 environments=(libraries flower oldest-flower mlflow)
 given_libraries=${CHOIR_PYTHON:-}
 unset CHOIR_PYTHON
@@ -15,7 +15,12 @@ given_python() {
   esac
 }
 
-python_of() { given_python "$1" | grep . || echo "$work/python-$1/bin/python"; }
+python_of() { given_python "$1" | grep . || echo "$(environment_dir "$1")/bin/python"; }
+
+# environment_dir ENVIRONMENT prints a directory that changes with the pins and with Python.
+environment_dir() {
+  echo "$cache/python/$1-$({ pins "$1" && python3 -VV; } | git hash-object --stdin | cut -c1-12)"
+}
 
 # pins ENVIRONMENT prints its section, and main_pins the part above its dependencies.
 pins() { awk -v name="$1" '/^## / { on = $2 == name; next } on && NF' .ci/requirements.txt; }
@@ -36,11 +41,14 @@ pip_into() {
       --only-binary :all: "${@:2}"
 }
 
-# install_environment ENVIRONMENT installs its pins. LightGBM needs the OpenMP of gcc.
+# install_environment ENVIRONMENT installs its pins, unless an earlier run has. LightGBM needs the
+# OpenMP of gcc.
 install_environment() {
-  need gcc || return 1
-  [ -n "$(given_python "$1")" ] ||
-    pip_into "$work/python-$1" --no-deps $(pins "$1" | grep -v '^#')
+  local dir
+  need gcc python3 || return 1
+  dir=$(environment_dir "$1")
+  [[ -n $(given_python "$1") || -f $dir/installed ]] ||
+    { pip_into "$dir" --no-deps $(pins "$1" | grep -v '^#') && touch "$dir/installed"; }
 }
 
 # in_python ENVIRONMENT COMMAND... runs a command whose python3 and CHOIR_PYTHON have the libraries.
@@ -48,7 +56,7 @@ in_python() (
   need "python-$1" || exit 1
   CHOIR_PYTHON=$(command -v "$(python_of "$1")") || { echo "no Python: $(python_of "$1")"; exit 1; }
   [[ $CHOIR_PYTHON = /* ]] || CHOIR_PYTHON=$PWD/$CHOIR_PYTHON
-  export CHOIR_PYTHON PATH=${CHOIR_PYTHON%/*}:$PATH CHOIR_PYTHON_REQUIRED=1
+  export CHOIR_PYTHON PATH=${CHOIR_PYTHON%/*}:$PATH
   export OMP_NUM_THREADS=1 OPENBLAS_NUM_THREADS=1 HF_HUB_OFFLINE=1 HF_HUB_DISABLE_TELEMETRY=1
   export FLWR_TELEMETRY_ENABLED=0 FLWR_DISABLE_UPDATE_CHECK=1
   unset PYTHONDONTWRITEBYTECODE # or each process would compile PyTorch again
@@ -59,16 +67,4 @@ in_python() (
 given_offline=${HF_HUB_OFFLINE:-0}
 fetch_encoders() {
   HF_HUB_OFFLINE=$given_offline "$CHOIR_PYTHON" internal/encoder/testdata/published.py fetch
-}
-
-# python_tests [ENVIRONMENT] prints the pattern of the tests that need more than Python's standard
-# library, which they call "json": all, or those of one environment. Such a test asks for its
-# libraries in its own body; otherwise it fails in the stage tests.
-python_tests() {
-  local asks='(python[.](With|Trainer|Packaged)|withTrainer)[(]'
-  files_with "$asks" '*_test.go' | xargs awk -F '[ (]' -v asks="$asks" -v want="${1:-}" '
-    FNR == 1 || /^func / { name = /^func Test/ ? $2 : "" }
-    { needs = /"flwr"/ ? "flower" : /"mlflow"/ ? "mlflow" : "libraries" }
-    name && $0 ~ asks && !/"json"/ && (!want || want ~ needs) { print name }
-  ' | sort -u | paste -sd '|' - | grep .
 }

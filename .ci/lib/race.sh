@@ -6,7 +6,7 @@
 # at once. An overlay of runtime/time.go gives these timers the context of the current processor,
 # as timers outside of bubbles have. .ci/detector shows the crash, and that races are still found.
 
-# with_race build|test ARGUMENT... runs go build or go test with the race detector.
+# with_race COMMAND... appends the flags of the race detector to a command that runs tests.
 with_race() {
   # The arithmetic of keys and signatures works on its own variables. Watching it would make every
   # handshake four times slower.
@@ -14,11 +14,11 @@ with_race() {
   need gcc || return 1
   if once write_timer_overlay; then
     flags+=(-overlay "$work/timers.json")
-  elif [ "$1" = test ]; then
+  else
     echo "this Go does not take the overlay; tests run on one processor, so timers cannot collide"
     flags+=(-cpu 1)
   fi
-  CGO_ENABLED=1 go "$1" -race "${flags[@]}" "${@:2}"
+  CGO_ENABLED=1 "$@" -race "${flags[@]}"
 }
 
 # write_timer_overlay fails if the runtime has changed, or if Go refuses to replace its files, as
@@ -32,4 +32,43 @@ write_timer_overlay() {
   [ "$(diff "$source" "$work/timers.txt" | grep -c '^>')" = 2 ] || return 1
   printf '{"Replace": {"%s": "%s"}}\n' "$source" "$work/timers.txt" >"$work/timers.json"
   CGO_ENABLED=1 go build -race -overlay "$work/timers.json" runtime
+}
+
+watched=(coordinator node privacy)
+
+# Lines that start a goroutine.
+starts='^[[:space:]]*go [a-zA-Z_(]|\.Go\(|time\.AfterFunc\(|httptest\.New(TLS|Unstarted)?Server'
+
+# Long sweeps on one goroutine.
+sweeps='FlippedBit(In|Of|sOf|sNever)|AFaultAtEachWrite'
+
+# detect TIER ARGUMENT... runs tests with the detector.
+detect() { with_race runtests "$@" -parallel=3 -timeout=60m -skip="$sweeps"; }
+
+# concurrent_packages lists the packages whose product code starts goroutines, and the inner parts
+# of coordinator and node whose tests start a federation or run in virtual time.
+concurrent_packages() {
+  {
+    files_with "$starts" "${watched[@]/%//*.go}" ':!*_test.go'
+    files_with '/internal/(fedtest|fixture)"|"testing/synctest"' \
+      {coordinator,node}'/internal/*_test.go'
+  } | packages_of
+}
+
+# race_packages TIER runs all tests of those packages.
+race_packages() {
+  local packages
+  packages=$(concurrent_packages)
+  [ -n "$packages" ] || { echo 'found no code that starts goroutines'; return 1; }
+  detect "$1" $packages
+}
+
+# race_files TIER runs the test files that start goroutines in all other packages.
+race_files() {
+  local covered files names
+  covered=$(concurrent_packages | cut -c3- | paste -sd '|' -)
+  files=$(files_with "$starts" "${watched[@]/%//*_test.go}" | grep -vE "^($covered)/[^/]*\$")
+  names=$(grep -ho '^func Test[A-Za-z0-9_]*' $files </dev/null | cut -c6- | paste -sd '|' -)
+  [ -n "$names" ] || { echo 'found no tests that start goroutines'; return 1; }
+  detect "$1" -run "^($names)\$" $(packages_of <<<"$files")
 }

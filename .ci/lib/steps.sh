@@ -1,36 +1,27 @@
 # Runs steps and records their results. $work is a directory that all stages of one run share.
 
-# step TITLE COMMAND... prints the command's real time and CPU time, and its output if it failed.
+# step TITLE COMMAND... prints the command's real time and CPU time, and records its output.
 step() {
-  local title=$1 TIMEFORMAT='%0R %0U %0S' code=0 log real user system took report
-  log=$(mktemp)
-  { time { ("${@:2}") >"$log" 2>&1 || code=1; }; } 2>"$log.time"
+  local title=$1 TIMEFORMAT='%0R %0U %0S' verdict=ok log real user system counts
+  log=$(mktemp "$work/step.XXXXXX")
+  { time { ("${@:2}") >"$log" 2>&1 || verdict=FAIL; }; } 2>"$log.time"
   read -r real user system < <(tail -n 1 "$log.time")
-  took=$(printf '%4ds %4ds CPU' "$real" $((user + system)))
-  if [ $code = 0 ]; then
-    printf 'ok   %s  %s: %s\n' "$took" "$stage" "$title"
-    return 0
-  fi
-  # What tests say may stand far above the end.
-  report=$(
-    grep -aE '^(FAIL[[:space:]]+[^[:space:]]|signal: )' "$log" | head -n 5
-    grep -aE -m 1 -A 14 '^(panic|fatal error|SIG[A-Z]+): ' "$log" | cut -c1-200
-    grep -aE '^ *(--- FAIL|[a-z_0-9]+_test\.go:[0-9]+: )' "$log" | cut -c1-500 | head -n 40
-    grep -aE -B 8 '^ *FAIL: testdata/' "$log" | cut -c1-500 | head -n 60
-    tail -n 120 "$log"
-  )
-  printf 'FAIL %s  %s: %s\n%s\n' "$took" "$stage" "$title" "$report"
-  echo "$stage: $title" >>"$work/failed"
+  counts=$(grep -aE '^[0-9]+ passed, ' "$log" | paste -sd ';' -)
+  printf '%-4s %4ds %4ds CPU  %s: %s\n' $verdict "$real" $((user + system)) "$stage" \
+    "$title${counts:+ ($counts)}"
+  cat "$log" >>"$results/log"
+  grep -a '^SKIP ' "$log" | cut -c6- | while read -r line; do skip "$title" "$line"; done
+  [ $verdict = ok ] || fail "$title" "$log"
 }
 
-# skip TITLE REASON says that this machine cannot run a step.
-skip() { printf 'SKIP                  %s: %s: %s\n' "$stage" "$1" "$2"; }
+# skip TITLE REASON records that this machine cannot run something.
+skip() { printf '  %s: %s: %s\n' "$stage" "$1" "$2" >>"$results/skipped"; }
 
-# fail TEXT records a failure outside of a step.
+# fail TITLE LOG records a failure, with the failing tests in the log or else with its end.
 fail() {
-  printf 'FAIL                  %s\n' "$1"
-  echo "$1" >>"$work/failed"
-}
+  printf '\n=== %s: %s (.ci/run %s)\n' "$stage" "$1" "$stage"
+  if grep -aq '^repeat: ' "$2"; then sed -n '/^--- FAIL: /,$p' "$2"; else tail -n 120 "$2"; fi
+} >>"$results/failed"
 
 # once COMMAND... runs a command at most once in a run. Other callers wait for it, and get the same
 # output and exit code.

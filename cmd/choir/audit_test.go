@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )
@@ -48,7 +48,6 @@ func foundation(t *testing.T) (bundle []byte, fingerprint string) {
 }
 
 func TestAuditVerify(t *testing.T) {
-	slow.Test(t)
 	dir := t.TempDir()
 	bundle, root := foundation(t)
 	_, other := foundation(t)
@@ -204,7 +203,7 @@ func TestAuditVerifyJSON(t *testing.T) {
 // A large file that is not a bundle is refused without being held in memory, even if it starts like
 // one.
 func TestAuditVerifyOfALargeFile(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for name, c := range map[string]struct {
 		begin string
 		size  int64
@@ -217,7 +216,7 @@ func TestAuditVerifyOfALargeFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := os.Truncate(path, c.size); err != nil {
-			t.Skipf("no sparse files here: %v", err)
+			tier.Unsupported(t, "no sparse files here: %v", err)
 		}
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)

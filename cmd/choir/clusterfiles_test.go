@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -56,7 +56,7 @@ type indexedJob struct {
 // pods how many there are, because Kubernetes only gives them their own number. All pods together
 // run the sweep.
 func TestKubernetesSweep(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	text, err := os.ReadFile(filepath.Join("..", "..", "deploy", "kubernetes", "sweep.yaml"))
 	if err != nil {
@@ -104,11 +104,11 @@ func TestKubernetesSweep(t *testing.T) {
 
 // All tasks of the array together run the sweep.
 func TestSlurmSweep(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	t.Parallel()
 	bash, err := exec.LookPath("bash")
 	if err != nil {
-		t.Skip("there is no bash here")
+		t.Fatal(err)
 	}
 	text, err := os.ReadFile(filepath.Join("..", "..", "deploy", "slurm", "sweep.sbatch"))
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 
 	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/coordinator/web"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 
 	"github.com/chromedp/chromedp"
 )
@@ -18,7 +18,7 @@ import (
 // Neither a page of the console nor the privacy report scrolls sideways on a telephone, as a whole
 // or in a part, with few nodes or many.
 func TestPagesFitATelephone(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	for _, nodes := range []int{3, 500} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			b, f := openTab(t), newTroubledFleet(t, nodes)

@@ -22,7 +22,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/seal"
@@ -60,7 +61,7 @@ func startSite(t *testing.T) *consoleSite {
 		parts = append(parts, data.Split(schema, p, 0))
 	}
 	dir, network := t.TempDir(), federation.NewNetwork()
-	f, err := federation.Start(t.Context(), federation.FederationConfig{
+	f, err := federation.Start(testseed.Context(t), federation.FederationConfig{
 		Dir: filepath.Join(dir, "site"), Cluster: "shop", Coordinators: 3, Schema: schema, Parts: parts,
 		Network: network, Log: slog.New(slog.DiscardHandler),
 	})
@@ -182,7 +183,7 @@ func newReader(t *testing.T) *reader {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &reader{t, http.Client{Jar: jar, Timeout: 20 * time.Second,
+	r := &reader{t, http.Client{Jar: jar, Timeout: tier.Timeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse
 		}}}
@@ -215,7 +216,7 @@ func (r *reader) read(url string, change func(*http.Request)) (*http.Response, s
 // The console, from the outside in: who gets to the pages, and what survives the death of a
 // coordinator.
 func TestConsole(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	s := startSite(t)
 	t.Run("lets in one browser only", func(t *testing.T) { testOneBrowser(t, s) })
 	t.Run("is for officers and auditors, too", func(t *testing.T) { testOtherRoles(t, s) })
@@ -406,7 +407,7 @@ func browserPath(t *testing.T) string {
 			return path
 		}
 	}
-	t.Skipf("no browser: none of %s is on the path", strings.Join(names, ", "))
+	t.Fatalf("no browser: none of %s is on the path", strings.Join(names, ", "))
 	return ""
 }
 

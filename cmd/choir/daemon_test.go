@@ -15,6 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/setting"
+	"choir.example/internal/testutil/tier"
 )
 
 // SIGHUP reloads the configuration.
@@ -40,7 +41,7 @@ func TestReloadOnSIGHUP(t *testing.T) {
 			level.Level() != slog.LevelError {
 			t.Errorf("level %v, said %q", level.Level(), line)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(tier.Timeout):
 		t.Fatal("SIGHUP did not lead to a reload")
 	}
 }

@@ -8,12 +8,14 @@ import (
 	"testing/synctest"
 
 	"choir.example/internal/encoder/encodertest"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/store"
 )
 
 // A private job with an encoder needs public texts if it recurs. With them, each day's run trains
 // on the texts that have come since.
 func TestDailyPrivateJobWithAnEncoder(t *testing.T) {
+	tier.Long.Require(t)
 	for _, name := range []string{"HOME", "XDG_CACHE_HOME", "LocalAppData"} {
 		t.Setenv(name, t.TempDir())
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"flag"
 	"fmt"
 	"io"
 	"math"
@@ -20,24 +19,29 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/meanratio"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/node/store"
 )
 
-var (
-	dailyDays   = flag.Int("daily-days", 24, "days of TestDailyPrivateJob; 730 is the full test")
-	dailyWindow = flag.Int("daily-window", 3, "its window in days; 30 is the full test")
-	dailyRows   = flag.Int("daily-rows", 100, "rows that each of its shops gets a day")
-	dailySeed   = flag.Uint64("daily-seed", 1, "seed of its data")
-	dailyKeys   = flag.String("daily-keys", "", "further keys of its privacy, each after a comma")
-)
+// dailyDays is how long a daily job runs.
+func dailyDays() int { return tier.Size(24) }
+
+// dailyWindow is the job's window in days. The full window of 30 days needs four times as many.
+func dailyWindow() int {
+	if dailyDays() >= 120 {
+		return 30
+	}
+	return 3
+}
 
 const (
 	dailyCap   = 8
 	dailyShops = 3
+	dailyRows  = 100    // for each shop and day
 	dailyHeld  = 12_000 // rows for public validation, and for the last model's AUC
 	aDay       = 24 * time.Hour
 )
@@ -48,25 +52,25 @@ const (
 //
 // Machines run once a day until the job rests, because idle seconds cost more than rounds.
 func TestDailyPrivateJob(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	var private, plain *daily
 	t.Run("job", func(t *testing.T) {
 		t.Run("private", func(t *testing.T) {
-			private = runDaily(t, &daily{private: true, rows: *dailyRows, keys: *dailyKeys})
+			private = runDaily(t, &daily{private: true, rows: dailyRows})
 		})
-		if *dailyWindow >= 30 {
-			t.Run("plain", func(t *testing.T) { plain = runDaily(t, &daily{rows: *dailyRows}) })
+		if dailyWindow() >= 30 {
+			t.Run("plain", func(t *testing.T) { plain = runDaily(t, &daily{rows: dailyRows}) })
 		}
 	})
 	if t.Failed() || private == nil {
 		return
 	}
 	most := private.mostEpsilon()
-	t.Logf("%d days: %d rows counted, most epsilon of a row %.4f", *dailyDays, len(private.read), most)
+	t.Logf("%d days: %d rows counted, most epsilon of a row %.4f", dailyDays(), len(private.read), most)
 	if most > dailyCap || most < dailyCap-.5 {
 		t.Errorf("the most that a row has spent is %.4f, want just below %d", most, dailyCap)
 	}
-	if want := *dailyDays - 4*private.restores - 1; private.runs < want {
+	if want := dailyDays() - 4*private.restores - 1; private.runs < want {
 		t.Errorf("%d runs, want at least %d", private.runs, want)
 	}
 	if plain != nil && private.auc < plain.auc-.03 {
@@ -99,14 +103,10 @@ var dailyLabels = map[string]*dailyLabel{
 		}},
 }
 
-var dailyBias = flag.Bool("daily-bias", false, "run TestOnlyPlainClippingBiasesDailyAnswers")
-
 // After the last run, the mean of a number and the share of yes or of every class are right within
 // 15 %.
 func TestOnlyPlainClippingBiasesDailyAnswers(t *testing.T) {
-	if !*dailyBias {
-		t.Skip("thirty federations take some minutes; set -daily-bias")
-	}
+	tier.Quality.Require(t)
 	check := func(name string, label *dailyLabel, keys string, want bool) {
 		ratios := meanDailyRatios(t, name, label, keys)
 		t.Logf("%s%s: mean answers over mean labels %.2f", name, keys, ratios)
@@ -122,13 +122,13 @@ func TestOnlyPlainClippingBiasesDailyAnswers(t *testing.T) {
 	}
 }
 
-// meanDailyRatios averages daily.ratios over several federations with many rows. Their noise is
-// secret, and moves a rare class of a single one by some 7 %.
+// meanDailyRatios averages daily.ratios over several federations with many rows. Noise
+// moves a rare class of a single one by some 7 %.
 func meanDailyRatios(t *testing.T, name string, l *dailyLabel, keys string) []float64 {
 	all := make([]daily, 6)
 	t.Run(name+keys, func(t *testing.T) {
 		for i := range all {
-			all[i] = daily{private: true, draw: uint64(i), rows: 5 * *dailyRows, keys: keys, label: l}
+			all[i] = daily{private: true, draw: uint64(i), rows: 5 * dailyRows, keys: keys, label: l}
 			t.Run(fmt.Sprint(i), func(t *testing.T) { runDaily(t, &all[i]) })
 		}
 	})
@@ -176,7 +176,7 @@ type dailyReads struct{ statistics, trainings int }
 func runDaily(t *testing.T, d *daily) *daily {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		d.life, d.read = newLife(t, *dailySeed+d.draw), map[dailyRow]dailyReads{}
+		d.life, d.read = newLife(t, testseed.Of(t)+1+d.draw), map[dailyRow]dailyReads{}
 		defer d.end()
 		if fault := faultOf(d.run); fault != nil {
 			t.Fatalf("%s\n%s", fault.text, strings.Join(d.story[max(len(d.story)-20, 0):], "\n"))
@@ -189,7 +189,7 @@ func runDaily(t *testing.T, d *daily) *daily {
 func (d *daily) run() {
 	d.generate()
 	d.found()
-	for day := range *dailyDays {
+	for day := range dailyDays() {
 		morning := time.Now()
 		for i, s := range d.shops {
 			d.switchOn(s)
@@ -204,7 +204,7 @@ func (d *daily) run() {
 			s.stop()
 			s.node = nil
 		}
-		if day == *dailyDays-1 {
+		if day == dailyDays()-1 {
 			break
 		}
 		d.night(day)
@@ -228,7 +228,7 @@ func (d *daily) offline(format string, args ...any) {
 
 // generate makes the sessions of all days, and gives their schema a key.
 func (d *daily) generate() {
-	n := dailyHeld + *dailyDays*d.rows*dailyShops
+	n := dailyHeld + dailyDays()*d.rows*dailyShops
 	d.offline("data generate shop --to ./shop --seed %d --sessions %d --users %d", d.seed, n, n/8)
 	file, err := os.ReadFile(d.path("shop/sessions.csv"))
 	d.must(err)
@@ -300,7 +300,7 @@ func (d *daily) submit() {
 	const job = "name: daily\nschema: schema.yaml\nevery: 24h\nvalidation: public.csv\n" +
 		"student_rows: 64\nstudent_epochs: 1\n"
 	path := d.write("job.yaml", job+"window: %dd\nprivacy: {protect: example, epsilon: %d%s}\n",
-		*dailyWindow, dailyCap, d.keys)
+		dailyWindow(), dailyCap, d.keys)
 	file, err := jobfile.Read(path, jobfile.Overrides{}, io.Discard)
 	d.must(err)
 	settings, err := jobspec.Settings(file.Spec)
@@ -320,7 +320,7 @@ func (d *daily) export(shop, day int) {
 	for i := max(day-2, 0)*each + shop; i < (day+1)*each; i += dailyShops {
 		file.WriteString(d.sessions[i])
 	}
-	table, keep := d.shops[shop].node.Store(), time.Duration(*dailyWindow)*aDay-aDay/2
+	table, keep := d.shops[shop].node.Store(), time.Duration(dailyWindow())*aDay-aDay/2
 	if d.private {
 		keep += 3 * aDay // the job must leave them out by itself
 	}
@@ -370,7 +370,7 @@ func (d *daily) count(shop int, since time.Time) {
 	if since.YearDay() != time.Now().YearDay() {
 		d.failf(ruleWorks, "a run lasted over midnight, which this count does not allow for")
 	}
-	rows, from := n.Store().Snapshot(), since.Truncate(aDay).AddDate(0, 0, 1-*dailyWindow).Unix()
+	rows, from := n.Store().Snapshot(), since.Truncate(aDay).AddDate(0, 0, 1-dailyWindow()).Unix()
 	defer rows.Close()
 	first, end := rows.Schema().Place("session")
 	d.must(rows.Scan(func(values data.Row, m *store.Meta) error {
@@ -386,7 +386,7 @@ func (d *daily) count(shop int, since time.Time) {
 // night lets a day pass. The coordinator is lost twice and a shop once, each two days after a
 // backup.
 func (d *daily) night(day int) {
-	at := func(eighths, later int) bool { return d.private && day == *dailyDays*eighths/8+later }
+	at := func(eighths, later int) bool { return d.private && day == dailyDays()*eighths/8+later }
 	shop := d.shops[0]
 	switch {
 	case at(1, 0), at(6, 0):

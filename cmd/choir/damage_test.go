@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"flag"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -22,16 +21,13 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/localnode"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node"
 	"choir.example/node/inference"
 	"choir.example/node/store"
 
 	"google.golang.org/grpc/test/bufconn"
 )
-
-var everyDamage = flag.Bool("every-damage", false,
-	"TestDamageToEachFile does each kind of damage to each file, and not one kind")
 
 // harm is a kind of damage. It returns what is left of a file; nil removes it.
 type harm struct {
@@ -72,7 +68,8 @@ type damagedShop struct {
 
 // The test walks the directory, so it also damages files that were added after it was written.
 func TestDamageToEachFile(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
+	exhaustive := tier.Soak.Enabled()
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		d := &damagedShop{life: newLife(t, 0)}
@@ -93,12 +90,12 @@ func TestDamageToEachFile(t *testing.T) {
 				inVersion := j == 0 && strings.HasPrefix(name, "release-")
 				ofRows := name == store.FileName && j == 0 || name == journalFile && h.name == "wiped" ||
 					filepath.Base(name) == store.FileName && h.name == "removed"
-				if *everyDamage || inVersion || ofRows || j == i%len(harms) && !isSpare {
+				if exhaustive || inVersion || ofRows || j == i%len(harms) && !isSpare {
 					try(h, name)
 				}
 				// Who removes both copies starts over, unless other files tell of them.
 				known := h.name != "removed" || slices.Contains([]string{"ledger", "erasures"}, name)
-				if d.hasSpare(name) && known && (*everyDamage || j == 1 || h.name == "removed") {
+				if d.hasSpare(name) && known && (exhaustive || j == 1 || h.name == "removed") {
 					try(h, name, "spare/"+name)
 				}
 			}
@@ -486,6 +483,7 @@ func (d *damagedShop) follow(message string) {
 }
 
 func TestLostLedgerGivesNoBudgetBack(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	moveShop(t, ownLimit, func(m *removal, n1 *lifeShop) {
 		m.train(2, "", shops(n1), n1)

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // keys lists the keys of a decoded JSON value, nested with dots; of a list those of its first
@@ -37,7 +37,6 @@ func keys(prefix string, v any) []string {
 
 // Exactly one JSON object comes on standard output, with the keys that scripts rely on.
 func TestDemoJSON(t *testing.T) {
-	slow.Test(t)
 	dir := filepath.Join(t.TempDir(), "kept")
 	out, errs, code := choir(t, "demo", "--rounds", "2", "--nodes", "3", "--seed", "5", "-o", "json",
 		"--keep", dir)
@@ -93,7 +92,7 @@ func TestDemoJSON(t *testing.T) {
 // hardly learnt, so its student misses the gate. The other results are there, and failover is an
 // object although no coordinator was killed.
 func TestDemoFails(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	dir := filepath.Join(t.TempDir(), "kept")
 	out, errs, code := choir(t, "demo", "--rounds", "1", "--nodes", "100", "--seed", "2", "--no-kill",
 		"--coordinators", "1", "-o", "json", "--keep", dir)
@@ -128,7 +127,7 @@ func TestDemoFails(t *testing.T) {
 
 // An interrupted demo prints one line, exits 1 and leaves no files.
 func TestDemoInterrupted(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Setenv("TMPDIR", t.TempDir())
 	ctx, cancel := context.WithCancel(t.Context())
 	var out bytes.Buffer

@@ -4,13 +4,11 @@ import (
 	"encoding/json"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
 	"choir.example/model"
 )
 
 // Every named architecture can be described, and the sums over its layers are right.
 func TestDescribeEveryArchitecture(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	for _, name := range model.Architectures() {
 		out, errs, code := choir(t, "model", "describe", name, "-o", "json")

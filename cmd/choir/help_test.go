@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 
 	"github.com/alecthomas/kong"
 )
@@ -25,7 +25,6 @@ func commands(t *testing.T) []*kong.Node {
 // Every command explains itself with an example that starts with its own name and that the parser
 // takes.
 func TestEveryCommandHasAnExample(t *testing.T) {
-	slow.Test(t)
 	for _, leaf := range commands(t) {
 		words := strings.Fields(leaf.FullPath())[1:]
 		var short []string
@@ -167,9 +166,10 @@ func TestCompletion(t *testing.T) {
 
 // In bash, what may follow is offered: commands, then flags and fixed values.
 func TestCompletionInBash(t *testing.T) {
+	tier.Programs.Require(t)
 	bash, err := exec.LookPath("bash")
 	if err != nil {
-		t.Skip("there is no bash here")
+		t.Fatal(err)
 	}
 	script, _, _ := choir(t, "completion", "bash")
 	for typed, want := range map[string]string{

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -19,7 +19,7 @@ import (
 // The verifier accepts every history that the replicated state records, whatever coordinators,
 // nodes and operators ask for. So a bundle that does not verify was not written by the state.
 func TestAuditLogOfRandomHistoryVerifies(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	seen := map[audit.Kind]int{}
 	for seed := range uint64(20) {

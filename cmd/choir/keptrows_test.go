@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // comeBack lets a node leave with its rows, and enrols another name in its directory.
@@ -19,6 +19,7 @@ func (m *removal) comeBack(old *lifeShop, name string) *lifeShop {
 }
 
 func TestKeptRowsKeepWhatTheyHaveSpent(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	for _, limit := range []string{ownLimit, ""} { // the owner's, or the officer's
 		moveShop(t, limit, func(m *removal, n1 *lifeShop) {
@@ -36,7 +37,7 @@ func TestKeptRowsKeepWhatTheyHaveSpent(t *testing.T) {
 }
 
 func TestTheOfficerRepeatsAnErasureForASuccessor(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	moveShop(t, "erasures: {delay: 5m}", func(m *removal, n1 *lifeShop) {
 		m.capAt(3)

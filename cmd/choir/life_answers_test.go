@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // waiting runs a command that takes longer than life.command allows.
@@ -48,7 +48,7 @@ func TestEraseWaitsForAnswers(t *testing.T) {
 // Two nodes cannot reach all rows. The officer sees why, their owners follow the cures, and the
 // order closes.
 func TestPartialErasuresAreCured(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	recallStory(t, func(l *life) {
 		const erase = "privacy erase --owner u7 --context ./olga "

@@ -3,14 +3,14 @@ package main
 import (
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/store"
 )
 
 // Random lives hardly ever change enough for a job to forget rows. This one does, so its release is
 // judged on only the newest rows, and says so.
 func TestALifeForgetsAfterAChange(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	recallStory(t, func(l *life) {
 		l.trainJob("daily", 1, "every: 3m")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
@@ -169,6 +170,7 @@ func (l *life) wantLetters(s *lifeShop, id string, visible, stored int) {
 }
 
 func TestErasureAcrossTheFleet(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	const anna = "anna-1984-zq"
 	inShops(t, func(l *life) {
@@ -246,6 +248,7 @@ func TestErasureAcrossTheFleet(t *testing.T) {
 }
 
 func TestNodesLeave(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	inShops(t, func(l *life) {
 		l.train("recommend: counts")

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 )
@@ -64,7 +64,7 @@ func (l *life) since(older string) (verdicts []string) {
 // An operator puts back an old copy of the coordinator's disk. Its log then grows in another way.
 // Nodes notice, and go on serving; a restore by the root ends the fork.
 func TestNodesNoticeADiskThatWasRolledBack(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	story := func(l *life) bool {
 		n1 := l.shops[0]

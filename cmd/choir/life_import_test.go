@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"choir.example/internal/raw"
-	"choir.example/internal/testutil/slow"
 	"choir.example/internal/testutil/slowline"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
@@ -136,7 +136,7 @@ func aucOf(m *model.Model, rows []*rawRow) float64 {
 }
 
 func TestImportedModelTrainsOn(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	const (
 		all, body = "body.0 body.3 head", "architecture: {frozen: [body.*]}\n"
@@ -178,7 +178,7 @@ func TestImportedModelTrainsOn(t *testing.T) {
 
 // A job of defaults ends by itself. Its frozen body crosses a slow line once, and not in each round.
 func TestFrozenLayersSpareASlowLine(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	withImportedModel(t, func(l *life) {
 		line := &l.shops[0].line

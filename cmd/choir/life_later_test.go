@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node"
 	"choir.example/node/store"
 )
@@ -23,7 +23,7 @@ func (l *life) later(s *lifeShop) *node.LaterEvaluation {
 // The odd shop gets rows of the others' rule. Its own models are wrong about them until they have
 // learnt from them, and the figures must be from before that.
 func TestModelsAreComparedOnRowsThatCameAfterThem(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	personalStory(t, "", func(l *life, odd *lifeShop) {
 		odd.alone = true
 		l.reconfigure(odd, "serve_worse: true")

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node"
 	"choir.example/node/store"
 )
@@ -16,7 +16,6 @@ import (
 // liveStory runs a story in which the first shop has rows enough to know its columns. A job with
 // some keys has been released.
 func liveStory(t *testing.T, keys string, story func(l *life, s *lifeShop)) {
-	slow.Test(t)
 	t.Parallel()
 	recallStory(t, func(l *life) {
 		l.importRows(l.shops[0], store.Train, 400, false)
@@ -43,6 +42,7 @@ func (l *life) expectNo(got, unwanted string) {
 }
 
 func TestANodeMeasuresWhatItServes(t *testing.T) {
+	tier.Long.Require(t)
 	liveStory(t, "", func(l *life, s *lifeShop) {
 		l.importRows(s, store.Train, 48, false)
 		q, told := l.live(s)
@@ -99,7 +99,7 @@ func TestANodeMeasuresWhatItServes(t *testing.T) {
 
 // The owner sees the figures in each case.
 func TestProtectionStopsLiveFigures(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	for name, c := range map[string]struct {
 		protect func(l *life, s *lifeShop)
 		told    string
@@ -138,7 +138,7 @@ func TestProtectionStopsLiveFigures(t *testing.T) {
 
 // The shop is off during the masked job, so it protects nothing by itself.
 func TestFiguresOfAMaskedReleaseNeverLeave(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	liveStory(t, "", func(l *life, s *lifeShop) {
 		l.switchOff(s)
 		l.releaseDefault("masked", "personalise: false\nprivacy: {updates: masked}")
@@ -159,6 +159,7 @@ func TestFiguresOfAMaskedReleaseNeverLeave(t *testing.T) {
 }
 
 func TestOnlyTheSharedFigureLeaves(t *testing.T) {
+	tier.Long.Require(t)
 	personalStory(t, "", func(l *life, odd *lifeShop) {
 		l.wantAnswer(odd, "personal")
 		l.importRows(odd, store.Train, 200, true)

@@ -9,14 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/store"
 )
 
 // personalStory runs a story in which the first shop follows the opposite rule of the others. A job
 // with some keys, and otherwise the defaults, has been released.
 func personalStory(t *testing.T, keys string, story func(l *life, odd *lifeShop)) {
-	slow.Test(t)
 	t.Parallel()
 	recallStory(t, func(l *life) {
 		odd := l.shops[0]
@@ -107,7 +106,7 @@ func TestAShopThatDiffersServesItsOwnRule(t *testing.T) {
 }
 
 func TestOwnersDecideOnPersonalModels(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	personalStory(t, "personalise: false", func(l *life, odd *lifeShop) {
 		l.wantAnswer(odd, "shared")
 		l.reconfigure(odd, "personalise: true")
@@ -136,6 +135,7 @@ func TestOwnersDecideOnPersonalModels(t *testing.T) {
 
 // The shop rests, so that no new training hides what has become of the model.
 func TestAPersonalModelGoesWithItsRows(t *testing.T) {
+	tier.Long.Require(t)
 	for name, loses := range map[string]func(*life, *lifeShop){
 		"a customer":      func(l *life, s *lifeShop) { l.owned(s, "erase", s.train[0].customer) },
 		"somebody absent": func(l *life, s *lifeShop) { l.owned(s, "erase", 1<<40) },
@@ -156,9 +156,6 @@ func TestAPersonalModelGoesWithItsRows(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if name != "somebody absent" {
-				slow.Proof(t)
-			}
 			personalStory(t, "", func(l *life, odd *lifeShop) {
 				l.reconfigure(odd, resting())
 				l.wantAnswer(odd, "personal") // it was saved
@@ -177,6 +174,7 @@ func TestAPersonalModelGoesWithItsRows(t *testing.T) {
 }
 
 func TestAPersonalModelGoesWithItsTableOrRelease(t *testing.T) {
+	tier.Long.Require(t)
 	personalStory(t, "", func(l *life, odd *lifeShop) {
 		other := l.shops[1]
 		l.wantAnswer(other, "personal")
@@ -199,7 +197,7 @@ func TestAPersonalModelGoesWithItsTableOrRelease(t *testing.T) {
 }
 
 func TestAnUpdateSwitchesPersonalModelsForLaterReleases(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	personalStory(t, "every: 1h\npersonalise: false", func(l *life, _ *lifeShop) {
 		shop := l.shops[1]
 		text, err := os.ReadFile(l.path("job.yaml"))
@@ -216,7 +214,7 @@ func TestAnUpdateSwitchesPersonalModelsForLaterReleases(t *testing.T) {
 
 // An earlier program kept nothing about a release but its file.
 func TestAReleaseThatCameBeforeAnUpgradeIsAdapted(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	personalStory(t, "", func(l *life, odd *lifeShop) {
 		l.switchOff(odd)
 		for _, name := range append(l.personalFiles(odd), l.path("n1/worth")) {

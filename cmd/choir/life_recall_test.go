@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 const ruleRecalled = "no node that has been in contact serves or keeps a recalled release"
@@ -122,7 +122,7 @@ func (l *life) allServe(version uint64) {
 }
 
 func TestRecallReachesEveryNode(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	recallStory(t, func(l *life) {
 		l.trainJob("first", 1, "")
@@ -174,7 +174,7 @@ func TestRecallReachesEveryNode(t *testing.T) {
 
 // Nodes remember a recall that a restore loses, also with a new token, and tell the operator.
 func TestRestoreUndoesNoRecall(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	recallStory(t, func(l *life) {
 		l.trainJob("first", 1, "")
@@ -212,7 +212,7 @@ func TestRestoreUndoesNoRecall(t *testing.T) {
 // A recall ends a canary, and a job that trains from the model. A recurring job goes on from the
 // release that replaces it. The release of a halted job replaces nothing.
 func TestRecallAndJobs(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	recallStory(t, func(l *life) {
 		l.trainJob("first", 1, "")
@@ -259,7 +259,7 @@ func TestRecallAndJobs(t *testing.T) {
 // A recall reaches nodes that were off or revoked, also if the root changes before they return.
 // Afterwards a person needs a certificate by the new root to give one.
 func TestRecallAndRotation(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for name, flags := range map[string]string{"kept": "", "retired": "--retire-old"} {
 		t.Run(name, func(t *testing.T) {

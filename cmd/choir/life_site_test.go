@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	cryptorand "crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -29,10 +28,13 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/coordinator"
+	"choir.example/internal/job/protect"
 	"choir.example/internal/testutil/slowline"
+	"choir.example/internal/testutil/testseed"
 	"choir.example/node"
 	"choir.example/node/store"
 	"choir.example/simulate/federation"
+
 	"google.golang.org/grpc/test/bufconn"
 )
 
@@ -107,13 +109,13 @@ func (l *life) end() {
 func (l *life) tell(format string, args ...any) {
 	line := strings.ReplaceAll(fmt.Sprintf(format, args...), l.dir+"/", "")
 	l.story = append(l.story, line)
-	if *lifeOnly != "" {
+	if lifeOnly() != "" {
 		l.t.Log(line)
 	}
 }
 
 func (l *life) log(name string) *slog.Logger {
-	if *lifeOnly == "" {
+	if lifeOnly() == "" {
 		return slog.New(slog.DiscardHandler)
 	}
 	return slog.New(slog.NewTextHandler(l.t.Output(), nil)).With("at", name)
@@ -265,7 +267,7 @@ func (l *life) startCoordinator(furnish func(context.Context, coordinator.Config
 	file, err := coordinatorfile.Read(l.path("c.yaml"))
 	l.must(err)
 	deps := coordinator.Deps{Log: l.log(file.Name), Dial: l.network.Dialer(file.Name), Now: time.Now,
-		Rand: cryptorand.Reader}
+		Rand: testseed.Reader(l.t, file.Name)}
 	l.stopCoordinator = l.daemon(func(ctx context.Context) (err error) {
 		if furnish != nil {
 			err = furnish(ctx, file.Config(), deps)
@@ -298,7 +300,8 @@ func (l *life) switchOn(s *lifeShop) {
 	cfg := file.Config()
 	cfg.Control, cfg.Alone, s.port = false, s.alone, bufconn.Listen(16<<10)
 	deps := node.Deps{Log: l.log(s.name), Dial: s.line.Over(l.network.Dialer(s.name)), Now: time.Now,
-		Rand: cryptorand.Reader, Listener: s.port, Trainer: file.Trainer}
+		Rand: testseed.Reader(l.t, s.name), Listener: s.port, Trainer: file.Trainer,
+		Chance: protect.FromStream(testseed.Reader(l.t, s.name))}
 	if s.knows != l.address {
 		s.knows = l.address
 		l.enrol(cfg, deps)

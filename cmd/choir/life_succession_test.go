@@ -1,12 +1,12 @@
 package main
 
 import (
-	cryptorand "crypto/rand"
 	"fmt"
 	"slices"
 	"time"
 
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/testutil/testseed"
 	"choir.example/node"
 )
 
@@ -19,7 +19,7 @@ func (l *life) succeedOldTill() bool {
 	file, err := localnode.ReadConfig(l.write("old.yaml", "name: %[1]s\ndir: %[1]s\npolicy: {epsilon: 3}\n", old))
 	l.must(err)
 	l.enrol(file.Config(), node.Deps{Log: l.log(old), Dial: l.network.Dialer(old),
-		Now: time.Now, Rand: cryptorand.Reader})
+		Now: time.Now, Rand: testseed.Reader(l.t, "keys")})
 	l.write("till.yaml", "{name: till, unit: sale, label: y, columns: [{name: x, kind: numeric, max: 1},\n"+
 		"  {name: y, kind: boolean, required: true}]}\n")
 	l.choir("data import --config ./old.yaml --schema ./till.yaml %s", l.write("till.csv", "x,y\n1,true\n"))

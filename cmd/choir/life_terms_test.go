@@ -18,7 +18,7 @@ import (
 
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/present/oversight"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/seal"
 )
 
@@ -95,7 +95,6 @@ func (l *life) says(text string, parts ...string) {
 
 // tellStory runs one story with real commands, a coordinator and nodes, in virtual time.
 func tellStory(t *testing.T, story func(*life)) {
-	slow.Proof(t)
 	t.Parallel()
 	op := lifeOperation{name: t.Name(), do: func(l *life) bool { story(l); return true }}
 	if l := runLife(t, 0, []lifeStep{{lifeOperation: op}}); l.fault != nil {
@@ -111,6 +110,7 @@ func (l *life) submitSmall(name, keys string) {
 }
 
 func TestTermsReadTheSameEverywhere(t *testing.T) {
+	tier.Long.Require(t)
 	tellStory(t, func(l *life) {
 		l.submitSmall("j", `purpose: "one \u202etrial\nRounds: 0"`+
 			"\nwhere: region in [eu, us]\ngoal: 3\nminimum_cohort: 2\nevery: 24h")
@@ -168,6 +168,7 @@ func (l *life) skip(days int) {
 }
 
 func TestAnApprovalHasLimits(t *testing.T) {
+	tier.Long.Require(t)
 	tellStory(t, func(l *life) {
 		l.requireOfficer()
 		l.submitSmall("j", "")
@@ -207,6 +208,7 @@ func TestAnApprovalHasLimits(t *testing.T) {
 }
 
 func TestActsHaveTheirPersonAndPeriod(t *testing.T) {
+	tier.Long.Require(t)
 	tellStory(t, func(l *life) {
 		chain, err := client.ReadPEM(l.path("olga.crt"), "CERTIFICATE")
 		l.must(err)

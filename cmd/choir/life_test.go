@@ -1,7 +1,6 @@
 package main
 
 import (
-	"flag"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -11,7 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 )
 
 // This is a model-based test of a federation's life. A seed draws a kind of label and a sequence of
@@ -28,13 +28,10 @@ import (
 //	life_rows_test.go     raw rows of each kind of label, and their metrics
 //	life_site_test.go     the daemons and commands
 
-var (
-	lives    = flag.Int("lives", 4, "seeds of TestLife")
-	lifeFrom = flag.Uint64("life-from", 0, "the first of them")
-	lifeOnly = flag.String("life-steps", "", "run only these steps of each seed, such as 0,4,7, and log all")
-)
-
 const lifeSteps = 24
+
+// lifeOnly lists the steps to replay with full logs, such as "0,4,7". Empty means all steps.
+func lifeOnly() string { return tier.Setting("STEPS") }
 
 // lifeStep is an operation with its own chance, so that it does the same when others are left out.
 type lifeStep struct {
@@ -43,12 +40,13 @@ type lifeStep struct {
 }
 
 func TestLife(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
+	lives := tier.Soak.Size(4, 28)
 	var mu sync.Mutex // guards counts
 	counts := map[string]int{}
 	t.Cleanup(func() {
 		t.Log(counts)
-		if *lives < 40 || t.Failed() {
+		if lives < 40 || t.Failed() {
 			return
 		}
 		for _, op := range lifeOperations {
@@ -57,15 +55,15 @@ func TestLife(t *testing.T) {
 			}
 		}
 	})
-	for i := range *lives {
-		seed := *lifeFrom + uint64(i)
+	for i := range lives {
+		seed := testseed.Of(t) + uint64(i)
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			mu.Lock()
 			enough := counts["failed seeds"] > 0 // shrinking is slow, and more of the same says little
 			mu.Unlock()
 			if enough {
-				t.Skip("another seed has failed")
+				tier.Unsupported(t, "another seed has failed")
 			}
 			l := runLife(t, seed, drawLife(seed))
 			mu.Lock()
@@ -100,7 +98,7 @@ func drawLife(seed uint64) (steps []lifeStep) {
 		if name, ok := early[i]; ok {
 			op = operationNamed(name)
 		}
-		if *lifeOnly == "" || slices.Contains(strings.Split(*lifeOnly, ","), fmt.Sprint(i)) {
+		if lifeOnly() == "" || slices.Contains(strings.Split(lifeOnly(), ","), fmt.Sprint(i)) {
 			steps = append(steps, lifeStep{op, i})
 		}
 	}
@@ -153,7 +151,7 @@ func runLife(t *testing.T, seed uint64, steps []lifeStep) (l *life) {
 
 // shrinkLife leaves out steps, first many and then single ones, while the same rule breaks.
 func shrinkLife(t *testing.T, l *life) *life {
-	for size := len(l.taken) / 2; size > 0 && *lifeOnly == ""; size /= 2 {
+	for size := len(l.taken) / 2; size > 0 && lifeOnly() == ""; size /= 2 {
 		for i := 0; i+size < len(l.taken); {
 			less := runLife(t, l.seed, slices.Delete(slices.Clone(l.taken), i, i+size))
 			if less.fault != nil && less.fault.rule == l.fault.rule {
@@ -171,7 +169,8 @@ func (l *life) String() string {
 	for _, s := range l.taken {
 		numbers = append(numbers, fmt.Sprint(s.number))
 	}
-	return fmt.Sprintf("%s: %s\nlabel: %s\n%s\nreplay it with -run TestLife -lives 1 -life-from %d -life-steps %s",
+	return fmt.Sprintf("%s: %s\nlabel: %s\n%s\nreplay: CHOIR_TIER=ci CHOIR_TEST_SIZE=1 "+
+		"CHOIR_TEST_SEED=%d CHOIR_TEST_STEPS=%s go test ./cmd/choir -run 'TestLife$'",
 		l.fault.rule, l.fault.text, l.kind.name, strings.Join(l.story, "\n"), l.seed,
 		strings.Join(numbers, ","))
 }

@@ -8,19 +8,18 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
 )
 
 // choir runs a command line in this process.
 func choir(t *testing.T, args ...string) (out, errs string, code int) {
 	t.Helper()
 	var o, e bytes.Buffer
-	code = run(t.Context(), args, &cli.Terminal{Out: &o, Err: &e})
+	code = run(testseed.Context(t), args, &cli.Terminal{Out: &o, Err: &e})
 	return o.String(), e.String(), code
 }
 
 func TestExitCodesOfWrongUsage(t *testing.T) {
-	slow.Test(t)
 	full := t.TempDir()
 	if err := os.WriteFile(filepath.Join(full, "something"), nil, 0o600); err != nil {
 		t.Fatal(err)

@@ -4,13 +4,10 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-
-	"choir.example/internal/testutil/slow"
 )
 
 // The manual page has every command, and man accepts it without warnings.
 func TestManual(t *testing.T) {
-	slow.Test(t)
 	out, errs, code := choir(t, "manual")
 	if code != exitOK || errs != "" {
 		t.Fatalf("exit code %d: %s", code, errs)

@@ -17,14 +17,14 @@ import (
 
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/python"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
 // testdata/mlflow.txtar reports to a real MLflow server, and reads what that has stored.
 func TestMLflow(t *testing.T) {
-	slow.Proof(t)
+	tier.MLflow.Require(t)
 	server := startMLflow(t, python.With(t, "mlflow"))
 	testscript.Run(t, testscript.Params{
 		Files: []string{"testdata/mlflow.txtar"}, RequireExplicitExec: true,

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
@@ -42,11 +42,8 @@ var publicTables = []publicTable{
 
 // Real tables, cut into days, months or years, pass: whole, and as two of their shops have them.
 func TestPublicTablesByPeriod(t *testing.T) {
-	slow.Proof(t)
-	dir := os.Getenv("CHOIR_DATA")
-	if dir == "" {
-		t.Skip("CHOIR_DATA names no directory with data sets")
-	}
+	tier.Datasets.Require(t)
+	dir := tier.DataDir(t)
 	for _, table := range publicTables {
 		rows := readPublic(t, filepath.Join(dir, table.file))
 		sizes := map[string]int{}

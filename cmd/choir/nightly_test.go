@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"flag"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,13 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 )
 
-var (
-	nightlySeed   = flag.Uint64("nightly-seed", 1, "seed of TestAYearOfExports")
-	nightlyOrders = flag.Int("nightly-orders", 40, "its orders on one of the first days")
-)
+// nightlyOrders is the number of orders on one of the first days of TestAYearOfExports.
+const nightlyOrders = 40
 
 // nightly is a stopped node whose owner imports exports.
 type nightly struct{ *life }
@@ -69,17 +67,17 @@ func (n nightly) stored() (schema string, rows int) {
 // A shop drafts its schema from one month, and then imports each night for a year without any flag.
 // On twenty days its first attempt has a mistake.
 func TestAYearOfExports(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	withNightly(t, func(n nightly) {
-		shop, start := newExportingShop(*nightlySeed, *nightlyOrders), time.Now().Truncate(aDay)
+		shop, start := newExportingShop(1+testseed.Of(t), nightlyOrders), time.Now().Truncate(aDay)
 		n.firstMonth(shop, start)
 		left, warnings := mistakes, 0
 		for day := 30; day < 30+365; day++ {
 			time.Sleep(aDay)
 			tonight := shop.night(day, start.AddDate(0, 0, day))
 			if len(left) > 0 && day > 35+17*(len(mistakes)-len(left)) &&
-				len(tonight) > *nightlyOrders/2 && left[0].spoilt(tonight) > 0 {
+				len(tonight) > nightlyOrders/2 && left[0].spoilt(tonight) > 0 {
 				n.wantNamed(day, left[0], tonight)
 				left = left[1:]
 			}
@@ -136,12 +134,12 @@ func (m mistake) spoilt(right export) (lines int) {
 var namesALine = regexp.MustCompile(`export:\d+|lines? \d+`)
 
 // wantNamed wants a spoilt export to be refused, with the place and a cure, and to leave nothing.
-// The flags may choose a shop in which a mistake spoils too few rows for that; a warning then does.
+// Another seed may choose a shop in which a mistake spoils too few rows for that; a warning then does.
 func (n nightly) wantNamed(day int, m mistake, right export) {
 	schema, rows := n.stored()
 	said, ok := n.load(m.spoil(right.clone()), "")
 	n.t.Logf("day %d, %s: %s", day, m.what, said)
-	chosen := *nightlySeed != 1 || *nightlyOrders != 40
+	chosen := testseed.Of(n.t) != 0
 	warned := chosen && m.spoilt(right) < 10 && strings.Contains(said, "warning")
 	named := regexp.MustCompile(m.named).MatchString(said) && namesALine.MatchString(said)
 	if ok && !warned || !named {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 
 	"github.com/chromedp/chromedp"
 )
@@ -13,7 +13,7 @@ import (
 // The pages of an experiment and of a sweep fit a telephone, follow its light or dark setting, and
 // start with the accuracy.
 func TestPagesInABrowser(t *testing.T) {
-	slow.Proof(t)
+	tier.Programs.Require(t)
 	dir := t.TempDir()
 	if out, errs, code := choir(t, "simulate", "run", "quick", "--out",
 		filepath.Join(dir, "run")); code != exitOK {

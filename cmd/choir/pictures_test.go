@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"cmp"
-	"flag"
 	"fmt"
 	"html"
 	"image"
@@ -17,24 +16,26 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
+
 	"github.com/chromedp/chromedp"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the generated files in docs anew")
-
-// TestPictures makes the files in docs/pictures:
+// TestPictures checks that the manual's pictures can be made. To replace those in docs/pictures:
 //
 //	go test ./cmd/choir -run TestPictures -rewrite
 func TestPictures(t *testing.T) {
-	if !*rewrite {
-		t.Skip("-rewrite is not set")
+	tier.Soak.Require(t)
+	dir := t.TempDir()
+	if tier.Rewrite() {
+		dir = filepath.Join("..", "..", "docs", "pictures")
 	}
 	for name, picture := range map[string]func(*testing.T) []byte{
 		"console.png": consolePicture, "curves.svg": curvesPicture, "round.svg": roundPicture,
 		"try.png": tryPicture,
 	} {
 		t.Run(name, func(t *testing.T) {
-			path := filepath.Join("..", "..", "docs", "pictures", name)
+			path := filepath.Join(dir, name)
 			if err := os.WriteFile(path, picture(t), 0o644); err != nil {
 				t.Fatal(err)
 			}

@@ -7,13 +7,10 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-
-	"choir.example/internal/testutil/slow"
 )
 
 // A probe's exit code says whether a daemon is ready, and its output why not.
 func TestReadyProbe(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	var code int
 	var body string

@@ -7,14 +7,13 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/store"
 )
 
 // inShops tells a story in a federation of TestLife whose customers buy items in their order. Each
 // job checks the rules of a life, such as that served answers have the reported metric.
 func inShops(t *testing.T, story func(l *life)) {
-	slow.Proof(t)
 	synctest.Test(t, func(t *testing.T) {
 		items := slices.IndexFunc(labelKinds, func(k labelKind) bool { return k.label == nil })
 		l := newLife(t, uint64(items+len(labelKinds))) // a seed without keys
@@ -73,6 +72,7 @@ func itemNetwork(rate float64) string {
 }
 
 func TestRecommendersTrainOnWhenTheCatalogueGrows(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	inShops(t, func(l *life) {
 		for i, how := range []string{"counts", "neural", "both"} {
@@ -134,6 +134,7 @@ func (l *life) importMilk(s *lifeShop, part store.Part, customers int) {
 }
 
 func TestRecommendersOfferWhatIsBoughtAgain(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	inShops(t, func(l *life) {
 		for _, s := range l.shops {

@@ -20,6 +20,7 @@ import (
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/fedavg"
 	"choir.example/internal/job"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
@@ -47,7 +48,7 @@ func TestReference(t *testing.T) {
 		reflect.ValueOf(coordinator))
 
 	path := filepath.Join("..", "..", "docs", "reference", "configuration.md")
-	if *rewrite {
+	if tier.Rewrite() {
 		if err := os.WriteFile(path, []byte(r.page.String()), 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -13,18 +13,15 @@ import (
 	"strconv"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // A default recurring job follows two public tables, and a rule that switches. Trees reach a goal,
 // which is near what boosted trees on pooled rows reach if they try four windows in each period.
 // The network comes within 5 % of it. Each replay takes minutes.
 func TestReplayReachesItsGoals(t *testing.T) {
-	slow.Proof(t)
-	dir := os.Getenv("CHOIR_DATA")
-	if dir == "" { // also for the rule that needs no data: only the stage learning has the time
-		t.Skip("CHOIR_DATA names no directory with data sets")
-	}
+	tier.Datasets.Require(t)
+	dir := tier.DataDir(t)
 	for _, c := range []struct {
 		name, from string
 		rows       func(t *testing.T, dir string) [][]string

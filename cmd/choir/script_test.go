@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"net/http"
 	"os"
@@ -19,7 +20,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/testutil/freeport"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/program"
+	"choir.example/internal/testutil/tier"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )
@@ -39,39 +41,64 @@ func cheap() {
 	os.Exit(process(&cli.Terminal{Out: os.Stdout, Err: os.Stderr, Work: work}))
 }
 
-// Each file in testdata/script tells one story in commands, as separate processes of this program.
-func TestScripts(t *testing.T) {
-	slow.Test(t)
-	t.Parallel()
-	samples, err := filepath.Abs("../../model/data/testdata/typed")
+func TestScripts(t *testing.T) { runScripts(t, "unit") }
+
+func TestLongScripts(t *testing.T) {
+	tier.Long.Require(t)
+	runScripts(t, "long")
+}
+
+func TestProgramScripts(t *testing.T) {
+	tier.Programs.Require(t)
+	runScripts(t, "programs")
+}
+
+func TestLimitScripts(t *testing.T) {
+	tier.Limits.Require(t)
+	runScripts(t, "limits")
+}
+
+// A script's folder is its suite, so it must be in one of those above, and must not skip itself.
+func TestEveryScriptBelongsToATier(t *testing.T) {
+	known := regexp.MustCompile(`^(unit|long|programs|limits)/[^/]+\.txtar$`)
+	skips := regexp.MustCompile(`(?m)^(\[.*\] )?(skip|stop)( |$)`)
+	scripts := os.DirFS("testdata/script")
+	err := fs.WalkDir(scripts, ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		text, err := fs.ReadFile(scripts, name)
+		if !known.MatchString(name) || skips.Match(text) {
+			t.Errorf("%s: want a path like %s, and neither skip nor stop", name, known)
+		}
+		return err
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// runScripts runs a folder of testdata/script. Each file is an end-to-end test, whose commands are
+// separate processes of this program.
+func runScripts(t *testing.T, folder string) {
+	t.Parallel()
+	inputs := []string{
+		"SAMPLES=" + program.TrackFiles(t, "../../model/data/testdata/typed"),
+		"ONNX=" + program.TrackFiles(t, "testdata/onnx"),
+		"EXAMPLES=" + program.TrackFiles(t, "../../examples"),
+	}
 	testscript.Run(t, testscript.Params{
-		Dir:                 "testdata/script",
+		Dir:                 filepath.Join("testdata", "script", folder),
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("HOME", env.WorkDir)
 			env.Setenv("USER", "ada")
-			env.Setenv("SAMPLES", samples)
-			graphs, err := filepath.Abs("testdata/onnx")
-			env.Setenv("ONNX", graphs)
-			if err != nil {
-				return err
-			}
-			examples, err := filepath.Abs("../../examples")
-			env.Setenv("EXAMPLES", examples)
-			if err != nil {
-				return err
-			}
+			env.Vars = append(env.Vars, inputs...)
 			return os.WriteFile(env.WorkDir+"/pass", []byte("many voices, one song\n"), 0o600)
 		},
 		Condition: func(cond string) (bool, error) {
-			switch cond {
-			case "root":
+			if cond == "root" {
 				return os.Geteuid() == 0, nil
-			case "proofs":
-				return slow.Proofs(), nil
 			}
 			return false, fmt.Errorf("unknown condition %q", cond)
 		},
@@ -106,7 +133,7 @@ func fill(ts *testscript.TestScript, _ bool, files []string) {
 func until(ts *testscript.TestScript, _ bool, args []string) {
 	want := regexp.MustCompile("(?m)" + args[0])
 	var said string
-	for end := time.Now().Add(40 * time.Second); time.Now().Before(end); {
+	for end := time.Now().Add(tier.Timeout); time.Now().Before(end); {
 		start := time.Now()
 		cmd := exec.Command(args[1], args[2:]...)
 		cmd.Dir = ts.MkAbs(".")
@@ -121,7 +148,7 @@ func until(ts *testscript.TestScript, _ bool, args []string) {
 			return
 		}
 		// leave the processors to the other processes
-		time.Sleep(max(100*time.Millisecond, 4*time.Since(start)))
+		time.Sleep(min(max(100*time.Millisecond, 4*time.Since(start)), time.Second))
 	}
 	ts.Fatalf("%s never printed %q; last it said\n%s", strings.Join(args[1:], " "), args[0], said)
 }

@@ -6,13 +6,13 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
 // The schemas in examples/shop are those of the demos.
 func TestShopExamplesHaveTheSchemasOfTheDemos(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for name, table := range map[string]string{"questions": "questions", "risk": "loans",
 		"delivery": "trips", "purchase": ""} {

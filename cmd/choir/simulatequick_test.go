@@ -7,13 +7,13 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/simulate"
 )
 
 // quick learns from the rows of each kind of example, and from a file of 40 rows.
 func TestQuickFollowsTheRows(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	const examples = "../../examples/shop/"
 	all, err := os.ReadFile(examples + "purchase/sample.csv")

@@ -14,6 +14,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 )
@@ -139,6 +140,7 @@ func shops(all ...*lifeShop) []*lifeShop { return all }
 const ownLimit = "policy: {epsilon: 3}"
 
 func TestFinalLedgerPassesWhatIsLeftToOneSuccessor(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	moveShop(t, ownLimit, func(m *removal, n1 *lifeShop) {
 		m.on(n1, true, "", "data backup ./early")
@@ -199,6 +201,7 @@ func TestCapFollowsTheRows(t *testing.T) {
 }
 
 func TestTrustingTheLogChargesWhatTheBackupLacks(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	moveShop(t, ownLimit, func(m *removal, n1 *lifeShop) {
 		m.on(n1, true, "", "data backup ./early")
@@ -223,6 +226,7 @@ func TestTrustingTheLogChargesWhatTheBackupLacks(t *testing.T) {
 }
 
 func TestRestoreOnTheSameNodeGivesNothingBack(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	moveShop(t, ownLimit, func(m *removal, n1 *lifeShop) {
 		m.train(1, "", shops(n1), n1)
@@ -245,6 +249,7 @@ func TestRestoreOnTheSameNodeGivesNothingBack(t *testing.T) {
 }
 
 func TestRowsAfterARestoreHaveTheirOwnBudget(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	moveShop(t, ownLimit, func(m *removal, n1 *lifeShop) {
 		m.on(n1, true, "", "data backup ./early")
@@ -265,6 +270,7 @@ func TestRowsAfterARestoreHaveTheirOwnBudget(t *testing.T) {
 }
 
 func TestRowsThatWereNeverProtectedRestoreWithoutAWord(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	moveShop(t, "", func(m *removal, n1 *lifeShop) {
 		m.on(n1, true, "", "data backup ./early")
@@ -285,6 +291,7 @@ func TestRowsThatWereNeverProtectedRestoreWithoutAWord(t *testing.T) {
 }
 
 func TestBackupWithoutALedgerCountsAsSpent(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	moveShop(t, ownLimit, func(m *removal, n1 *lifeShop) {
 		m.train(2, "", shops(n1), n1)

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // trainAndTest trains in one place and returns the figures of the test part.
@@ -33,7 +33,7 @@ func trainAndMeasure(t *testing.T, args ...string) (done parts) {
 
 // Central training reaches this AUC on the test part of the built-in data.
 func TestCentralShoppers(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	for name, floor := range map[string]float64{"logistic": .912, "mlp": .925, "svm": .90} {
 		rate := map[string]string{"logistic": "0.05", "mlp": "0.05", "svm": "0.01"}[name]
 		for seed := 1; seed <= 3; seed++ {
@@ -49,16 +49,14 @@ func TestCentralShoppers(t *testing.T) {
 // publicData returns the directory of a public data set, or skips the test.
 func publicData(t *testing.T, name string) string {
 	t.Helper()
-	dir := os.Getenv("CHOIR_DATA")
-	if dir == "" {
-		t.Skip("CHOIR_DATA names no directory with data sets")
-	}
+	dir := tier.DataDir(t)
 	return filepath.Join(dir, name)
 }
 
 // Images: the required accuracy of mlp, and the accuracy of a convolutional network after one
 // epoch.
 func TestCentralImages(t *testing.T) {
+	tier.Datasets.Require(t)
 	dir := publicData(t, "fashion-mnist")
 	for _, c := range []struct {
 		model string
@@ -78,6 +76,7 @@ func TestCentralImages(t *testing.T) {
 
 // Texts: the accuracy after a training of seconds, which is also the best.
 func TestCentralTexts(t *testing.T) {
+	tier.Datasets.Require(t)
 	got := trainAndTest(t, "--data", "banking77", "--from", publicData(t, "banking77"), "--model",
 		"text", "--epochs", "10", "--optimiser", "adam", "--rate", "0.01", "--schedule", "cosine")
 	if got["accuracy"] < .89 {
@@ -88,6 +87,7 @@ func TestCentralTexts(t *testing.T) {
 // Characters: the loss of a small recurrent network after two epochs, in nats a character. Guessing
 // by frequency has 3.3.
 func TestCentralCharacters(t *testing.T) {
+	tier.Datasets.Require(t)
 	dir := publicData(t, "tinyshakespeare")
 	spec := filepath.Join(t.TempDir(), "small.yaml")
 	text := `input: [64]

@@ -6,11 +6,13 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/testutil/tier"
 )
 
 // A job is parsed when it is submitted or restored. Asking for it later allocates nothing, and
 // gives what its specification says then, although its rounds may have changed.
 func TestJobsAreParsedOnce(t *testing.T) {
+	tier.Long.Require(t)
 	jobs := 0
 	for _, tr := range transcripts(t) {
 		states := history(t, tr.entries(t))

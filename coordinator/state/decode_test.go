@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -161,7 +161,7 @@ func TestNothingComesBeforeTheGenesis(t *testing.T) {
 
 // Every command and every kind of record is part of a story.
 func TestTranscriptsTellOfEverything(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	commands, kinds := map[protoreflect.Name]bool{}, map[audit.Kind]bool{}
 	for _, tr := range transcripts(t) {
 		s := state.New()

@@ -4,9 +4,11 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/testutil/tier"
 )
 
 func TestARecurringJobDropsItsOldestRounds(t *testing.T) {
+	tier.Long.Require(t)
 	for _, c := range []struct {
 		protocol int
 		keep     string

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/testutil/tier"
 )
 
 // A snapshot that an earlier version took opens, as the state that its log gives, and is written
@@ -17,7 +18,7 @@ import (
 func TestAnOldSnapshotOpens(t *testing.T) {
 	for log := range recorded {
 		file := strings.TrimSuffix(log, ".log") + ".snapshot"
-		if _, err := os.Stat(file); *record && err != nil {
+		if _, err := os.Stat(file); tier.Rewrite() && err != nil {
 			if err := os.WriteFile(file, []byte(snap(t, replayed(t, log))), 0o644); err != nil {
 				t.Fatal(err)
 			}

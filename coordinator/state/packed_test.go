@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // packed is the snapshot that replicas exchange.
@@ -23,7 +23,7 @@ func packed(t testing.TB, s *state.State) []byte {
 // The states of every story come back whole from the snapshot that replicas exchange. Before all of
 // them read a packed one, it is as version 1 wrote it.
 func TestReplicasExchangeWholeStates(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	formats := map[string]int{}
 	for _, tr := range transcripts(t) {
 		states := history(t, tr.entries(t))
@@ -57,7 +57,7 @@ func upgraded(t testing.TB) *state.State {
 }
 
 func TestADamagedPackedSnapshotIsRefused(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	s := upgraded(t)
 	whole := packed(t, s)
 	if !strings.HasPrefix(string(whole), "choir state 2\n") {

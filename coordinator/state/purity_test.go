@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -68,7 +68,7 @@ func text(err error) string {
 }
 
 func TestApplyChangesNeitherItsStateNorItsCommand(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	for _, tr := range transcripts(t) {
 		s := state.New()
 		var states []*state.State
@@ -96,7 +96,7 @@ func TestApplyChangesNeitherItsStateNorItsCommand(t *testing.T) {
 }
 
 func TestTheSameLogGivesTheSameBytes(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	for _, tr := range transcripts(t) {
 		es := tr.entries(t)
 		a, b := history(t, es), history(t, es)
@@ -110,7 +110,7 @@ func TestTheSameLogGivesTheSameBytes(t *testing.T) {
 
 // A replica may be restored from a snapshot at any point, and go on from there.
 func TestARestoredStateGoesOnLikeTheLiveOne(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	for _, tr := range transcripts(t) {
 		es := tr.entries(t)
 		live := history(t, es)

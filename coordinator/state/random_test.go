@@ -15,7 +15,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -507,7 +507,7 @@ func (l *life) other(f protoreflect.FieldDescriptor, v protoreflect.Value) proto
 }
 
 func TestRandomLives(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	f := newFounders(t)
 	closed, released, refusals, joined, again := 0, 0, 0, 0, 0
 	best, rested, stayed, early := 0, 0, 0, 0

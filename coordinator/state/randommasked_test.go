@@ -10,7 +10,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -159,7 +159,7 @@ func (u unmasked) add(j *state.Job, r *state.Round) error {
 }
 
 func TestRandomMaskedLives(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	seen := map[string]int{}
 	for seed := range uint64(8) {
 		s, e := stateAt(t, "groups", "enrolled")

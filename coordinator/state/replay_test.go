@@ -5,17 +5,14 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
-	"flag"
 	"fmt"
 	"os"
 	"strings"
 	"testing"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/testutil/tier"
 )
-
-var record = flag.Bool("record", false,
-	"record the transcripts as logs of this version, where there is none yet")
 
 // An old log replays in every later version: to the same answers, the same records, the same state.
 // What follows an entry's index and term is "ok" or "refused", and the command. The file is never
@@ -46,7 +43,7 @@ func TestAnOldLogReplays(t *testing.T) {
 }
 
 func replayLog(t *testing.T, file, story string) {
-	if _, err := os.Stat(file); *record && err != nil {
+	if _, err := os.Stat(file); tier.Rewrite() && err != nil {
 		recordLog(t, file, story)
 	}
 	b, err := os.ReadFile(file)

@@ -12,7 +12,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/protocol"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -241,7 +241,7 @@ func TestEightAbandonedAttemptsKeepTheirDetails(t *testing.T) {
 }
 
 func TestALargeRoster(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	start := time.Now()
 	w := newWorld(t, 5000)
 	w.tell(`submit_job { spec { name: "purchase" model: "buyer" rounds: 2 minimum_cohort: 2 hidden: 8 weight_cap: 1048576 } time_ms: 1 }`)
@@ -295,7 +295,6 @@ func TestTheLargestEntriesFit(t *testing.T) {
 
 // A job that wants everybody gets as many as one sum can hold.
 func TestACohortFitsOneSum(t *testing.T) {
-	slow.Test(t)
 	w := newWorld(t, fedavg.MaxUpdates+9)
 	w.tell(`submit_job { spec { name: "purchase" model: "buyer" minimum_cohort: 2 hidden: 8 } time_ms: 1 }`)
 	if err := w.open(); err != nil {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // failRound uses up both attempts at the next round.
@@ -58,6 +58,7 @@ func TestAnOperatorStartsTheNextRunEarly(t *testing.T) {
 // A run fails at each place, with and without plans, and the verifier reads the log. The proof lets
 // each failure follow each other.
 func TestARunMayFailAnywhere(t *testing.T) {
+	tier.Long.Require(t)
 	const planned, anew = `plan { why: "due" }`, `plan { anew: true }`
 	failures := []func(*recurring){
 		(*recurring).failRound,
@@ -67,7 +68,7 @@ func TestARunMayFailAnywhere(t *testing.T) {
 		(*recurring).failBetweenRounds, // while it rests
 	}
 	seconds := failures[:1]
-	if slow.Proofs() {
+	if tier.Long.Enabled() {
 		seconds = failures
 	}
 	for _, plans := range [][2]string{{"", ""}, {planned, ""}, {anew, ""}, {anew, planned}} {

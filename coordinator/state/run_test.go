@@ -7,7 +7,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/review"
 	"choir.example/internal/protocol"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -42,7 +42,7 @@ func (l *life) nextPlanned() *choirv1.Command {
 
 // Whatever befalls planned runs, the log verifies.
 func TestRandomPlans(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	f, planned, anew := newFounders(t), 0, 0
 	for seed := range uint64(12) {
 		l := &life{Rand: rand.New(rand.NewPCG(seed, 57)), founders: f, s: state.New(), term: 1,

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // framed puts the line with the digest above a state's JSON, as Encode does.
@@ -25,7 +25,7 @@ func bodyOf(t testing.TB, s *state.State) string {
 }
 
 func TestADamagedSnapshotIsRefused(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	s, _ := stateAt(t, "job", "training charged")
 	whole := []byte(snap(t, s))
 	if !bytes.Equal(whole, framed(bodyOf(t, s))) {
@@ -98,6 +98,7 @@ func TestAJobsLastRoundHasItsDetails(t *testing.T) {
 // Nothing in a snapshot claims a length: what a hostile one makes a replica allocate grows with its
 // own.
 func TestARestoreTakesMemoryInProportion(t *testing.T) {
+	tier.Long.Require(t)
 	for _, element := range []string{`{"Jobs":{"a":{"Rounds":[{}%s]}}}`, `{"Coordinators":[{}%s]}`,
 		`{"Log":{"Records":[""%s]}}`} {
 		unit := element[strings.Index(element, "[")+1 : strings.Index(element, "%")]
@@ -115,6 +116,7 @@ func TestARestoreTakesMemoryInProportion(t *testing.T) {
 }
 
 func FuzzRestore(f *testing.F) {
+	tier.Long.Require(f)
 	for _, tr := range transcripts(f) {
 		s := state.New()
 		for _, e := range tr.entries(f) {
@@ -151,10 +153,11 @@ func FuzzRestore(f *testing.F) {
 }
 
 func FuzzDecode(f *testing.F) {
+	tier.Long.Require(f)
 	seeds := map[string]bool{} // transcripts share many commands
 	for _, tr := range transcripts(f) {
 		for _, e := range tr.entries(f) {
-			if !seeds[string(e.data)] && !testing.Short() {
+			if !seeds[string(e.data)] {
 				seeds[string(e.data)] = true
 				f.Add(e.data)
 			}

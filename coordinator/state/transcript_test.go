@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/hex"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -22,7 +21,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
@@ -32,9 +31,6 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 )
-
-var rewrite = flag.Bool("rewrite", false,
-	"write what the transcripts in testdata give now into them")
 
 // A transcript is a story in testdata. Its lines are
 //
@@ -169,7 +165,6 @@ func (e *telling) restored(text string) string {
 }
 
 func TestTranscriptsTellWhatApplyDoes(t *testing.T) {
-	slow.Test(t)
 	for _, tr := range transcripts(t) {
 		t.Run(tr.name, func(t *testing.T) {
 			s := state.New()
@@ -179,7 +174,7 @@ func TestTranscriptsTellWhatApplyDoes(t *testing.T) {
 				s = next
 				return lines
 			})
-			if *rewrite {
+			if tier.Rewrite() {
 				if err := os.WriteFile("testdata/"+tr.name+".txt", []byte(strings.Join(told, "\n")+"\n"),
 					0o644); err != nil {
 					t.Fatal(err)

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // series is one column of a table that takes files of numbers.
@@ -66,6 +68,7 @@ func times(file []float64, factor float64, at func(i int) bool) []float64 {
 func everywhere(int) bool { return true }
 
 func TestOrdinaryYearsAreNotDoubted(t *testing.T) {
+	tier.Long.Require(t)
 	r := rand.New(rand.NewPCG(1, 2))
 	sometimes := func(share, x float64) float64 { return x * float64(count(r.Float64() < share)) }
 	normal := func(spread float64) float64 { return math.Exp(spread * r.NormFloat64()) }

@@ -1,18 +1,15 @@
 package encoder
 
 import (
-	"flag"
 	"os"
 	"slices"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
-var published = flag.String("published", "", "the file that testdata/published.py wrote")
-
 func TestPublishedEncoders(t *testing.T) {
-	if *published == "" {
-		t.Skip("it needs the models; .ci/run encoders runs it")
-	}
+	tier.Encoders.Require(t)
 	r := decoded[struct {
 		Mixed, Short, Long []string
 		Encoders           []struct {
@@ -20,7 +17,7 @@ func TestPublishedEncoders(t *testing.T) {
 			Tokens       [][]int32
 			Short, Long  [][]float32
 		}
-	}](t, *published)
+	}](t, tier.Input(t, "PUBLISHED"))
 	if len(r.Encoders) != 4 || len(r.Mixed) != 10_000 {
 		t.Fatalf("the file has %d encoders and %d texts", len(r.Encoders), len(r.Mixed))
 	}

@@ -2,9 +2,9 @@ package imagefile
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
-	"flag"
 	"hash/crc32"
 	"image"
 	"image/color"
@@ -15,9 +15,9 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-)
 
-var samplesDir = flag.String("samples", "testdata", "directory that testdata/make.py has filled")
+	"choir.example/internal/testutil/tier"
+)
 
 func read(t testing.TB, path string) []byte {
 	t.Helper()
@@ -55,7 +55,8 @@ func pillow(t *testing.T, path string) (pixels []byte, size Size) {
 
 // A PNG gives Pillow's very pixels. JPEG decoders round differently, and libjpeg smooths colours.
 func TestPixelsAreThoseOfPillow(t *testing.T) {
-	wants, _ := filepath.Glob(filepath.Join(*samplesDir, "*.want.png"))
+	dir := cmp.Or(tier.Setting("SAMPLES"), "testdata")
+	wants, _ := filepath.Glob(filepath.Join(dir, "*.want.png"))
 	if len(wants) == 0 {
 		t.Fatal("no samples")
 	}
@@ -137,6 +138,7 @@ func TestBadFilesAreRefusedByTheirHeaders(t *testing.T) {
 }
 
 func TestMemoryBoundsDecoding(t *testing.T) {
+	tier.Long.Require(t)
 	bounds, to := image.Rect(0, 0, 900, 700), Size{224, 224, 3}
 	var files [3]bytes.Buffer
 	_ = png.Encode(&files[0], image.NewNRGBA64(bounds))

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -126,6 +127,7 @@ func eachLabel(t *testing.T, test func(t *testing.T, w *world)) {
 
 // The release is the best model for the usual rule. The opposite one is no harder to predict.
 func TestAShopThatDiffersComesCloseToTheBest(t *testing.T) {
+	tier.Long.Require(t)
 	eachLabel(t, func(t *testing.T, w *world) {
 		m, test := w.adapt(t, w.rows(2000, opposite), w.rows(500, opposite)), w.rows(4000, opposite)
 		best := w.loss(w.rows(4000, usual), nil)
@@ -146,6 +148,7 @@ func TestClearRowsAreNotShrunk(t *testing.T) {
 
 // With a fixed step of 1, small shops lose several per cent.
 func TestShopsLikeTheOthersLoseNextToNothing(t *testing.T) {
+	tier.Long.Require(t)
 	eachLabel(t, func(t *testing.T, w *world) {
 		test, sum := w.rows(2000, usual), 0.0
 		const shops = 20
@@ -159,6 +162,7 @@ func TestShopsLikeTheOthersLoseNextToNothing(t *testing.T) {
 }
 
 func TestNewestRowsOverruleOldOnes(t *testing.T) {
+	tier.Long.Require(t)
 	eachLabel(t, func(t *testing.T, w *world) {
 		m, test := w.adapt(t, w.rows(3000, opposite), w.rows(150, usual)), w.rows(2000, usual)
 		if got, shared := w.loss(test, m.Adjust), w.loss(test, nil); got > 1.03*shared {
@@ -258,6 +262,7 @@ func manyClasses(n int) string {
 }
 
 func TestAdaptingStaysWithinItsRoom(t *testing.T) {
+	tier.Long.Require(t)
 	const room = 2800 << 10 // of a node with the least memory
 	live := func() int64 {
 		var m runtime.MemStats

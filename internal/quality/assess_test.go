@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -97,7 +97,7 @@ func (w world) play(
 }
 
 func TestASteadyYearRaisesFewAlarms(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	for name, w := range worlds {
 		for _, nodes := range []int{3, 50} {
 			var counts []int
@@ -120,6 +120,7 @@ func TestASteadyYearRaisesFewAlarms(t *testing.T) {
 }
 
 func TestAFallIsNamedWhileItLasts(t *testing.T) {
+	tier.Long.Require(t)
 	const from, to = 30, 50
 	for name, w := range worlds {
 		for _, c := range []struct {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -313,7 +313,7 @@ func TestDistilRefuses(t *testing.T) {
 // and that half of it, and a student of half the width, distilled from schema and sums, are within
 // .002 and .01.
 func TestVariantsOnRealData(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	schema, rows, _, err := data.Shoppers()
 	if err != nil {
 		t.Fatal(err)

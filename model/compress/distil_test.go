@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -49,7 +49,7 @@ func months(t *testing.T) (teacher *model.Model, held data.Set) {
 
 // A student of any architecture learns every class from its teacher.
 func TestDistilClasses(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	teacher, held := months(t)
 	want := accuracy(t, teacher, held)
 	for name, a := range map[string]model.Architecture{

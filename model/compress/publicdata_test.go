@@ -1,10 +1,10 @@
 package compress
 
 import (
-	"os"
 	"path/filepath"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -26,10 +26,8 @@ type publicCase struct {
 // TestVariantsOfPublicData measures the bytes and the accuracy of all variants on published images
 // and texts. The student learns from the training inputs without their labels.
 func TestVariantsOfPublicData(t *testing.T) {
-	dir := os.Getenv("CHOIR_DATA")
-	if dir == "" {
-		t.Skip("CHOIR_DATA names no directory with data sets")
-	}
+	tier.Datasets.Require(t)
+	dir := tier.DataDir(t)
 	images, imagesTest, err := data.FashionMNIST(filepath.Join(dir, "fashion-mnist"))
 	if err != nil {
 		t.Fatal(err)

@@ -2,7 +2,6 @@ package csource
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"maps"
 	"math"
@@ -16,15 +15,10 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/internal/data"
 	"choir.example/model/predict"
-)
-
-var (
-	compilers = flag.Bool("compilers", false, "use gcc, arm-none-eabi-gcc and qemu-system-arm")
-	releases  = flag.String("releases", "", "pattern of release files to compare, too")
-	purchase  = flag.String("purchase", "", "pattern of the release files of choir demo purchase")
 )
 
 const (
@@ -39,9 +33,6 @@ type folder struct {
 }
 
 func newFolder(t *testing.T) folder {
-	if !*compilers {
-		t.Skip("needs -compilers")
-	}
 	return folder{t, t.TempDir()}
 }
 
@@ -233,9 +224,10 @@ func compare(t *testing.T, out string, trials []trial) {
 }
 
 func TestCompiledAnswersAsPredict(t *testing.T) {
+	tier.Microcontroller.Require(t)
 	f, all := newFolder(t), models(t)
-	maps.Copy(all, filesOf(t, *purchase))
-	maps.Copy(all, filesOf(t, *releases))
+	maps.Copy(all, filesOf(t, tier.Input(t, "PURCHASE")))
+	maps.Copy(all, filesOf(t, tier.Setting("RELEASES")))
 	sources, trials := writeProgram(f, all)
 	t.Run("host", func(t *testing.T) {
 		f := folder{t, f.dir}
@@ -256,11 +248,9 @@ func TestCompiledAnswersAsPredict(t *testing.T) {
 
 // The flash holds the model, its features, and the compiler's routines for floating point.
 func TestCompiledPurchaseFitsFlash(t *testing.T) {
+	tier.Microcontroller.Require(t)
 	f := newFolder(t)
-	if *purchase == "" {
-		t.Skip("needs -purchase")
-	}
-	for _, m := range filesOf(t, *purchase) {
+	for _, m := range filesOf(t, tier.Input(t, "PURCHASE")) {
 		f.write("model.c", must(Generate(m, "m")).Source)
 		f.run(cortexM3 + "-fstack-usage -c model.c")
 		f.run(cortexM3 + "-e m_predict -o model model.o -lgcc")

@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/internal/data"
 )
 
 func TestTextIsReproducible(t *testing.T) {
+	tier.Long.Require(t)
 	for name, m := range models(t) {
 		files := must(Generate(m, ""))
 		again := must(Generate(must(model.Decode(must(m.Encode()))), ""))
@@ -115,6 +117,7 @@ func codeOf(t *testing.T, text []byte) string {
 
 // Whatever the names are, the code is the same as with harmless ones.
 func FuzzNames(f *testing.F) {
+	tier.Long.Require(f)
 	for i, name := range hostileNames[1:] {
 		f.Add(hostileNames[i], name)
 	}

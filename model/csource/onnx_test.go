@@ -15,6 +15,7 @@ import (
 	"unicode"
 
 	"choir.example/internal/testutil/python"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/internal/data"
 	"choir.example/model/predict"
@@ -72,6 +73,7 @@ func askedValue(c *data.Column, rng *rand.Rand) any {
 }
 
 func TestPythonFeedsExports(t *testing.T) {
+	tier.Python.Require(t)
 	python.With(t, "numpy,onnxruntime")
 	all := models(t)
 	delete(all, "hostile")  // protobuf cannot hold its names
@@ -161,6 +163,7 @@ func modelOfTexts(s *data.Schema) *model.Model {
 
 // Python splits and hashes texts as choir does, with every character that both know.
 func TestPythonHashesTexts(t *testing.T) {
+	tier.Programs.Require(t)
 	var got map[string][]float32
 	runPython(t, "json", `
 import json, sys, unicodedata

@@ -11,8 +11,7 @@ import (
 	"testing/iotest"
 	"time"
 
-	"choir.example/internal/testutil/slow"
-	"choir.example/internal/testutil/stopwatch"
+	"choir.example/internal/testutil/tier"
 )
 
 const visitsHeader = "age,spent,day,member,shop,bought\n"
@@ -110,14 +109,14 @@ func TestReadCSVPassesErrors(t *testing.T) {
 // TestReadCSVSpeed reads 100,000 rows of the built-in data. This takes a core a fraction of a
 // second; the limit leaves time for a busy machine and the race detector.
 func TestReadCSVSpeed(t *testing.T) {
-	slow.Test(t)
+	tier.Limits.Require(t)
 	s, text := manyShoppers(t, 100_000)
 	start, n := time.Now(), 0
 	if err := ReadCSV(bytes.NewReader(text), "many.csv", s,
 		func(int, Row) error { n++; return nil }); err != nil {
 		t.Fatal(err)
 	}
-	stopwatch.Limit(t, "reading", time.Since(start), 10*time.Second)
+	tier.Limits.Within(t, "reading", time.Since(start), 10*time.Second)
 	if n != 100_000 {
 		t.Errorf("%d rows", n)
 	}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"choir.example/internal/testutil/tier"
 )
 
 func ordersWithTime(t *testing.T, zone string) *Schema {
@@ -48,6 +50,7 @@ func ordersFile(separator, column string, values ...string) string {
 }
 
 func TestMemoryDecidesOnlyWhatAFileLeavesOpen(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	s := ordersWithTime(t, "")
 	dayFirst := Dialect{Separator: ",", Dates: DatesDayFirst}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"choir.example/internal/doubt"
+	"choir.example/internal/testutil/tier"
 )
 
 const tillSchema = `{"name":"till","unit":"row","label":"paid","grow":true,"columns":[
@@ -38,6 +39,7 @@ func readTill(t *testing.T, text string, how CSV) (rows int, skipped Skipped, er
 }
 
 func TestTotalsAreNamedAndCanBeLeftOut(t *testing.T) {
+	tier.Long.Require(t)
 	for _, n := range []int{1, 2, 20, 6000} {
 		rows, total := tillRows(1, n)
 		for _, cells := range [][2]string{{"Total", ""}, {"合计", "1"}, {"", ""}, {"Kokku", "1"}} {
@@ -78,6 +80,7 @@ func TestTotalsAreNamedAndCanBeLeftOut(t *testing.T) {
 
 // Few prices and small quantities often add up by chance.
 func TestOrdinaryRowsAreNoTotals(t *testing.T) {
+	tier.Long.Require(t)
 	s := schemaOf(t, tillSchema)
 	for seed := range uint64(1000) {
 		rows, _ := tillRows(seed, 1+int(seed%10))

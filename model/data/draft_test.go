@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	core "choir.example/model/internal/data"
 )
 
@@ -80,7 +80,7 @@ func TestDraft(t *testing.T) {
 
 // Each file has one column under test, and a label.
 func TestDraftKinds(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	column := func(value func(i int) string) string {
 		var b strings.Builder
 		b.WriteString("x;y\n")
@@ -191,7 +191,7 @@ func TestDraftOfObjects(t *testing.T) {
 // The draft for a generated shop is good enough for a network to learn from it, and its ids are
 // such that a model can predict them.
 func TestDraftOfShop(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	shop, err := GenerateShop(7, 500, 300, 8000)
 	if err != nil {
 		t.Fatal(err)
@@ -215,7 +215,7 @@ func TestDraftOfShop(t *testing.T) {
 
 // A draft keeps only a bounded part of a file, however long that is.
 func TestDraftIsBounded(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	d := &drafting{name: "long.csv", byName: map[string]int{}}
 	text := bytes.NewBufferString("code,customer,price,bought\n")
 	for i := range 200_000 {

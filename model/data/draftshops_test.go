@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	core "choir.example/model/internal/data"
 )
 
@@ -76,7 +76,7 @@ func oneOf(r *rand.Rand, words string) string {
 // Personal values appear nowhere, though they repeat, predict the label, and have a header that
 // says nothing. Nor can they be the label.
 func TestDraftListsNoPersonalValues(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	from := func(words string) func(int) string {
 		return func(i int) string { all := strings.Fields(words); return all[i%len(all)] }
 	}
@@ -209,7 +209,7 @@ func TestDraftDoesNotShowAConstant(t *testing.T) {
 }
 
 func TestDraftTellsCodesFromMeasures(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	risky := rand.New(rand.NewPCG(1, 1)).Perm(40)
 	d := draftFor(t, madeTable("a,b,c,d,StoreType,hour,customers,amount,balance,late", 6000,
 		func(_ int, r *rand.Rand) []any {
@@ -241,7 +241,7 @@ func TestDraftTellsCodesFromMeasures(t *testing.T) {
 }
 
 func TestDraftLabels(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	parcels := func(header string) string {
 		return madeTable(header, 400, func(i int, r *rand.Rand) []any {
 			kg, km := float64(r.IntN(900))/100, r.IntN(300)
@@ -289,6 +289,7 @@ func TestDraftLabels(t *testing.T) {
 
 // Column x gives the label y away. Column z is a good and honest predictor, and w is noise.
 func TestDraftWarnsOfLeaks(t *testing.T) {
+	tier.Long.Require(t)
 	for name, pair := range map[string]func(z float64, r *rand.Rand) (x, y any){
 		"a refund": func(z float64, r *rand.Rand) (x, y any) {
 			if z > .9 && r.IntN(5) == 0 {
@@ -324,6 +325,7 @@ func TestDraftWarnsOfLeaks(t *testing.T) {
 }
 
 func TestDraftOfLogs(t *testing.T) {
+	tier.Long.Require(t)
 	log := func(header string, customer func(int) any) string {
 		return madeTable(header, 600, func(i int, r *rand.Rand) []any {
 			return []any{customer(i / 3 % 70), fmt.Sprintf("%d-07-2015", 28-i/30),
@@ -379,6 +381,7 @@ func TestDraftOfReviews(t *testing.T) {
 
 // What one value leaves open, the whole file may show.
 func TestDraftFindsSettings(t *testing.T) {
+	tier.Long.Require(t)
 	rows := func(row string) string { return strings.Repeat(row, 2+readAhead/len(row)) }
 	const long = ",a remark that makes the row so long that few rows fill the buffer\n"
 	for name, c := range map[string]struct {

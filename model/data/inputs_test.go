@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // column returns the value of one input, given beside the required shop.
@@ -113,6 +115,7 @@ func TestUnseenIDs(t *testing.T) {
 // Rows that come in one call have the same features as each would have alone. A call without rows
 // gives none.
 func TestRowFeatures(t *testing.T) {
+	tier.Long.Require(t)
 	schema, rows, _, err := shoppers()
 	if err != nil {
 		t.Fatal(err)

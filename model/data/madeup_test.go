@@ -6,14 +6,14 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // There are 30 devices with at least 50 examples each, of which nine tenths are for training. The
 // features vary around the device's means with the variances of the paper. All other numbers depend
 // only on the seed.
 func TestFedProxSynthetic(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for _, c := range []struct {
 		alpha, beta float64
 		iid         bool
@@ -94,7 +94,7 @@ func count(list []int32, v int32) (n int) {
 // With iid the examples of all devices look alike: the means of the first feature are within five
 // standard errors of 0. Without it they differ by more than 50.
 func TestSyntheticDevicesDiffer(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for _, iid := range []bool{true, false} {
 		train, _, owners, _ := FedProxSynthetic(1, 1, iid, 1)
 		far := 0

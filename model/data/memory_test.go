@@ -5,11 +5,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 func TestRowsThatCannotFitAreRefused(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("the limits are known on Linux only")
+		tier.Unsupported(t, "the limits are known on Linux only")
 	}
 	var words []string
 	for i := range 1000 {

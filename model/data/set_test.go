@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // directory returns a directory with the files of a data set.
@@ -27,10 +29,7 @@ func directory(t testing.TB, files map[string]string) string {
 // realData is the directory with the public data sets, each in a directory of its own name.
 func realData(t testing.TB, name string) string {
 	t.Helper()
-	dir := os.Getenv("CHOIR_DATA")
-	if dir == "" {
-		t.Skip("CHOIR_DATA names no directory with data sets")
-	}
+	dir := tier.DataDir(t)
 	return filepath.Join(dir, name)
 }
 
@@ -311,6 +310,7 @@ func TestTabular(t *testing.T) {
 // TestPublishedSplits reads the real data sets if they are there, and checks their sizes. For
 // purchases it also checks the digest of the split that others use for comparison.
 func TestPublishedSplits(t *testing.T) {
+	tier.Datasets.Require(t)
 	train, test, err := FashionMNIST(realData(t, "fashion-mnist"))
 	if err != nil || train.Len() != 60_000 || test.Len() != 10_000 {
 		t.Fatal(train.Len(), test.Len(), err)

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 
@@ -75,7 +75,7 @@ func train(t *testing.T, s *data.Schema, rows, test []data.Row, hidden, epochs i
 // area under the curve is at least 0.85. The formula's own probabilities reach 0.88, and a network
 // with two units is clearly worse.
 func TestShopIsLearnable(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	s, rows, _, _ := shopRows(t, 1, 20_000)
 	_, test, _, _ := shopRows(t, 2, 10_000)
 	auc := train(t, s, rows, test, 32, 10)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	core "choir.example/model/internal/data"
 )
 
@@ -33,6 +34,7 @@ var readShoppers = sync.OnceValue(func() (read struct {
 })
 
 func TestShoppers(t *testing.T) {
+	tier.Long.Require(t)
 	s, rows, regions, err := Shoppers()
 	if err != nil {
 		t.Fatal(err)
@@ -57,6 +59,7 @@ func TestShoppers(t *testing.T) {
 // TestShoppersHeadroom checks that each category occurs in the data, and that the ranges of columns
 // with a long tail go beyond the largest value.
 func TestShoppersHeadroom(t *testing.T) {
+	tier.Long.Require(t)
 	s, rows, _, err := Shoppers()
 	if err != nil {
 		t.Fatal(err)

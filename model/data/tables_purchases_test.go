@@ -5,14 +5,14 @@ import (
 	"fmt"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // Both splits are those on which the figures of other recommenders in
 // docs/explanation/measurements.md were measured. The digests are of a line for each customer, with
 // ids from 0.
 func TestSplitsOfPurchases(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	p, err := ReadPurchases()
 	if err != nil {
 		t.Fatal(err)

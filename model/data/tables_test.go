@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // Every built-in table can be read, each row has an owner, and the notice names its source.
 func TestTables(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for _, c := range []struct {
 		name                string
 		train, test, owners int
@@ -45,6 +45,7 @@ func TestTables(t *testing.T) {
 
 // Rows are written with their texts, and read again as the same rows.
 func TestTableWritesItsTexts(t *testing.T) {
+	tier.Long.Require(t)
 	table, err := ReadTable("questions")
 	if err != nil {
 		t.Fatal(err)

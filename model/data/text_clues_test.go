@@ -6,20 +6,20 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
+
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/japanese"
 	"golang.org/x/text/encoding/korean"
 	"golang.org/x/text/encoding/simplifiedchinese"
 	"golang.org/x/text/encoding/traditionalchinese"
-
-	"choir.example/internal/testutil/slow"
 )
 
 // With any setting, a text is read as it was written or refused, and the refusal names no setting
 // but the right one.
 func TestNoAdviceGarblesText(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	s := schemaOf(t, `{"name":"s","unit":"u","label":"y","columns":[
 		{"name":"x","kind":"id","hashed":true,"min":1,"max":1000000},{"name":"y","kind":"boolean"}]}`)
 	for _, c := range []struct {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/internal/grid"
 )
 
@@ -27,6 +28,7 @@ func TestMergedCellsAreFilledDownwards(t *testing.T) {
 
 // The list of merged cells is longer than what the search holds at once, and in no order.
 func TestManyMergedCells(t *testing.T) {
+	tier.Long.Require(t)
 	const pairs = 4000
 	var sheet strings.Builder
 	sheet.WriteString(`<row><c t="str"><v>mergeCell</v></c><c t="str"><v>id</v></c></row>`)
@@ -154,6 +156,7 @@ func TestZonesOfArrow(t *testing.T) {
 }
 
 func TestOwnFilesPackWithoutLimit(t *testing.T) {
+	tier.Long.Require(t)
 	text := strings.Repeat("x", 1<<19)
 	for name, file := range map[string][]byte{
 		"gzip": append(zipped(t, "town\n"), bytes.Repeat(zipped(t, text+"\n"), 40)...),

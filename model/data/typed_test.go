@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/internal/grid"
 )
 
@@ -76,6 +76,7 @@ const orderSchema = `{"name":"orders","unit":"order","label":"paid","columns":[
 	{"name":"paid","kind":"boolean"}]}`
 
 func TestTypedFilesReadLikeTheirCSV(t *testing.T) {
+	tier.Long.Require(t)
 	s := schemaOf(t, orderSchema)
 	for name, n := range map[string]int{"pandas.parquet": 150, "gzip-groups.parquet": 150,
 		"lz4-plain.parquet": 150, "zstd-pages.parquet": 150, "deltas.parquet": 150,
@@ -258,7 +259,7 @@ func TestWorkbookBeyondMemory(t *testing.T) {
 }
 
 func TestBombsAreRefusedEarly(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	s := schemaOf(t, `{"name":"s","unit":"u","label":"paid","columns":[
 		{"name":"town","kind":"id","hashed":true,"min":1,"max":9},{"name":"paid","kind":"boolean"}]}`)
 	megabyte := zipped(t, strings.Repeat("a,1\n", 1<<18))
@@ -328,7 +329,7 @@ func FuzzTyped(f *testing.F) {
 }
 
 func TestEachByteOfParquetDamaged(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	for _, name := range []string{"kinds.parquet", "orders-deltas.parquet", "zone-polars.parquet"} {
 		file := sample(t, name)
 		for i := range file {

@@ -4,13 +4,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // peaks are loops that only multiply and add, for each path. A call with n processes n·12 vectors.
 func BenchmarkPeak(b *testing.B) {
 	peak, width := peakOf(use)
 	if peak == nil {
-		b.Skip("plain Go has no loop of only multiplications and additions")
+		tier.Unsupported(b, "plain Go has no loop of only multiplications and additions")
 	}
 	const n = 10_000
 	for b.Loop() {

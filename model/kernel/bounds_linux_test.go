@@ -4,6 +4,8 @@ import (
 	"syscall"
 	"testing"
 	"unsafe"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // atEnd returns n elements of size bytes, right before memory that the process may not use: a read
@@ -16,11 +18,11 @@ func atEnd[T any](t *testing.T, n int) []T {
 	mem, err := syscall.Mmap(-1, 0, whole+page, syscall.PROT_READ|syscall.PROT_WRITE,
 		syscall.MAP_ANON|syscall.MAP_PRIVATE)
 	if err != nil {
-		t.Skipf("no memory to protect: %v", err)
+		tier.Unsupported(t, "no memory to protect: %v", err)
 	}
 	t.Cleanup(func() { _ = syscall.Munmap(mem) })
 	if err := syscall.Mprotect(mem[whole:], syscall.PROT_NONE); err != nil {
-		t.Skipf("memory cannot be protected: %v", err)
+		tier.Unsupported(t, "memory cannot be protected: %v", err)
 	}
 	if n == 0 {
 		return nil

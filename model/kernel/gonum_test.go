@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 
 	"gonum.org/v1/gonum/blas"
 	"gonum.org/v1/gonum/blas/blas64"
@@ -25,7 +25,7 @@ func general(m Matrix, rows, cols int) blas64.General {
 // On every path the three products agree with gonum's float64 BLAS, for random shapes, except for
 // the rounding of k additions.
 func TestProductsAgainstGonum(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	trans := map[string][2]blas.Transpose{
 		"NN": {blas.NoTrans, blas.NoTrans}, "TN": {blas.Trans, blas.NoTrans},
 		"NT": {blas.NoTrans, blas.Trans},

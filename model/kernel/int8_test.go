@@ -5,10 +5,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // Each case has the bytes that come closest to overflowing 16 bits in its form of AVX2's tiles.
 func TestInt8LayerIsExact(t *testing.T) {
+	tier.Long.Require(t)
 	one := func(rng *rand.Rand, of ...int8) int8 { return of[rng.IntN(len(of))] }
 	onPaths(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(8, 8))

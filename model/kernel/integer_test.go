@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // fixedPoints are the values where rounding and clamping change: halves, limits, values beyond
@@ -155,7 +155,7 @@ func TestDotInt8(t *testing.T) {
 // weights of ±127. The expected sums for a depth are those for the depth before, plus one more
 // product.
 func TestProductInt8(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	onPaths(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(5, 5))
 		a, weights, want := make([]int8, edge*edge), make([]int8, edge*edge), make([]int32, edge*edge)

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // onPaths runs the test on each path of this processor. The tests of this package are not parallel,
@@ -207,7 +207,7 @@ func momentumOf(w, v, g []float32) {
 // TestElementwise uses powers of two and similar scalars. So compared with float64, float32 only
 // loses the rounding of sums, relative to the largest term.
 func TestElementwise(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	onPaths(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(1, 1))
 		for _, k := range elementwise {
@@ -468,7 +468,7 @@ func TestTanhAtTheEnds(t *testing.T) {
 // TestUnitsInTheLastPlace checks the precision that the comments of Exp and Activate promise, with
 // a million values each.
 func TestUnitsInTheLastPlace(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	onPaths(t, func(t *testing.T) {
 		for _, c := range []struct {
 			name      string

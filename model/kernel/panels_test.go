@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // TestPanels compares products with panels with sums in float64: with whole panels and a rest, with
@@ -80,7 +82,7 @@ func TestPanelTiles(t *testing.T) {
 	onPaths(t, func(t *testing.T) {
 		own := use.panel
 		if own == nil {
-			t.Skip("the path has none")
+			tier.Unsupported(t, "the path has none")
 		}
 		defer func() { use.panel = own }()
 		const n = 35

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // poolCase is a pool over an image with gaps after its rows. The values are small whole numbers, so
@@ -100,7 +100,7 @@ func (c *poolCase) checkRoute(t *testing.T, add bool) {
 // TestPools tests windows that touch, have gaps or overlap, with numbers of channels that fill
 // vectors and others.
 func TestPools(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	onPaths(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(1, 1))
 		for channels := 1; channels <= edge; channels++ {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // order is one of the three products, with how it stores a and b and how to call it.
@@ -91,7 +91,7 @@ func (d destination) expect(t *testing.T, what string, want func(i, j int) float
 // TestShapes compares every product of up to 67×67×67, in each order, with sums in float64. The
 // expected sums for a depth are those for the depth before, plus one more product.
 func TestShapes(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	rng := rand.New(rand.NewPCG(1, 1))
 	a, b := random(rng, edge*edge), random(rng, edge*edge)
 	onPaths(t, func(t *testing.T) {
@@ -162,7 +162,7 @@ func allOfDepth(t *testing.T, o order, a, b, want []float32, k int) {
 // TestLargeShapes tests random shapes that are larger than a block, and some with few or with long
 // rows.
 func TestLargeShapes(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	rng := rand.New(rand.NewPCG(2, 2))
 	shapes := [][3]int{{1, 700, 1500}, {2, 300, 1100}, {500, 1, 300}, {1500, 1, 5}, {700, 30, 26},
 		{25, 32, 3000}, {130, 600, 1030}, {70, 300, 520}, {300, 70, 260}}
@@ -302,7 +302,7 @@ func checkSpecial(t *testing.T, o order, act Activation, m, n, k int) {
 }
 
 func TestTranspose(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	onPaths(t, func(t *testing.T) {
 		for rows := range edge + 1 {
 			for cols := range edge + 1 {

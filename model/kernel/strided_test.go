@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // stridedCase is a product with a matrix whose columns are in blocks that may overlap. It is
@@ -76,7 +76,7 @@ func (c *stridedCase) check(t *testing.T) {
 // TestStridedProducts tests rows and blocks that overlap or have gaps, blocks with more and with
 // less depth than one pass takes, and destinations that overlap from one product to the next.
 func TestStridedProducts(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	onPaths(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(5, 5))
 		for range 500 {

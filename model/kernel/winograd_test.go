@@ -4,10 +4,13 @@ import (
 	"math"
 	"math/rand/v2"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // TestWinograd compares paths with the matrices. TestPackedPredictor shows that they convolve.
 func TestWinograd(t *testing.T) {
+	tier.Long.Require(t)
 	onPaths(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(1, 2))
 		for _, outputs := range []int{2, 4, 6} {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -15,10 +16,8 @@ import (
 
 // Counts of nine in ten customers of the Online Retail data predict the purchases of the others.
 func TestRepeatsOnRetail(t *testing.T) {
-	dir := os.Getenv("CHOIR_DATA")
-	if dir == "" {
-		t.Skip("CHOIR_DATA names no directory with data sets")
-	}
+	tier.Datasets.Require(t)
+	dir := tier.DataDir(t)
 	check := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/testutil/testseed"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -86,7 +87,7 @@ func TestFiguresFollowFromSums(t *testing.T) {
 			},
 		}, 1e-5},
 	} {
-		asked, seed := of(t, c.label), rand.Uint64()
+		asked, seed := of(t, c.label), testseed.Of(t)
 		out, y := randomly(seed, 3000, c.outputs, c.classes)
 		var sum model.Evaluation
 		for from := 0; from < len(y); from += 700 {

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
@@ -95,7 +95,7 @@ func requestOf(t testing.TB, s *data.Schema, rows []data.Row) (text, packed []by
 
 // Requests with binary tensors get the same predictions as JSON requests.
 func TestBinaryTensorsMatchJSON(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	m, _ := purchaseModel(t)
 	_, rows, _, err := data.Shoppers()
 	if err != nil {

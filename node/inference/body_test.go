@@ -6,14 +6,14 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
 )
 
 // The size limit applies to the decompressed body. A body that does not match its encoding is
 // refused.
 func TestBodiesAreBounded(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	s, _ := toyServer(t)
 	packed := func(text string) string {
 		var b bytes.Buffer

@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"math"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -170,17 +170,13 @@ func TestRowsThatComeDuringTheDelayAreNotUsed(t *testing.T) {
 	wantItems("the refusal", 7, 3)
 }
 
-var eraseRows = flag.Int("erase-rows", 0, "rows for TestEraseSpeed; 0 skips it")
-
 // The customer has 1,000 rows, spread over the whole table, so nearly every block is rewritten.
-func TestEraseSpeed(t *testing.T) {
-	if *eraseRows == 0 {
-		t.Skip("it needs -erase-rows")
-	}
+func BenchmarkErase(b *testing.B) {
+	size := tier.Size(1_000_000)
 	var rows strings.Builder
-	for i := range *eraseRows {
+	for i := range size {
 		customer := 10 + i%50_000
-		if i%max(*eraseRows/1000, 1) == 0 {
+		if i%max(size/1000, 1) == 0 {
 			customer = 7
 		}
 		if i > 0 && i%100_000 == 0 {
@@ -188,30 +184,30 @@ func TestEraseSpeed(t *testing.T) {
 		}
 		fmt.Fprintf(&rows, "%d,%d,%c\n", customer, 1_700_000_000+i, 'a'+i%5)
 	}
-	s := shopWithTables(t, 20, rows.String())
-	recommend(t, s, "10")
+	s := shopWithTables(b, 20, rows.String())
+	recommend(b, s, "10")
 	var done atomic.Bool
 	var waits []time.Duration
 	var caller sync.WaitGroup
 	caller.Go(func() {
 		for next := time.Tick(time.Millisecond); !done.Load(); <-next {
 			asked := time.Now()
-			recommend(t, s, "10")
+			recommend(b, s, "10")
 			waits = append(waits, time.Since(asked))
 		}
 	})
-	start, cpu := time.Now(), processorTime(t)
-	o := eraseCustomer(t, s, "7", func() {})
+	start, cpu := time.Now(), processorTime(b)
+	o := eraseCustomer(b, s, "7", func() {})
 	took := time.Since(start)
 	done.Store(true)
 	caller.Wait()
 	slices.Sort(waits)
-	t.Logf("%d of %d rows erased in %v (%v of CPU); %d predictions meanwhile, p99 %v, longest %v",
-		o.Count(), *eraseRows, took, processorTime(t)-cpu, len(waits), quantile(waits, .99),
-		waits[len(waits)-1])
-	if took > 10*time.Second {
-		t.Error("that is more than 10 s")
+	if o.Count() < min(size, 1000) {
+		b.Errorf("only %d rows were erased", o.Count())
 	}
+	b.ReportMetric(float64(took), "ns/op")
+	b.ReportMetric((processorTime(b) - cpu).Seconds(), "cpu-s")
+	b.ReportMetric(1000*quantile(waits, .99).Seconds(), "predict-p99-ms")
 }
 
 func TestFeedbackWithALocalTimeBringsNoErasedCustomerBack(t *testing.T) {

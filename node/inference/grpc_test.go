@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
 
 	"google.golang.org/grpc"
@@ -270,6 +271,7 @@ func TestInferenceOverGRPC(t *testing.T) {
 
 // The server accepts compressed requests. The size limit applies to the decompressed ones.
 func TestGRPCReadsGzip(t *testing.T) {
+	tier.Long.Require(t)
 	cfg := Config{Dir: t.TempDir()}
 	cfg.HTTP, cfg.GRPC = "127.0.0.1:0", "127.0.0.1:0"
 	s, c := startGRPC(t, cfg, insecure.NewCredentials())

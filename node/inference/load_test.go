@@ -15,8 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/testutil/slow"
-	"choir.example/internal/testutil/stopwatch"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -240,7 +239,7 @@ func TestTrainingWaitsForPredictions(t *testing.T) {
 // makes progress. On a busy machine they may take three times as long as without training, in the
 // best of five tries.
 func TestPredictionsWhileTraining(t *testing.T) {
-	slow.Test(t)
+	tier.Limits.Require(t)
 	m, body := purchaseModel(t)
 	s := bareServer(t)
 	s.Swap(m, 1, [32]byte{})
@@ -267,7 +266,7 @@ func TestPredictionsWhileTraining(t *testing.T) {
 		}
 		p99, most := quantile(beside, .99), max(5*time.Millisecond, 3*quantile(alone, .99))
 		if p99 <= most || try == 5 {
-			stopwatch.Limit(t, "the 99th percentile", p99, most)
+			tier.Limits.Within(t, "the 99th percentile", p99, most)
 			break
 		}
 	}

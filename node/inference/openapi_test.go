@@ -18,7 +18,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -201,7 +201,7 @@ var spoils = map[string]func(s *Server, c *call){
 // The document describes exactly the existing routes. Each reply matches its description, and each
 // described status code occurs.
 func TestOpenAPIIsWhatIsServed(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	page := openAPIPage(t)
 	s, _ := toyServer(t)
 	var routes, described []string

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -45,7 +45,7 @@ func TestOldPredictionsAreForgotten(t *testing.T) {
 
 // Each remembered prediction keeps its own model and rows while others are added and forgotten.
 func TestRecentPredictionsKeepTheirRows(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	m, now := newRecentPredictions(), time.Unix(1, 0)
 	models := []*model.Model{{Name: "a"}, {Name: "b"}, {Name: "c"}}
 	rows := func(i int) (out []data.Row) {

@@ -3,7 +3,6 @@ package inference
 import (
 	"bytes"
 	"context"
-	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -12,13 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/store"
-)
-
-var (
-	rowsFor  = flag.Duration("rows-for", 5*time.Second, "length of a phase of BenchmarkRowsByHTTP")
-	rowsHeld = flag.Int("rows-held", 1_000_000, "first rows of BenchmarkRowsByHTTP")
 )
 
 // BenchmarkRowsByHTTP sends batches of 100 rows in JSON lines over one connection, while the
@@ -70,7 +65,7 @@ func newFeed(b *testing.B, name string) *feed {
 	withTables(b, f.s, b.TempDir(), f.schema)
 	file, w := io.Pipe()
 	go func() {
-		for f.made < *rowsHeld {
+		for f.made < tier.Size(1_000_000) {
 			_, _ = w.Write(f.batch()) // the import reports errors
 		}
 		_ = w.Close()
@@ -133,7 +128,8 @@ func (f *feed) phase(rate float64) (rows, cpu, p99 float64) {
 			}
 		}
 	}()
-	took := load(f.b, f.address, "/v2/models/"+f.model+"/infer", []byte(f.asked), 4, 500, *rowsFor)
+	took := load(f.b, f.address, "/v2/models/"+f.model+"/infer", []byte(f.asked), 4, 500,
+		5*time.Second)
 	stop()
 	<-done
 	sent, spent := float64(f.made-made), processorTime(f.b)-before

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -250,6 +251,7 @@ func TestBadRequestsAreRefused(t *testing.T) {
 // If a model uses ids, the tensor "features" may have only ids within its tables; the error gives
 // the position of another one. Inputs by column are checked against the column.
 func TestInferRefusesIDsWithoutARow(t *testing.T) {
+	tier.Long.Require(t)
 	schema, err := data.ParseSchema([]byte(`{"name":"offers","columns":[{"name":"user","kind":"id","min":1,"max":3},` +
 		`{"name":"item","kind":"id","min":1,"max":2000000},{"name":"y","kind":"boolean"}],"label":"y","unit":"offer"}`))
 	if err != nil {

@@ -9,11 +9,14 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // The API has only what gomobile binds: strings, errors and pointers to the package's own structs,
 // in functions with at most one result beside an error.
 func TestAPIHasOnlyTypesThatGomobileBinds(t *testing.T) {
+	tier.Long.Require(t)
 	scope := checked(t).Scope()
 	node := types.NewPointer(scope.Lookup("Node").Type())
 	fault := types.Universe.Lookup("error").Type()

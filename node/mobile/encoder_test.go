@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/protocol"
 	"choir.example/internal/rpc"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"
@@ -52,6 +53,7 @@ func (s *shop) submitWithEncoder() {
 }
 
 func TestAppsTrainAndAnswerWithAnEncoder(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	s := newShop(t)
 	rows := "question,lost\n" + strings.Repeat("my card is lost,true\nwhere is my parcel,false\n", 40)

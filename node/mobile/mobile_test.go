@@ -14,6 +14,8 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/pause"
 	"choir.example/internal/protocol"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"
@@ -66,7 +68,7 @@ type shop struct {
 
 func newShop(t *testing.T) *shop {
 	network := federation.NewNetwork()
-	f, err := federation.Start(t.Context(), federation.FederationConfig{Dir: t.TempDir(),
+	f, err := federation.Start(testseed.Context(t), federation.FederationConfig{Dir: t.TempDir(),
 		Cluster: "test", Coordinators: 1, Network: network,
 		Log: slog.New(slog.DiscardHandler)})
 	s := &shop{T: t, Federation: f, network: network}
@@ -167,8 +169,10 @@ func TestAppsTrainPredictAndPause(t *testing.T) {
 	n := s.apps[0]
 	s.submit("quick", 8, 2)
 	s.ok(errors.Join(n.TrainNow(), s.apps[1].TrainNow()))
-	s.await("an update before the resting poll would end", node.DefaultConfig().Poll-2*time.Second,
-		func(st node.Status) bool { return len(st.Sent) > 0 })
+	asked := time.Now()
+	s.await("an update", tier.Timeout, func(st node.Status) bool { return len(st.Sent) > 0 })
+	tier.Limits.Within(t, "waking from a poll", time.Since(asked),
+		node.DefaultConfig().Poll-2*time.Second)
 	s.await("a release", time.Minute, func(st node.Status) bool { return len(st.Models) > 0 })
 
 	row := fmt.Sprintf(`{"pages": 70.5, "user": %d, "mobile": null}`, uint64(math.MaxUint64))

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
@@ -127,7 +126,6 @@ func TestBackupUnderAPassphrase(t *testing.T) {
 // A backup that is cut anywhere or has a flipped bit is refused. The store stays empty and can
 // restore a good one.
 func TestDamagedBackupRestoresNothing(t *testing.T) {
-	slow.Test(t)
 	lock, unlock := nodetest.LockPair(t)
 	s := fullStore(t)
 	importCSV(t, s, Held, nodetest.CSV(16_000)) // age seals in chunks of 64 KiB

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
@@ -167,7 +167,7 @@ func (m *listModel) step(c *change, rng *rand.Rand) error {
 // Random appends, rewrites, marks and values, with aborts, restarts and restores between them, give
 // the rows of a list that is changed likewise. A snapshot keeps its rows or says that it has ended.
 func TestChangesAgainstAList(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	const seed = 3
 	s, rng := toyStore(t, t.TempDir(), 0), rand.New(rand.NewPCG(seed, 0))
 	lock, unlock := nodetest.LockPair(t)
@@ -223,7 +223,7 @@ func TestChangesAgainstAList(t *testing.T) {
 // A rewrite of several transactions, with new rows, a value and a new key, happens whole or not at
 // all. When it has happened, today's keys open nothing in an older copy of the file.
 func TestRewriteSurvivesAFaultAtEachWrite(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	dir := t.TempDir()
 	s := bulkyStore(t, dir, 5000)
 	must(t, s.Close())

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
@@ -21,7 +21,6 @@ import (
 // Imports, feedback, deletions, backups and reads can run concurrently. Each sees whole imports,
 // and nothing is lost.
 func TestConcurrentUse(t *testing.T) {
-	slow.Test(t)
 	s := toyStore(t, t.TempDir(), 0)
 	lock, unlock := nodetest.LockPair(t)
 	var wg sync.WaitGroup
@@ -81,6 +80,7 @@ func TestConcurrentUse(t *testing.T) {
 
 // If a process is killed during an import, the old rows remain, and the import can be repeated.
 func TestKilledProcessLeavesNothing(t *testing.T) {
+	tier.Long.Require(t)
 	if dir := os.Getenv("CHOIR_TEST_KILLED"); dir != "" { // this is the process to kill
 		s, err := openIn(dir)
 		if err == nil {

@@ -3,9 +3,12 @@ package store
 import (
 	"strings"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 func TestCorrectedRowsEndTheirDoubt(t *testing.T) {
+	tier.Long.Require(t)
 	zeros := func(f *till) (lines string) {
 		for line := range strings.Lines(f.orders(500, 100, 1)) {
 			lines += line[:strings.LastIndex(line, ",")] + ",0\n"

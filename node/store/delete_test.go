@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
 
@@ -177,6 +178,7 @@ func TestInterruptedDeleteIsFinished(t *testing.T) {
 }
 
 func TestKeysOfImportsAreNeeded(t *testing.T) {
+	tier.Long.Require(t)
 	dir := t.TempDir()
 	s := toyStore(t, dir, 3)
 	if err := s.Close(); err != nil {

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 
 	"choir.example/internal/doubt"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -67,6 +68,7 @@ func (f *till) shown() string { return strings.Join(f.List()[0].Doubts, "\n") }
 const hundredfold = "day.csv:2: column amount: its numbers are about 100 times larger"
 
 func TestJumpStopsAFileUntilItIsConfirmed(t *testing.T) {
+	tier.Long.Require(t)
 	f := newTill(t, true)
 	for range 40 {
 		f.passes(f.file(30, "a", "", 1), false)
@@ -149,6 +151,7 @@ func TestTableWithoutGrowthShowsItsDoubts(t *testing.T) {
 }
 
 func TestSingleRowsAreJudged(t *testing.T) {
+	tier.Long.Require(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := newTill(t, true)
 		send := func(rows int, factor float64) (warned int) {

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
@@ -234,7 +234,7 @@ func TestOldFileGivesNothingWithTheKeysAfterAnErasure(t *testing.T) {
 // Every write of an erasure follows a seal, so the directory is copied at each one, as a killed
 // process would leave it.
 func TestErasureSurvivesAKillAtAnyPoint(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	f := threeTables(t)
 	var crashes []string
 	var last map[string][]byte
@@ -417,7 +417,7 @@ type atEnd func()
 func (f atEnd) Read([]byte) (int, error) { f(); return 0, io.EOF }
 
 func TestImportUnderWayBringsNoErasedRows(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	f := threeTables(t)
 	for _, id := range []string{"6", "77"} {
 		rows := f.csv(strings.Repeat("77@-3="+id+" ", 4000)) // more than a reader looks ahead

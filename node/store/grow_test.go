@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
@@ -193,6 +194,7 @@ func TestSetsOfAbsentColumnsAreBounded(t *testing.T) {
 
 // Every row brings a new item to a large catalogue.
 func TestSingleRowsGrowATableInTheJournal(t *testing.T) {
+	tier.Long.Require(t)
 	items := data.Column{Name: "item", Kind: data.ID}
 	for i := range 2000 {
 		items.Categories = append(items.Categories, fmt.Sprint("article-", i))

@@ -18,8 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/race"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
@@ -215,7 +214,6 @@ func TestImportReadsWhatPeopleHave(t *testing.T) {
 }
 
 func TestImportTellsOfProgress(t *testing.T) {
-	slow.Test(t)
 	s := toyStore(t, t.TempDir(), 0)
 	csv := nodetest.CSV(60_000)
 	var told []int64
@@ -314,10 +312,7 @@ func (r *sessionsReader) Read(b []byte) (int, error) {
 
 // The memory of the process does not grow with the size of the file.
 func TestLargeFileStreams(t *testing.T) {
-	slow.Proof(t)
-	if testing.Short() || race.Watches {
-		t.Skip("a file of 200 MB")
-	}
+	tier.Limits.Require(t)
 	const size = 200 << 20
 	s := openTestStore(t, t.TempDir())
 	schema := nodetest.ParseSchema(t, `{"name":"wide","unit":"row","label":"y","ignore":["note"],"columns":[
@@ -350,12 +345,12 @@ func TestLargeFileStreams(t *testing.T) {
 func anonymous(t *testing.T) int {
 	b, err := os.ReadFile("/proc/self/status")
 	if err != nil {
-		t.Skip("this system does not say how much memory a process has")
+		tier.Unsupported(t, "this system does not say how much memory a process has")
 	}
 	_, rest, _ := strings.Cut(string(b), "RssAnon:")
 	kB := 0
 	if _, err := fmt.Sscanf(rest, "%d kB", &kB); err != nil {
-		t.Skip("this system does not say how much memory a process has for itself")
+		tier.Unsupported(t, "this system does not say how much memory a process has for itself")
 	}
 	return kB << 10
 }
@@ -363,6 +358,7 @@ func anonymous(t *testing.T) int {
 // On a full disk an import fails with a clear error and leaves the old rows. With free space it
 // works.
 func TestFullDiskDuringImport(t *testing.T) {
+	tier.Disks.Require(t)
 	dir := nodetest.SmallDisk(t, 8<<20)
 	s := openTestStore(t, dir)
 	must(t, s.SetSchema(bulkySchema(t)))
@@ -410,7 +406,6 @@ func bulkyStore(t *testing.T, dir string, n int) *Store {
 }
 
 func TestCancelledLargeImportIsErased(t *testing.T) {
-	slow.Test(t)
 	s := bulkyStore(t, t.TempDir(), 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	csv := bulkyCSV(6000) // several transactions

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 
@@ -52,6 +53,7 @@ func pagesWritten(s *Store, calls int, call func(i int)) (pages int) {
 
 // BenchmarkSingleRows measures the same by the kernel's count.
 func TestSingleRowsWriteFewPages(t *testing.T) {
+	tier.Long.Require(t)
 	const rows = journalPages + 2
 	for name, more := range map[string][]data.Column{"plain": nil, "keyed": {orderKey, orderOwner}} {
 		s := ordersStore(t, more...)
@@ -75,6 +77,7 @@ func TestSingleRowsWriteFewPages(t *testing.T) {
 
 // Rows, replacements, keys and outcomes are durable when the call returns, around a checkpoint too.
 func TestJournalSurvivesAKill(t *testing.T) {
+	tier.Long.Require(t)
 	s := ordersStore(t, orderKey, orderOwner)
 	onDay(s, 0)
 	importOrders(t, s, ordersFrom(1000, 2030), Source{})
@@ -210,6 +213,7 @@ func TestJournalIsForgottenLikeOtherRows(t *testing.T) {
 
 // No later page tells of the rows in a wiped end. A cut write leaves earlier bytes, and no damage.
 func TestWipedEndOfTheJournalIsDamage(t *testing.T) {
+	tier.Long.Require(t)
 	dir, box, before := busyShop(t, 1) // with seven pages
 	for name, c := range map[string]struct {
 		how     func(b []byte)

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
+
 	"go.etcd.io/bbolt"
 )
 
@@ -59,7 +61,7 @@ func resident(t *testing.T, path string) int {
 	t.Helper()
 	maps, err := os.ReadFile("/proc/self/smaps")
 	if err != nil {
-		t.Skip(err)
+		tier.Unsupported(t, "%v", err)
 	}
 	_, mapping, _ := strings.Cut(string(maps), path+"\n")
 	_, rss, _ := strings.Cut(mapping, "\nRss:")

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"choir.example/internal/canon"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
@@ -56,7 +56,6 @@ func unpack(t *testing.T, fixture string) (dir string) {
 // Stores and backups of released versions give the imports, rows and parts that they gave there.
 // The digests are those of contents with the code of layout 2.
 func TestReleasedStoresOpenWhole(t *testing.T) {
-	slow.Test(t)
 	for fixture, stores := range map[string]map[string]string{
 		"9dce6c9": {"n1": "b927a7095f39cbc5"},
 		"eccf927": {"n1": "085bd1f973acfac5"},
@@ -67,7 +66,7 @@ func TestReleasedStoresOpenWhole(t *testing.T) {
 		dir := unpack(t, fixture)
 		for name, want := range stores {
 			opened := []*Store{reopen(t, openTestStore(t, filepath.Join(dir, name)))}
-			if b, err := os.ReadFile(filepath.Join(dir, name+".backup")); err == nil && slow.Proofs() {
+			if b, err := os.ReadFile(filepath.Join(dir, name+".backup")); err == nil && tier.Long.Enabled() {
 				opened = append(opened, openTestStore(t, t.TempDir())) // scrypt takes a second
 				_, err = opened[1].Restore(t.Context(), bytes.NewReader(b),
 					seal.Unlock{Passphrase: "a passphrase for tests"}, 0, nil)
@@ -251,7 +250,7 @@ func atEachWrite(
 }
 
 func TestMigrationSurvivesAFaultAtEachWrite(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	o := makeOld(t, t.TempDir(), 1100, 1000, 3)
 	writes := atEachWrite(t, o.dir, o.box, func(*Store) error { return nil },
 		func(s *Store, _ bool) { o.check(t, s) })
@@ -263,7 +262,7 @@ func TestMigrationSurvivesAFaultAtEachWrite(t *testing.T) {
 // A conversion needs a few MiB of free disk, whatever the store's size. With less it says so, and
 // goes on when there is room.
 func TestMigrationOnANearlyFullDisk(t *testing.T) {
-	slow.Proof(t)
+	tier.Disks.Require(t)
 	dir := nodetest.SmallDisk(t, 40<<20)
 	o := makeOld(t, dir, 20_000, 300)
 	filler, err := os.Create(filepath.Join(dir, "filler"))

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
@@ -41,6 +42,7 @@ func (f *till) send(file string, asIs bool) (warnings string) {
 }
 
 func TestFullExportsAreJudgedByTheirNews(t *testing.T) {
+	tier.Long.Require(t)
 	f := newKeyedTill(t)
 	first := f.orders(0, 10, 1)
 	rest, rows := f.orders(10, 1790, 1), 1800

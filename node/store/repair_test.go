@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/rand"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -18,6 +17,8 @@ import (
 	"time"
 
 	"choir.example/internal/imagefile"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
@@ -168,6 +169,7 @@ func spoil(t *testing.T, s *Store, suffix string, how func([]byte)) {
 // No key gets a second first day. Only where the index has forgotten keys without rows do new keys
 // get none.
 func TestRepairKeepsTheDaysOfKeys(t *testing.T) {
+	tier.Long.Require(t)
 	flip, wipe := func(b []byte) { b[30] ^= 8 }, func(b []byte) { clear(b) }
 	for name, c := range map[string]struct {
 		how            func([]byte)
@@ -210,13 +212,6 @@ func TestRepairKeepsTheDaysOfKeys(t *testing.T) {
 		})
 	}
 }
-
-var (
-	flips        = flag.Int("flips", 40, "bits that TestRepairOfAnyFlippedBit flips")
-	flipSeed     = flag.Uint64("flip-seed", 3, "seed of the bits that it flips")
-	everyElement = flag.Bool("every-element", false,
-		"TestSalvageOfAFlippedElement flips each bit of the elements, and not two of each")
-)
 
 // busyShop returns a directory as a kill leaves it, with keyed imports, feedback and a journal.
 func busyShop(t *testing.T, imports int) (dir string, box *seal.Box, all map[int]storedOrder) {
@@ -301,7 +296,7 @@ func TestSalvageOfAFlippedElement(t *testing.T) {
 		for at := 0; flags(page) == flagLeaf && at < pageHeader+count(page)*pageElement; at++ {
 			for bit := range 8 {
 				hard := at%pageElement == 8 && bit == 3 || at%pageElement == 5 && bit == 6
-				if !hard && !*everyElement {
+				if !hard && !tier.Soak.Enabled() {
 					continue
 				}
 				place := start + at
@@ -321,11 +316,13 @@ func TestSalvageOfAFlippedElement(t *testing.T) {
 
 // Wherever a bit flips, the repair loses at most one block, counts it, and forgets no key.
 func TestRepairOfAnyFlippedBit(t *testing.T) {
-	rng := randv2.New(randv2.NewPCG(*flipSeed, 0))
+	tier.Long.Require(t)
+	seed := 3 + testseed.Of(t)
+	rng := randv2.New(randv2.NewPCG(seed, 0))
 	for _, imports := range []int{1, 12} { // with buckets inside their parent, and with branch pages
 		dir, box, before := busyShop(t, imports)
 		sound, starts := usedPages(t, dir)
-		for i := range *flips / 2 {
+		for i := range tier.Size(40) / 2 {
 			file, page, bit := FileName, rng.IntN(len(starts)), rng.IntN(8)
 			at := starts[page] + usedByte(rng, sound[starts[page]:][:os.Getpagesize()])
 			switch i % 20 {
@@ -335,7 +332,7 @@ func TestRepairOfAnyFlippedBit(t *testing.T) {
 				file, at = FileName+journalSuffix, rng.IntN(7*pageBytes)
 				page = at / pageBytes
 			}
-			name := fmt.Sprintf("seed %d, %s, page %d, byte %d, bit %d", *flipSeed, file, page,
+			name := fmt.Sprintf("seed %d, %s, page %d, byte %d, bit %d", seed, file, page,
 				at%pageBytes, bit)
 			t.Run(name, func(t *testing.T) {
 				f := damagedCopy(t, dir, box, file, func(b []byte) { b[at] ^= 1 << bit })
@@ -419,6 +416,7 @@ func TestTableBeyondRepairNamesItsCure(t *testing.T) {
 
 // A kill or a full disk at any write leaves a table that the next repair completes.
 func TestRepairSurvivesAFaultAtEachWrite(t *testing.T) {
+	tier.Long.Require(t)
 	dir, box, before := busyShop(t, 2)
 	for _, rebuilds := range []bool{false, true} {
 		for writes, done := 0, false; !done; writes++ {

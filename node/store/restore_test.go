@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
@@ -113,7 +113,7 @@ func TestBackupLeavesOutLocalValues(t *testing.T) {
 }
 
 func TestRestoreSurvivesAFaultAtEachWrite(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	from, dir := bulkyStore(t, t.TempDir(), 2500), t.TempDir()
 	addExample(t, from, "p", make(data.Row, 129))
 	var plain bytes.Buffer

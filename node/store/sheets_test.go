@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
@@ -130,6 +130,7 @@ func (s *sheetTable) deleteAsTold(err error) {
 // After each import the table has the rows of the sheets so far, each once. Only the import of an
 // earlier release may cause a refusal, whose cure is then followed.
 func TestEachSheetOfAWorkbookIsImportedOnce(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	ids := map[string][]int{"": fourSheets[0].ids}
 	for _, s := range fourSheets {
@@ -191,7 +192,7 @@ func TestEachSheetOfAWorkbookIsImportedOnce(t *testing.T) {
 				for j, second := range choices {
 					for k, third := range choices {
 						// But for proofs, each case takes all pairs, and the cases share the triples.
-						if slow.Proofs() || (i+j+n)%len(choices) == k {
+						if tier.Long.Enabled() || (i+j+n)%len(choices) == k {
 							run(s, c.earlier, first, second, third)
 						}
 					}

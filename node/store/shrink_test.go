@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 
@@ -34,7 +34,7 @@ func storeSize(t *testing.T, s *Store) int64 {
 // An import that fails at its last row leaves no used disk space, nor does a deleted import. The
 // store still works.
 func TestStoreGivesSpaceBack(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	s := bulkyStore(t, t.TempDir(), 100)
 	before := storeSize(t, s) + 1<<20
 	_, err := importAs(t, s, Train, bulkyCSV(manyRows)+"old"+strings.Repeat(",1", 128), "bad.csv")
@@ -61,7 +61,7 @@ func TestStoreGivesSpaceBack(t *testing.T) {
 // Readers during the replacement see the old data. Later writes go to the new file. No other
 // process can open the directory in between.
 func TestReadersGoOnWhileTheStoreShrinks(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	s := bulkyStore(t, t.TempDir(), 100)
 	importCSV(t, s, Train, bulkyCSV(manyRows))
 	big := s.List()[1].ID

@@ -2,23 +2,21 @@ package store
 
 import (
 	"bytes"
-	"flag"
 	"runtime"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
-var benchRows = flag.Int("store-rows", 100_000, "rows in the store of a benchmark")
-
-// sessionStore returns a store with *benchRows web-shop sessions.
+// sessionStore returns a store with 100,000 web-shop sessions.
 func sessionStore(b *testing.B) *Store {
 	schema, csv := sessions(b, 12_330)
 	header, body, _ := bytes.Cut(csv, []byte("\n"))
 	s := openTestStore(b, b.TempDir())
 	must(b, s.SetSchema(schema))
 	_, err := s.Import(b.Context(), &sessionsReader{rest: append(bytes.Clone(header), '\n'),
-		line: body, left: int64(*benchRows) * int64(len(body)) / 12_330}, Source{Name: "sessions.csv"})
+		line: body, left: int64(tier.Size(100_000)) * int64(len(body)) / 12_330}, Source{Name: "sessions.csv"})
 	must(b, err)
 	return s
 }

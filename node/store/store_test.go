@@ -19,8 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
-	"choir.example/internal/testutil/stopwatch"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
@@ -577,7 +576,7 @@ func TestCutStoreIsRefused(t *testing.T) {
 // crashes, hangs or returns wrong rows. A flip in a meta page undoes the last import, as after an
 // incomplete write.
 func TestFlippedBitsNeverPassSilently(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	dir := t.TempDir()
 	s := toyStore(t, dir, 2500)
 	importCSV(t, s, Train, nodetest.CSV(40))
@@ -705,7 +704,7 @@ func TestStoreWhoseFileShrinks(t *testing.T) {
 
 // A second process in the same directory gets an error at once.
 func TestSecondProcessIsTurnedAway(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	dir := os.Getenv("CHOIR_TEST_STORE")
 	if dir != "" { // this is the second process
 		_, err := openIn(dir)
@@ -714,7 +713,7 @@ func TestSecondProcessIsTurnedAway(t *testing.T) {
 	}
 	dir = t.TempDir()
 	s := toyStore(t, dir, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run", "^TestSecondProcessIsTurnedAway$")
 	cmd.Env = append(os.Environ(), "CHOIR_TEST_STORE="+dir)
@@ -764,7 +763,7 @@ func sessions(t testing.TB, n int) (*data.Schema, []byte) {
 }
 
 func TestLargeImportIsQuick(t *testing.T) {
-	slow.Test(t)
+	tier.Limits.Require(t)
 	const rows = 100_000
 	schema, csv := sessions(t, rows)
 	s := openTestStore(t, t.TempDir())
@@ -778,5 +777,5 @@ func TestLargeImportIsQuick(t *testing.T) {
 	}
 	took := time.Since(start)
 	t.Logf("%d rows of %d columns in %v", rows, len(schema.Columns), took)
-	stopwatch.Limit(t, "the import", took, 10*time.Second)
+	tier.Limits.Within(t, "the import", took, 10*time.Second)
 }

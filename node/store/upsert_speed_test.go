@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"io"
 	"runtime"
@@ -10,9 +9,9 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-)
 
-var keyedRows = flag.Int("keyed-rows", 1_000_000, "rows in the table of BenchmarkKeyed")
+	"choir.example/internal/testutil/tier"
+)
 
 // manyOrders streams a file of orders.
 func manyOrders(from, to int) io.Reader {
@@ -57,7 +56,7 @@ func watchHeap(b *testing.B) (report func()) {
 // BenchmarkKeyed fills a table, imports the same rows and a few more, and then appends batches of
 // 100 new rows. Run it with -benchtime 1x.
 func BenchmarkKeyed(b *testing.B) {
-	s, rows := ordersStore(b, orderKey), *keyedRows
+	s, rows := ordersStore(b, orderKey), tier.Size(1_000_000)
 	for _, name := range []string{"first", "again"} {
 		b.Run(name, func(b *testing.B) {
 			defer watchHeap(b)()

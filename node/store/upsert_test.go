@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
@@ -112,7 +112,7 @@ func onDay(s *Store, day int) int64 {
 }
 
 func TestOverlappingExportsAreOneExport(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	daily, once := ordersStore(t, orderKey), ordersStore(t, orderKey)
 	wantImported(t, importOrders(t, daily, ordersFrom(0, 700), Source{}), 700, 0, 0, 0)
 	for day := 1; day < 30; day++ {
@@ -140,7 +140,7 @@ func TestOverlappingExportsAreOneExport(t *testing.T) {
 
 // TestKeyedTableIsAMap draws imports, batches, deletions, restarts and restores.
 func TestKeyedTableIsAMap(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	chance, s := rand.New(rand.NewPCG(4, 2)), ordersStore(t, orderKey)
 	want, first, from := map[int]storedOrder{}, map[int]int64{}, map[int]string{}
 	behind := false // no new key has come since the last restore
@@ -445,7 +445,7 @@ func TestKeyKeepsItsFirstPeriodThroughErasureAndExpiry(t *testing.T) {
 }
 
 func TestKeyedImportSurvivesCrashesAndAFullDisk(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	dir := t.TempDir()
 	s := openTestStore(t, dir)
 	must(t, s.SetSchema(ordersSchema(orderKey)))

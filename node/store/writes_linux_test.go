@@ -1,17 +1,18 @@
 package store
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
-var singleRows = flag.Int("single-rows", 3000, "rows that BenchmarkSingleRows adds one at a time")
+// singleRows is the number of rows that BenchmarkSingleRows adds one at a time.
+const singleRows = 3000
 
 // BenchmarkSingleRows reports the bytes that reach the disk for a row or an outcome that comes
 // alone, as the kernel counts them. TMPDIR must be on a disk.
@@ -23,7 +24,7 @@ func BenchmarkSingleRows(b *testing.B) {
 		name string
 		more []data.Column
 	}{{"plain", nil}, {"key,owner,time", []data.Column{orderKey, orderOwner, at}}} {
-		for _, held := range []int{0, *keyedRows} {
+		for _, held := range []int{0, tier.Size(1_000_000)} {
 			b.Run(fmt.Sprint(c.name, "/", held), func(b *testing.B) { singleRowsInto(b, c.more, held) })
 		}
 	}
@@ -59,10 +60,10 @@ func singleRowsInto(b *testing.B, more []data.Column, held int) {
 	}
 	measure := func(unit string, add func()) {
 		before := writtenBytes(b)
-		for range *singleRows {
+		for range singleRows {
 			add()
 		}
-		b.ReportMetric(float64(writtenBytes(b)-before)/1000/float64(*singleRows), unit)
+		b.ReportMetric(float64(writtenBytes(b)-before)/1000/float64(singleRows), unit)
 	}
 	for b.Loop() {
 		measure("kB/row", func() {

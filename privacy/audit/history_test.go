@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
 	"choir.example/privacy/seal"
 )
 
@@ -119,7 +118,6 @@ func digest(b byte) []byte { d := dig(b); return d[:] }
 // Even if a majority of the coordinators sign a history that breaks the rules, the check of the
 // history finds it and says what is wrong, while all other checks pass.
 func TestUnlawfulHistoryIsFound(t *testing.T) {
-	slow.Test(t)
 	f, other := found(t, 1, "a", "b", "c"), found(t, 2, "a", "b", "c")
 	type R = *RoundOpened
 	const thief = "incident of node thief: no token was used with the first key and came back with another one"

@@ -13,6 +13,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
 )
@@ -380,6 +381,7 @@ func TestRootOfIsTheRootOfTheLog(t *testing.T) {
 // Read changes sums in place, also after nodes have shared them. It must give what After gives, and
 // leave alone what Of has returned.
 func TestReadInPlaceIsAfter(t *testing.T) {
+	tier.Long.Require(t)
 	nodes := []string{"a", "b", "c", "d"}
 	for seed := range uint64(40) {
 		r := rand.New(rand.NewPCG(seed, 1))

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 
 	"golang.org/x/mod/sumdb/tlog"
 )
@@ -70,7 +70,7 @@ func TestRootIsThatOfRFC6962(t *testing.T) {
 }
 
 func TestNewLogIsTheAppendedLog(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	var records [][]byte
 	for i, l := range logs(600) {
 		built := NewLog(records)
@@ -91,7 +91,7 @@ func TestNewLogIsTheAppendedLog(t *testing.T) {
 // For every log of up to 200 records, there is a proof for each of its records, and a proof that
 // each shorter log is its beginning.
 func TestProofs(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	all := logs(200)
 	for size, l := range all {
 		root := tlog.Hash(l.Root())

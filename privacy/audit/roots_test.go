@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/seal"
 )
 
@@ -190,7 +190,7 @@ func TestForgedSuccessionIsFound(t *testing.T) {
 
 // If any bit of the new records changes, the history is invalid or the signatures of its head are.
 func TestFlippedBitsOfTheSuccession(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	unwatched(t)
 	f := found(t, 1, "a", "b")

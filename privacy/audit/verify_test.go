@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"choir.example/internal/testutil/race"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/seal"
 )
 
@@ -216,7 +216,7 @@ func repaired(file []byte) []byte {
 
 // Every flipped bit is found, even if a forger computes a new checksum.
 func TestEveryFlippedBitOfASmallBundleIsFound(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	unwatched(t)
 	f := found(t, 1, "a")
@@ -228,7 +228,7 @@ func TestEveryFlippedBitOfASmallBundleIsFound(t *testing.T) {
 
 // In the bundle of a whole story, one bit of each byte is flipped.
 func TestFlippedBitInAnyByteIsFound(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	unwatched(t)
 	const seed = 1
@@ -245,7 +245,7 @@ func TestFlippedBitInAnyByteIsFound(t *testing.T) {
 func unwatched(t *testing.T) {
 	t.Helper()
 	if race.Watches {
-		t.Skip("one goroutine alone")
+		tier.Unsupported(t, "one goroutine alone")
 	}
 }
 
@@ -265,7 +265,6 @@ func checkFlip(t *testing.T, f *federation, file []byte, bit int) {
 }
 
 func TestEveryTruncationIsFound(t *testing.T) {
-	slow.Test(t)
 	f := found(t, 1, "a", "b", "c")
 	file := f.bundle(f.story()).Encode()
 	for n := range file {

@@ -1,15 +1,12 @@
 package dp
 
 import (
-	"flag"
 	"math"
 	"math/rand/v2"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
-
-var millions = flag.Int("millions", 2, "millions of draws for each chi-square test")
 
 var deviations = []int64{1, 2, 3, 10, 127, 128, 1 << 21, 3_628_073, MaxDeviation}
 
@@ -44,7 +41,7 @@ func gaussianMisfit(deviation int64, add func([]int64, int64)) float64 {
 		}
 	}
 	v := make([]int64, 10_000)
-	for range *millions * 100 {
+	for range tier.Size(2) * 100 { // the size is in millions of draws
 		clear(v)
 		add(v, deviation)
 		for _, x := range v {
@@ -59,7 +56,7 @@ func gaussianMisfit(deviation int64, add func([]int64, int64)) float64 {
 }
 
 func TestGaussianFits(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	s := Seeded(1)
 	for _, deviation := range deviations {
 		between(t, deviation, gaussianMisfit(deviation, s.AddGaussian), -4, 4)
@@ -67,7 +64,6 @@ func TestGaussianFits(t *testing.T) {
 }
 
 func TestWrongSamplersDoNotFit(t *testing.T) {
-	slow.Test(t)
 	r := rand.New(rand.NewPCG(1, 1))
 	for name, c := range map[string]struct {
 		deviation int64

@@ -5,7 +5,7 @@ import (
 	"math"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 func TestPLDPublished(t *testing.T) {
@@ -29,7 +29,6 @@ func TestPLDPublished(t *testing.T) {
 // Rare large losses make round-off count most. The value .95197 is from one FFT of 2^19 points in
 // extended precision, and is good to about .0002.
 func TestPLDAtSmallRates(t *testing.T) {
-	slow.Test(t)
 	between(t, "epsilon", must(PLD(1e-12, Event{.8, 1e-4, 100_000})), .9517, .954)
 }
 
@@ -50,7 +49,6 @@ func oneStep(sigma, q, delta float64) float64 {
 }
 
 func TestPLDOfOneStep(t *testing.T) {
-	slow.Test(t)
 	for _, sigma := range []float64{.1, .8, 20} {
 		for _, q := range []float64{1e-3, .3, 1} {
 			for _, delta := range []float64{.01, 1e-6, 1e-30} {
@@ -65,7 +63,7 @@ func TestPLDOfOneStep(t *testing.T) {
 // A rate just below 1 goes through every convolution, but the closed form still holds. Most of
 // these deltas are far below the round-off of an FFT.
 func TestPLDComposesInBothDirections(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	const q = 1 - 1e-15
 	events := []Event{{200, q, 40000}, {10, q, 77}, {10, q, 23}, {2, 1, 4}, {1, 1, 1}}
 	for _, delta := range []float64{1e-3, 1e-18, 1e-60} {

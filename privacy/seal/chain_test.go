@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 func TestVerifyChainNamesTheHolder(t *testing.T) {
@@ -265,7 +265,7 @@ func TestVerifyChainRefusesOtherSpellings(t *testing.T) {
 }
 
 func TestVerifyChainRefusesForeignAndDamaged(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	f, g := newFederation(t, "shop", noon), newFederation(t, "shop", noon)
 	for role, cred := range f.creds {
 		if _, err := VerifyChain(cred.Chain, g.cert(), noon); !errors.Is(err, ErrForeign) {

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"choir.example/internal/canon"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 
 	"filippo.io/age"
 )
@@ -116,7 +116,7 @@ func TestRecipientsAreASet(t *testing.T) {
 }
 
 func TestEveryBitOfAnEnvelopeMatters(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	signer := newKey(t)
 	keys, recipients := voters(t, 2)
 	envelope := sealUpdate(t, []byte("small"), signer, recipients)
@@ -142,7 +142,7 @@ func TestEveryBitOfAnEnvelopeMatters(t *testing.T) {
 // A voter can decrypt an update, so only the signatures inside protect it from a voter's changes.
 // Every change must be found.
 func TestEveryBitInsideAnEnvelopeMatters(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	signer := newKey(t)
 	keys, recipients := voters(t, 2)
 	plain, err := OpenFrom(sealUpdate(t, []byte("small"), signer, recipients), keys[0])

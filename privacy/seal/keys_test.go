@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"filippo.io/age"
+	"choir.example/internal/testutil/tier"
 
-	"choir.example/internal/testutil/slow"
+	"filippo.io/age"
 )
 
 func openKeys(t *testing.T, dir string) *Box {
@@ -131,7 +131,7 @@ func TestOpenKeysNamesFileAndCure(t *testing.T) {
 }
 
 func TestEveryBitOfDataKeyMatters(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	dir := t.TempDir()
 	openKeys(t, dir)
 	path := filepath.Join(dir, "data.key")

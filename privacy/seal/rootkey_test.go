@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 func TestRootKeyFile(t *testing.T) {
@@ -55,7 +55,7 @@ func TestRootKeyFile(t *testing.T) {
 }
 
 func TestRootKeyFileAtFullStrength(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	f := newFederation(t, "shop", noon)
 	path := filepath.Join(t.TempDir(), "root.key")
 	if err := WriteRootKey(path, f.root, "correct horse", 0); err != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 
 	"filippo.io/age"
 )
@@ -80,7 +80,7 @@ func TestStreamForRecipients(t *testing.T) {
 }
 
 func TestStreamUnderAPassphrase(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	sealed := sealStream(t, Lock{Passphrase: "correct horse"}, []byte("plain"))
 	if got, err := openStream(sealed, Unlock{Passphrase: "correct horse"}); err != nil ||
 		string(got) != "plain" {

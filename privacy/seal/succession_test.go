@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // dynasty returns a root and its successors, each certified by the one before.
@@ -136,7 +136,7 @@ func TestHandshakeTeachesTheRoots(t *testing.T) {
 
 // A cross certificate only links one root to the next, and no other certificate does.
 func TestSuccessionRefuses(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	d := newDynasty(t, 2)
 	old, next := d.roots[0], d.roots[1]
 	other, foreign := d.root("shop", noon), d.root("mill", noon)

@@ -8,6 +8,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"choir.example/internal/testutil/tier"
 )
 
 func clock(at time.Time) func() time.Time { return func() time.Time { return at } }
@@ -38,7 +40,7 @@ func handshake(
 ) (state tls.ConnectionState, clientErr, serverErr error) {
 	t.Helper()
 	a, b := connect(t)
-	deadline := time.Now().Add(10 * time.Second)
+	deadline := time.Now().Add(tier.Timeout)
 	a.SetDeadline(deadline)
 	b.SetDeadline(deadline)
 	done := make(chan error, 1)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
+
 	"filippo.io/age"
 )
 
@@ -168,7 +170,7 @@ func TestResealOverwrites(t *testing.T) {
 	}
 	for _, name := range []string{"data.key", "unseal.key"} {
 		if err := os.Link(filepath.Join(dir, name), filepath.Join(dir, "old-"+name)); err != nil {
-			t.Skip(err)
+			tier.Unsupported(t, "%v", err)
 		}
 	}
 	if err := Reseal(dir, all["file"], all["credential"]); err != nil {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // A fleet is owners' demands by node. Its keys are only distinct bytes, which is all Arrange needs.
@@ -155,7 +155,6 @@ func TestFixedGroupsAreWholeOrAbsent(t *testing.T) {
 }
 
 func TestEveryMemberAcceptsItsGroupInRandomFleets(t *testing.T) {
-	slow.Test(t)
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
@@ -177,7 +176,7 @@ func TestEveryMemberAcceptsItsGroupInRandomFleets(t *testing.T) {
 }
 
 func TestAListOfPinsBeyondTheHintsLeavesNobodyOut(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	got := make(fleet, 1300).circle(0, 1300).arrange(t, usual)
 	if groups := strings.Count(got, "/"); strings.Count(got, "/1 ") != groups || groups > 22 ||
 		!strings.HasSuffix(got, " -0") {

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"testing"
 	"testing/iotest"
-
-	"choir.example/internal/testutil/slow"
 )
 
 func TestGuardAnotherModelIsDeclined(t *testing.T) {
@@ -294,7 +292,6 @@ func TestNewNodeRefusesABadConfig(t *testing.T) {
 }
 
 func TestMessagesOfAFullGroupAreSmall(t *testing.T) {
-	slow.Test(t)
 	peers := make([][32]byte, maxHints)
 	for i := range peers {
 		peers[i] = sha256.Sum256(le.AppendUint32(nil, uint32(i)))

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"slices"
 	"testing"
-
-	"choir.example/internal/testutil/slow"
 )
 
 func TestGuardBothSharesOfANodeAreNeverGiven(t *testing.T) {
@@ -79,7 +77,6 @@ func TestNodesThatWereToldOtherSharersOrLayoutsDoNotConfirmEachOther(t *testing.
 // Two colluders sign two lists: one with node 0, and one without. At t = 6 each list needs four of
 // the eight honest nodes. At t = 7 it needs five.
 func TestGuardTwoColludersNeedAThresholdForTwo(t *testing.T) {
-	slow.Test(t)
 	for colluders, read := range map[int]bool{1: true, 2: false} {
 		s := newSpy(newRound(t, 10, Terms{2, colluders}), setOf(8, 9))
 		s.collect(s.all(), s.all())

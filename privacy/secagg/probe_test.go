@@ -6,6 +6,8 @@ import (
 	"errors"
 	"slices"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // probes returns the probes of some members. The broken ones flip a bit of their masked zeros.
@@ -24,6 +26,7 @@ func (r *round) probes(who, broken Set) Messages {
 }
 
 func TestProbeNamesWrongMaskers(t *testing.T) {
+	tier.Long.Require(t)
 	r := newRound(t, 5, usual)
 	r.share(r.all()).finish(r.all())
 	for who := range Set(32) {

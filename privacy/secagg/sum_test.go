@@ -5,8 +5,6 @@ import (
 	"runtime"
 	"slices"
 	"testing"
-
-	"choir.example/internal/testutil/slow"
 )
 
 func TestSumsMergeInAnyOrderAndKeepTheirArguments(t *testing.T) {
@@ -37,7 +35,6 @@ func TestSumsMergeInAnyOrderAndKeepTheirArguments(t *testing.T) {
 }
 
 func TestMaskingAllocatesLittleButItsResult(t *testing.T) {
-	slow.Test(t)
 	r := newRound(t, 3, usual)
 	r.layout = Layout{AES, []Section{{1 << 20, 31, true, false}}}
 	r.share(r.all()).open(setOf(0))

@@ -7,11 +7,10 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 func TestTheSumIsExactWhenNodesAreLostInEveryStep(t *testing.T) {
-	slow.Test(t)
 	for _, cipher := range []Cipher{AES, ChaCha20} {
 		r := newRound(t, 10, usual) // t = 6
 		wide := []Section{{2*chunkLength + 5, 32, true, false}, {5, 33, true, false}}
@@ -25,7 +24,7 @@ func TestTheSumIsExactWhenNodesAreLostInEveryStep(t *testing.T) {
 }
 
 func TestAFullGroupSumsWithOnlyTheThresholdLeft(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	r := newRound(t, MaxGroup, usual)
 	survivors := r.all() &^ everyone(31)
 	r.share(r.all()).finish(survivors).wantSum(survivors)
@@ -124,7 +123,6 @@ func recovered(r *round) (seeds [][]byte) {
 }
 
 func TestSumsAtTheLimitsAreExactAndWrapsAreFound(t *testing.T) {
-	slow.Test(t)
 	for _, c := range []struct {
 		Section
 		values [3]int64

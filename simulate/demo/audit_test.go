@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	"choir.example/simulate/federation"
@@ -72,7 +72,7 @@ func TestRecountWaitsForTheLastReceipts(t *testing.T) {
 
 // Anything wrong in the recount makes the demo fail, even if no leader was killed.
 func TestTallyIsJudgedWithoutAKill(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for _, c := range []struct {
 		tally recount.Tally
 		said  string

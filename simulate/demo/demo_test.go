@@ -2,7 +2,6 @@ package demo
 
 import (
 	"bytes"
-	"flag"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -12,7 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/privacy/audit"
@@ -20,11 +20,6 @@ import (
 	"choir.example/simulate/federation"
 	"choir.example/simulate/internal/fixture"
 )
-
-// failovers is the number of seeds in TestFailover:
-//
-//	go test ./simulate/demo -run TestFailover -v -failovers 20
-var failovers = flag.Int("failovers", 3, "seeds that TestFailover kills a leader under")
 
 // runDemo runs a short demo and fails the test if the demo finds a problem.
 func runDemo(t *testing.T, change func(*DemoConfig)) *DemoResult {
@@ -66,9 +61,9 @@ const maxFailover = 3 * time.Second
 // The leader dies while it holds a committed batch and an uncommitted update. For every seed the
 // round goes on, and no update is lost or counted twice.
 func TestFailover(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	var took []float64
-	for seed := range *failovers {
+	for seed := range tier.Size(3) {
 		f := runDemo(t, func(c *DemoConfig) { c.Seed = uint64(seed) }).Failover
 		if f.Victim == "" || f.Seconds <= 0 {
 			t.Fatalf("seed %d: no leader was killed: %+v", seed, f)
@@ -84,14 +79,12 @@ func TestFailover(t *testing.T) {
 	worst := took[len(took)-1]
 	t.Logf("%d seeds: median %.2f s, maximum %.2f s", len(took),
 		(took[(len(took)-1)/2]+took[len(took)/2])/2, worst)
-	if worst > maxFailover.Seconds() {
-		t.Errorf("failover took %.2f s, want at most %v", worst, maxFailover)
-	}
+	tier.Limits.Within(t, "the failover", time.Duration(worst*float64(time.Second)), maxFailover)
 }
 
 // The seed alone decides the model, even if a leader dies, and for any number of coordinators.
 func TestSeedDecidesTheModel(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	var mu sync.Mutex
 	results := map[string]*DemoResult{}
@@ -130,7 +123,7 @@ func TestSeedDecidesTheModel(t *testing.T) {
 
 // A variant that misses its gate is recorded but not published, and the demo reports it.
 func TestMissedGateFailsTheDemo(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	d := testDemo(t, 2)
 	d.spec.StudentEpochs = 0 // an untrained student
@@ -156,10 +149,10 @@ func TestMissedGateFailsTheDemo(t *testing.T) {
 
 // If a job has a public validation set, variants are measured on it, and no node evaluates them.
 func TestPublicValidationSet(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 2, 0)
-	f, err := federation.Start(t.Context(), federation.FederationConfig{
+	f, err := federation.Start(testseed.Context(t), federation.FederationConfig{
 		Dir: t.TempDir(), Cluster: "test", Coordinators: 1, Schema: schema, Parts: parts,
 		Network: federation.NewNetwork(), Log: fixture.Log(t),
 	})
@@ -202,7 +195,7 @@ func TestPublicValidationSet(t *testing.T) {
 // The files that the demo keeps are enough to verify the run, and the page loads nothing from the
 // network.
 func TestDemoKeepsVerifiableFiles(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	var cfg DemoConfig
 	var stages []string
@@ -258,7 +251,7 @@ func TestDemoKeepsVerifiableFiles(t *testing.T) {
 // Neither the demo's page nor its audit log contains a row, or the features that a model computes
 // from it.
 func TestDemoPageHoldsNoRow(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	d := testDemo(t, 1)
 	s := fixture.NewSecret(t, d.schema)

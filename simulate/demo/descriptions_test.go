@@ -8,8 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
-	"choir.example/internal/testutil/stopwatch"
+	"choir.example/internal/testutil/tier"
 )
 
 // floors are the least and the largest values of each demo's first figure.
@@ -20,7 +19,7 @@ var floors = map[string][2]float64{
 // Every demo runs as choir demo NAME runs it: it learns, shows its own figures, and a node answers
 // its request.
 func TestDescriptions(t *testing.T) {
-	slow.Proof(t)
+	tier.Limits.Require(t)
 	for _, d := range Descriptions()[1:] {
 		t.Run(d.Name, func(t *testing.T) {
 			var kept string
@@ -28,12 +27,12 @@ func TestDescriptions(t *testing.T) {
 				c.Name, c.Nodes, c.Rounds = d.Name, d.Nodes, d.Rounds
 				kept = filepath.Join(c.Dir, "models")
 			})
-			if dir := os.Getenv("CHOIR_DEMO_MODELS"); dir != "" { // for the tests of web/
+			if dir := tier.Setting("MODELS"); dir != "" { // for the tests of web/
 				if err := os.CopyFS(dir, os.DirFS(kept)); err != nil {
 					t.Error(err)
 				}
 			}
-			stopwatch.Limit(t, "the demo", time.Duration(r.Seconds*float64(time.Second)), 90*time.Second)
+			tier.Limits.Within(t, "the demo", time.Duration(r.Seconds*float64(time.Second)), 90*time.Second)
 			text, err := json.Marshal(r)
 			if err != nil {
 				t.Fatal(err)

@@ -6,7 +6,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/canon/seeds"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -17,7 +17,7 @@ import (
 // The AUC from summed score histograms is close to the exact one, for early and late models and any
 // number of nodes. The demo relies on this bound.
 func TestSummedHistogramsAreNearlyExact(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	schema, rows, regions, err := data.Shoppers()
 	if err != nil {
 		t.Fatal(err)

@@ -1,19 +1,16 @@
 package demo
 
 import (
-	"flag"
 	"math"
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
-
-var masksCost = flag.Bool("masks", false, "run TestCostOfMasks, which takes twenty minutes")
 
 // The leader dies between cut and unmasking, and the model is that of a run without the kill.
 func TestMaskedDemo(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	killed := runDemo(t, func(c *DemoConfig) { c.Masked = true })
 	calm := runDemo(t, func(c *DemoConfig) { c.Masked, c.Kill, c.Coordinators = true, false, 1 })
 	if f := killed.Failover; f.Victim == "" || f.Counted != 9*5 || killed.Model != calm.Model {
@@ -30,9 +27,7 @@ func TestMaskedDemo(t *testing.T) {
 
 // Each demo runs plain and masked with a kill, and masked without one.
 func TestCostOfMasks(t *testing.T) {
-	if !*masksCost {
-		t.Skip("needs -masks")
-	}
+	tier.Quality.Require(t)
 	for _, d := range Descriptions() {
 		t.Run(d.Name, func(t *testing.T) {
 			run := func(masked, kill bool) *DemoResult {

@@ -2,18 +2,15 @@ package demo
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
-var privacyCost = flag.Bool("privacy", false, "run TestCostOfPrivacy, which takes two minutes")
-
 func TestPrivateDemo(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	r := runDemo(t, func(cfg *DemoConfig) { cfg.Epsilon = 3 })
 	if auc := r.Metrics.Federated.AUC; auc < .8 || auc >= r.Privacy.Unprotected ||
 		len(r.Learning) > 0 {
@@ -37,9 +34,7 @@ func TestPrivateDemo(t *testing.T) {
 
 // The demo's settings were chosen on seeds from 100 on.
 func TestCostOfPrivacy(t *testing.T) {
-	if !*privacyCost {
-		t.Skip("needs -privacy")
-	}
+	tier.Quality.Require(t)
 	for epsilon, most := range map[float64]float64{8: .015, 3: .023, 1: .037} {
 		var with, without, alone float64
 		for seed := range uint64(5) {

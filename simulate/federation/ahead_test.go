@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
 	"choir.example/internal/testutil/slowline"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"
@@ -62,7 +62,7 @@ func oneAttempt(_ *fedavg.Settings, spec *choirv1.JobSpec) { spec.MaxAttempts = 
 // Three nodes of four train the same trees twice. With a goal the cohort counts as sampled, so
 // nothing is prepared.
 func TestMaskedRoundsAheadSaveTwoRoundTrips(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	const trip = 400 * time.Millisecond
 	var trips [2]float64
 	var sums [2]string
@@ -117,7 +117,7 @@ func TestMaskedNodeWhoseRowsChangeDropsOutOnce(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			if nodes == 4 {
-				slow.Proof(t)
+				tier.Long.Require(t)
 			}
 			withShops(t, 1, 1, nodes, func(s *shops) {
 				changes := map[int]uint64{3: 1, 4: 3}[nodes]
@@ -147,7 +147,7 @@ func TestMaskedNodeWhoseRowsChangeDropsOutOnce(t *testing.T) {
 // A node restarts after it has prepared round 2, so its secrets are gone. A fixed group is tried
 // again whole; another goes on without the node for one round.
 func TestMaskedNodeRestartsWithAPreparedSetup(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	for want, change := range map[string]func(*fedavg.Settings, *choirv1.JobSpec){
 		"1f4 2ax 2f4 3a4": trees,
 		"1f4 2a3 3f4":     oneAttempt,
@@ -175,7 +175,7 @@ func TestMaskedNodeRestartsWithAPreparedSetup(t *testing.T) {
 
 // A newcomer is in the very next round, which therefore has fresh keys.
 func TestMaskedNewcomerEndsAPreparedSetup(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 4, func(s *shops) {
 		s.StopNode(far)
 		waits, back := make(chan struct{}), make(chan struct{})
@@ -198,8 +198,8 @@ func TestMaskedNewcomerEndsAPreparedSetup(t *testing.T) {
 // The leader dies in an adopted round, when the next is prepared too. Its successor has the groups
 // from the log and the shares from the nodes.
 func TestMaskedSetupOutlivesItsLeader(t *testing.T) {
-	slow.Proof(t)
-	for _, step := range some("confirm") {
+	tier.Long.Require(t)
+	for _, step := range stepsToTry(tier.Soak, "confirm") {
 		t.Run(step, func(t *testing.T) {
 			var k *LeaderKill
 			withShops(t, 1, 3, 4, func(s *shops) {

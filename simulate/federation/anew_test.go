@@ -12,7 +12,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/review"
 	"choir.example/internal/protocol"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"
@@ -229,16 +229,13 @@ func changingJobs() []changingJob {
 }
 
 func TestJobBeginsAnewAfterAChange(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for i, c := range changingJobs() {
 		t.Run(c.name, func(t *testing.T) {
-			if i >= 2 {
-				slow.Proof(t)
-			}
 			withShops(t, 1, 1, 3, func(s *shops) {
 				c.begin(s)
 				c.follows(s)
-				if c.masked && slow.Proofs() {
+				if c.masked && tier.Long.Enabled() {
 					c.outvotes(s)
 				}
 				s.stopJob()
@@ -257,7 +254,7 @@ func TestJobBeginsAnewAfterAChange(t *testing.T) {
 
 // The leader dies in the statistics round of a trial.
 func TestRunAnewOutlastsItsLeader(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	var k *LeaderKill
 	withShops(t, 1, 3, 3, func(s *shops) {
 		k.Attach(s.Federation)
@@ -281,7 +278,7 @@ func TestRunAnewOutlastsItsLeader(t *testing.T) {
 
 // A restore loses two masked runs. Nodes refuse their numbers, so the job must jump over them.
 func TestMaskedRunsGoOnAfterARestore(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		s.forgotten = func(r audit.Receipt) bool { return r.Round > 5 && r.Round < 100 }
 		c := changingJobs()[1]

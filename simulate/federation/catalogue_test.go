@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/testutil/slow"
 	"choir.example/internal/testutil/slowline"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -16,7 +16,7 @@ import (
 // A catalogue that no log entry holds crosses a slow line twice in a job of many rounds, as the schema
 // and in the first model, despite a restart in its download and one between rounds.
 func TestCatalogueIsNotFetchedWithEveryTask(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := shopsWithCatalogue(t, 8192)

@@ -1,7 +1,6 @@
 package federation
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -10,16 +9,13 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
 	"choir.example/internal/testutil/slowline"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
-
-var curiousSeeds = flag.Uint64("curious-seeds", 0,
-	"let TestCuriousCoordinator play its stories with so many seeds")
 
 // The fleet of a curious coordinator: some nodes are there from the start, and the rest come after
 // the first run.
@@ -170,13 +166,11 @@ func (c *curious) control(action string) {
 
 // Within one masked job on unchanged rows, no sums give away a node's evaluations or statistics.
 func TestCuriousCoordinator(t *testing.T) {
+	tier.Long.Require(t)
 	stories := maskedStories()
-	for seed := range max(*curiousSeeds, 1) {
+	for seed := range uint64(tier.Size(1)) {
 		for i, story := range stories {
 			t.Run(fmt.Sprintf("%s, seed %d", story.name, seed), func(t *testing.T) {
-				if i > 0 {
-					slow.Proof(t)
-				}
 				c := &curious{}
 				withShops(t, seed, 1, founders+newcomers, func(*shops) {
 					c.play(story, seed+uint64(i)<<32)
@@ -217,6 +211,7 @@ func (c *curious) wantHidden(story maskedStory) {
 // The same coordinator succeeds where the sets change. Four nodes are one set. When one of them is
 // gone, the job waits. After a regrouping it goes on, and gives that node away.
 func TestCuriousCoordinatorAfterRegrouping(t *testing.T) {
+	tier.Long.Require(t)
 	c := &curious{}
 	withShops(t, 1, 1, 4, func(*shops) {
 		c.submitRecurring(func(*fedavg.Settings, *choirv1.JobSpec) {})

@@ -13,7 +13,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"
@@ -67,7 +67,7 @@ func visitsJob(t *testing.T, schema *data.Schema) *choirv1.JobSpec {
 // four the imported labels are wrong, so that day's model is not released. The import is deleted,
 // and day five continues from the released model.
 func TestSevenDaysOfShops(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	schema := visits(t)
 	rng := rand.New(rand.NewPCG(7, 7))

@@ -14,7 +14,6 @@ package federation
 import (
 	"context"
 	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -27,6 +26,7 @@ import (
 	"choir.example/coordinator"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/platform/entropy"
 	"choir.example/internal/platform/osfile"
 	"choir.example/model/data"
 	"choir.example/node"
@@ -138,7 +138,8 @@ func Start(ctx context.Context, cfg FederationConfig) (_ *Federation, err error)
 
 // create makes all keys, and starts coordinators and nodes.
 func (f *Federation) create() (err error) {
-	if f.authority, err = seal.NewRoot(f.cfg.Cluster, f.cfg.Now(), rand.Reader); err != nil {
+	f.authority, err = seal.NewRoot(f.cfg.Cluster, f.cfg.Now(), entropy.Reader(f.ctx, "root"))
+	if err != nil {
 		return err
 	}
 	f.root = f.authority.Certificate()
@@ -164,7 +165,7 @@ func (f *Federation) create() (err error) {
 
 // certify makes a key, certified by the root.
 func (f *Federation) certify(role seal.Role, name string) (*seal.Credential, error) {
-	key, err := seal.NewKey(rand.Reader)
+	key, err := seal.NewKey(entropy.Reader(f.ctx, name))
 	if err != nil {
 		return nil, err
 	}

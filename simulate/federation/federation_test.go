@@ -10,7 +10,8 @@ import (
 
 	"choir.example/internal/present/overview"
 	"choir.example/internal/testutil/memdir"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/internal/fixture"
@@ -19,12 +20,11 @@ import (
 // start starts a federation that stops at the end of the test.
 func start(t *testing.T, cfg FederationConfig) *Federation {
 	t.Helper()
-	slow.Test(t)
 	cfg.Dir, cfg.Cluster, cfg.Log = memdir.New(t), "test", fixture.Log(t)
 	if cfg.Network == nil {
 		cfg.Network = NewNetwork()
 	}
-	f, err := Start(t.Context(), cfg)
+	f, err := Start(testseed.Context(t), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,6 +37,7 @@ func start(t *testing.T, cfg FederationConfig) *Federation {
 }
 
 func TestNoCertificateOfAFreshFederationEndsSoon(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 1, 0)
 	f := start(t, FederationConfig{Coordinators: 1, Schema: schema, Parts: parts})
@@ -76,7 +77,7 @@ func runJob(t *testing.T, f *Federation, spec *choirv1.JobSpec) *choirv1.JobStat
 // A killed coordinator counts towards the majority again after a restart: with another one dead,
 // rounds could not close without it.
 func TestCoordinatorComesBack(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 3, 0)
 	f := start(t, FederationConfig{Coordinators: 3, Schema: schema, Parts: parts})
@@ -101,7 +102,7 @@ func TestCoordinatorComesBack(t *testing.T) {
 
 // The memory of a killed coordinator can be freed once its goroutines have ended.
 func TestKilledCoordinatorIsForgotten(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 1, 0)
 	f := start(t, FederationConfig{Coordinators: 3, Schema: schema, Parts: parts})
@@ -113,7 +114,7 @@ func TestKilledCoordinatorIsForgotten(t *testing.T) {
 	// gossip's last goroutines end within seconds
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
-	end := time.After(30 * time.Second)
+	end := time.After(tier.Timeout)
 	for {
 		select {
 		case <-dropped:
@@ -131,12 +132,12 @@ func TestKilledCoordinatorIsForgotten(t *testing.T) {
 
 // A federation that fails to start leaves no goroutines and no open ports.
 func TestStartFails(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 2, 0)
 	dir := t.TempDir()
 	start := func(dir string, parts []data.Parts) error {
-		f, err := Start(t.Context(), FederationConfig{
+		f, err := Start(testseed.Context(t), FederationConfig{
 			Dir: dir, Cluster: "test", Coordinators: 3, Schema: schema, Parts: parts, Network: NewNetwork(),
 			Log: fixture.Log(t),
 		})

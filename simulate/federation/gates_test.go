@@ -8,12 +8,14 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/gate"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // Pruning by 99 % leaves a constant. Nodes of a masked job compare it within their fixed sets, and
 // withShops recounts these sums. For a private job coordinators compare it, on synthetic rows.
 func TestGatesCompareAnswersUnderProtection(t *testing.T) {
+	tier.Long.Require(t)
 	for name, privacy := range map[string]fedavg.Privacy{"masked": {},
 		"private": {Protect: fedavg.ProtectExample, Epsilon: 30, SampleRate: .5}} {
 		t.Run(name, func(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/internal/fixture"
@@ -34,7 +34,7 @@ func operatorAt(t *testing.T, f *Federation, name string) choirv1.OperatorsClien
 // give outdated answers. The nodes can still reach it, but must turn to the new leader, so that a
 // job finishes meanwhile.
 func TestIsolatedLeaderAnswersNobody(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 3, 0)
 	network := NewNetwork()

@@ -10,6 +10,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"
@@ -57,6 +58,7 @@ func (b *workbook) observe(name string) node.Observer {
 // and a fourth waits for nodes that do not exist. Each node does one thing at a time, and counts
 // once in each round.
 func TestJobsShareAFleet(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 3, 0)
 	book := &workbook{busy: map[string]string{}, counted: map[string]int{}}
@@ -156,6 +158,7 @@ func bands(t *testing.T, nodes, each int) (*data.Schema, []data.Parts) {
 // A job with several classes and a strategy with state and memory runs on encrypted stores and
 // three coordinators. It learns, is measured without histograms, and makes no release.
 func TestJobOfSeveralClasses(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	schema, parts := bands(t, 3, 100)
 	f := start(t, FederationConfig{Coordinators: 3, Schema: schema, Parts: parts,

@@ -12,7 +12,8 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -27,10 +28,9 @@ import (
 //
 // In a masked job no update leaves its node either, not even for those who can decrypt.
 func TestNothingLeaks(t *testing.T) {
-	slow.Test(t)
 	t.Run("plain", func(t *testing.T) { nothingLeaks(t, false) })
 	t.Run("masked", func(t *testing.T) {
-		slow.Proof(t)
+		tier.Long.Require(t)
 		nothingLeaks(t, true)
 	})
 }
@@ -45,7 +45,7 @@ func nothingLeaks(t *testing.T, masked bool) {
 	dir, served := t.TempDir(), make(chan string, 3)
 	var f *Federation
 	seen := &updates{masked: masked}
-	f, err := Start(t.Context(), FederationConfig{
+	f, err := Start(testseed.Context(t), FederationConfig{
 		Dir: dir, Cluster: "test", Coordinators: 3, Schema: schema, Parts: parts, Network: network,
 		Serve: true,
 		Log:   slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})),

@@ -1,7 +1,6 @@
 package federation
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,14 +10,10 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/testutil/slow"
 	"choir.example/internal/testutil/slowline"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
-)
-
-var (
-	lineFleets = flag.Int("fleets", 3, "seeds of TestFleetsOnPoorLines")
-	lineFrom   = flag.Uint64("fleet-from", 1, "the first of them")
 )
 
 // A model of this width has about modelBytes.
@@ -30,9 +25,9 @@ const (
 // Each seed draws lines from 32 kbit/s up, with round trips up to 1.5 s, cuts and outages. A job without
 // a duration has every shop in every round, and all serve its release. A masked job follows.
 func TestFleetsOnPoorLines(t *testing.T) {
-	slow.Proof(t)
-	for i := range *lineFleets {
-		seed := *lineFrom + uint64(i)
+	tier.Long.Require(t)
+	for i := range tier.Size(3) {
+		seed := 1 + testseed.Of(t) + uint64(i)
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			withShops(t, seed, 1+2*int(seed%2), 5, func(s *shops) {
 				for _, name := range s.Nodes() {
@@ -66,7 +61,7 @@ func TestFleetsOnPoorLines(t *testing.T) {
 // Cuts cost little time and few bytes, in both directions. The round could close without the slow node,
 // but waits for it.
 func TestTransfersResumeAfterCuts(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 3, 3, func(s *shops) {
 		s.lines[far].Set(slowline.Shape{Up: 256, Down: 256, RoundTrip: 300 * time.Millisecond})
 		s.cutEvery(far, 25*time.Second, 0)
@@ -84,7 +79,7 @@ func TestTransfersResumeAfterCuts(t *testing.T) {
 
 // A node that is stopped or killed in each transfer stays in its round, and goes on where it was.
 func TestTransfersResumeAfterRestarts(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	for _, killed := range []bool{false, true} {
 		t.Run(fmt.Sprint("killed ", killed), func(t *testing.T) {
 			withShops(t, 1, 3, 3, func(s *shops) {
@@ -112,6 +107,7 @@ func TestTransfersResumeAfterRestarts(t *testing.T) {
 
 // At 64 kbit/s and 1.5 s a node keeps its connection, whether its line was always slow or becomes so.
 func TestSlowLineKeepsItsConnection(t *testing.T) {
+	tier.Long.Require(t)
 	for _, coordinators := range []int{1, 3} {
 		t.Run(fmt.Sprint(coordinators), func(t *testing.T) {
 			withShops(t, 1, coordinators, 3, func(s *shops) {
@@ -185,6 +181,7 @@ func TestRoundGivesUpAStalledNode(t *testing.T) {
 }
 
 func TestBandwidthIsCapped(t *testing.T) {
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
 		s.nodes[far].config.Bandwidth = "200kbit/s"
 		s.restart(far, false, 0)
@@ -203,7 +200,7 @@ func TestBandwidthIsCapped(t *testing.T) {
 // An idle node moves at most 3 MB a day, also one that cannot take a release. That one tells the centre
 // why, and takes the release when it can.
 func TestIdleNodesAreQuiet(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
 		inTheWay := filepath.Join(s.cfg.Dir, far, fmt.Sprintf("release-%x.choir.new", "visits"))
 		s.must(os.MkdirAll(filepath.Join(inTheWay, "file"), 0o700))
@@ -234,6 +231,7 @@ func TestIdleNodesAreQuiet(t *testing.T) {
 
 // An upload goes on at its coordinator when a router has forgotten the connection without a word.
 func TestUploadResumesAfterASilentCut(t *testing.T) {
+	tier.Long.Require(t)
 	withShops(t, 1, 3, 3, func(s *shops) {
 		line := s.lines[far]
 		line.Set(slowline.Shape{Up: 64, RoundTrip: 100 * time.Millisecond})
@@ -249,7 +247,7 @@ func TestUploadResumesAfterASilentCut(t *testing.T) {
 
 // A slow node stays in its round when a coordinator dies, whichever it is.
 func TestSlowNodeOutlivesItsCoordinator(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 3, 3, func(s *shops) {
 		s.lines[far].Set(slowline.Shape{Up: 64, RoundTrip: time.Second})
 		for _, name := range s.Coordinators() {
@@ -265,7 +263,7 @@ func TestSlowNodeOutlivesItsCoordinator(t *testing.T) {
 
 // A node serves releases that come faster than its line carries them. A rollback does not wait.
 func TestReleasesOvertakeADownload(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		s.nodes[far].config.Hours = fmt.Sprintf("%d-%d", (time.Now().Hour()+5)%24, (time.Now().Hour()+6)%24) // it only serves
 		s.restart(far, false, time.Second)

@@ -16,7 +16,7 @@ import (
 	"choir.example/internal/job/protect"
 	"choir.example/internal/mechanism"
 	"choir.example/internal/protocol"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"
@@ -153,7 +153,7 @@ func last[R audit.Record](records []audit.Record) (found R) {
 // Jobs of several kinds run side by side on three nodes, so that each needs every answer of every
 // node.
 func TestMaskedJobsShareThreeNodes(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	private := fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 8, SampleRate: .5, Steps: 1}
 	jobs := map[string]func(*fedavg.Settings, *choirv1.JobSpec){
 		"chacha20": func(a *fedavg.Settings, _ *choirv1.JobSpec) {
@@ -198,7 +198,7 @@ func enoughForNoise(s *shops, cfg *FederationConfig) {
 
 // The counts of a recommender are masked like its gradients.
 func TestMaskedRecommender(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		s.submitMasked("job", 2, func(a *fedavg.Settings, _ *choirv1.JobSpec) {
 			a.Architecture = model.Architecture{Name: "next-item"}
@@ -244,7 +244,7 @@ func withPurchases(s *shops, cfg *FederationConfig) {
 // Pinned nodes count a newcomer as a colluder. So they unmask no sum that lacks one of them, and
 // they refuse plain jobs.
 func TestPinnedFleetWithANewcomer(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 4, func(s *shops) {
 		s.pin(s.Nodes()[:3]...)
 		s.submitMasked("all", 1, nil)
@@ -272,6 +272,7 @@ func TestPinnedFleetWithANewcomer(t *testing.T) {
 
 // Under SCAFFOLD a node keeps new state only if its group was unmasked. A receipt is not enough.
 func TestGuardLostGroupDiscardsItsState(t *testing.T) {
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 6, func(s *shops) {
 		s.pin(s.Nodes()[:3]...)
 		s.pin(s.Nodes()[3:]...)

@@ -3,7 +3,6 @@ package federation
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"choir.example/internal/job/protect"
+	"choir.example/internal/platform/entropy"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/seal"
@@ -142,10 +142,12 @@ func (f *Federation) newNode(name string) *runningNode {
 	}
 	deps := node.Deps{
 		Log: f.cfg.Log.With("node", name), Dial: f.cfg.Network.Dialer(name), Now: f.cfg.Now,
-		Rand: rand.Reader, Lab: f.cfg.Lab, Algorithm: f.cfg.Algorithm,
+		Rand: entropy.Reader(f.ctx, name), Lab: f.cfg.Lab, Algorithm: f.cfg.Algorithm,
 	}
 	if f.cfg.NoiseSeed != nil {
 		deps.Chance = protect.Seeded(*f.cfg.NoiseSeed, name)
+	} else if entropy.Seeded(f.ctx) {
+		deps.Chance = protect.FromStream(entropy.Reader(f.ctx, name))
 	}
 	if f.cfg.Node != nil {
 		deps.Observe = f.cfg.Node(name)

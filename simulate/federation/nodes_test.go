@@ -3,13 +3,13 @@ package federation
 import (
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/simulate/internal/fixture"
 )
 
 // A fleet may need more tokens than a coordinator makes in one call.
 func TestTokensForALargeFleet(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 1, 0)
 	f := start(t, FederationConfig{Coordinators: 1, Schema: schema, Parts: parts})

@@ -9,7 +9,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node"
 	"choir.example/privacy/audit"
@@ -88,6 +88,7 @@ func (s *shops) wantLeftOut(job *choirv1.JobStatus, words string) {
 
 // The broken node costs one round. Once it is repaired and the job continued, it counts again.
 func TestWrongMaskerIsNamedAndLeftOut(t *testing.T) {
+	tier.Long.Require(t)
 	var f fault
 	withShops(t, 1, 1, 4, func(s *shops) {
 		s.submitMasked("job", 2, nil)
@@ -114,7 +115,7 @@ func TestWrongMaskerIsNamedAndLeftOut(t *testing.T) {
 // A fault that does not come again names nobody, and neither does a node that is gone or restarts
 // before its probe. Other coordinators relay the probes.
 func TestRightProbesNameNobody(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	f := fault{once: true}
 	withShops(t, 1, 3, 5, func(s *shops) {
 		restarted := s.stopAt(moment{NodeName(1), "job", 1, "probe"}, false)
@@ -132,7 +133,7 @@ func TestRightProbesNameNobody(t *testing.T) {
 
 // A fixed group cannot go on without its broken member. The other group does.
 func TestWrongMaskerInAFixedGroup(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	var f fault
 	withShops(t, 1, 1, 6, func(s *shops) {
 		s.pin(s.Nodes()[:3]...)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/job/query"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -78,7 +78,7 @@ func TestQuerySurvivesKilledLeader(t *testing.T) {
 // Queries beside a job cost it no update, wait neither for a node that declines nor for one that is
 // off, and leave no trace in the list of jobs.
 func TestManyQueriesBesideAJob(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 4, func(s *shops) {
 		s.StopNode(NodeName(3))
 		time.Sleep(time.Minute)

@@ -7,8 +7,8 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
 	"choir.example/internal/testutil/slowline"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -42,6 +42,7 @@ func (s *shops) untilJudged(after *choirv1.JobStatus, atMost time.Duration) {
 // while runs are judged, so they train again after 93 s: a third of the 14 times seen_ms after which
 // a node is gone.
 func TestGuardAClosedFleetKeepsItsRelease(t *testing.T) {
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 5, func(s *shops) {
 		s.submit("job", 4, func(spec *choirv1.JobSpec) { everyMinute(spec); spec.MinimumCohort = 2 })
 		s.untilJudged(nil, time.Minute)
@@ -72,6 +73,7 @@ func TestGuardAClosedFleetKeepsItsRelease(t *testing.T) {
 
 // Two of nine nodes are gone for good, and break two of the three sets.
 func TestGuardARecurringJobWaitsForARegrouping(t *testing.T) {
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 9, func(s *shops) {
 		s.submitMasked("job", 1, func(_ *fedavg.Settings, spec *choirv1.JobSpec) { everyMinute(spec) })
 		s.untilJudged(nil, time.Minute)
@@ -116,7 +118,7 @@ func TestARecurringJobOutlastsABadLine(t *testing.T) {
 		})
 	})
 	t.Run("masked", func(t *testing.T) {
-		slow.Proof(t)
+		tier.Long.Require(t)
 		withShops(t, 1, 1, 3, func(s *shops) {
 			s.submitMasked("job", 1, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
 				a.Architecture.Hidden = []int{200, 200}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"io"
@@ -19,7 +18,8 @@ import (
 	"choir.example/coordinator"
 	"choir.example/internal/rpc"
 	"choir.example/internal/testutil/memdir"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -45,7 +45,7 @@ func newCentre(t *testing.T) *centre {
 		shop: node.DefaultConfig()}
 	c.shop.Name, c.shop.Dir, c.shop.Control = "shop", memdir.New(t), false
 	var err error
-	c.root, err = seal.NewRoot("test", c.now(), rand.Reader)
+	c.root, err = seal.NewRoot("test", c.now(), testseed.Reader(t, "root"))
 	c.must(err)
 	c.start("c1", "127.0.0.1:1", func(cfg coordinator.Config, deps coordinator.Deps) error {
 		return coordinator.Found(cfg, deps, c.root)
@@ -79,7 +79,7 @@ func (c *centre) start(name, at string, furnish func(coordinator.Config, coordin
 	cfg := coordinator.DefaultConfig()
 	cfg.Name, cfg.Cluster, cfg.Dir, cfg.Address = name, "test", memdir.New(c.t), at
 	deps := coordinator.Deps{Log: slog.New(slog.DiscardHandler), Dial: c.network.Dialer(name),
-		Now: c.now, Rand: rand.Reader}
+		Now: c.now, Rand: testseed.Reader(c.t, name)}
 	err := furnish(cfg, deps)
 	c.must(err)
 	deps.Listener, err = c.network.Relisten(name, at)
@@ -143,7 +143,7 @@ func (c *centre) replace(old, name, at string) {
 }
 
 func (c *centre) rotate() {
-	next, err := seal.NewRoot("test", c.now(), rand.Reader)
+	next, err := seal.NewRoot("test", c.now(), testseed.Reader(c.t, "root"))
 	c.must(err)
 	old := sha256.Sum256(c.root.Certificate().Raw)
 	req := &choirv1.RotateRootRequest{Old: old[:], Root: next.Certificate().Raw}
@@ -181,7 +181,7 @@ func (c *centre) restore(lost, name, at string) {
 // openShop starts the node with a token, and waits until it is ready.
 func (c *centre) openShop(token *seal.Token) (n *node.Node, stop func()) {
 	c.t.Helper()
-	deps := node.Deps{Log: slog.New(slog.NewTextHandler(c.t.Output(), nil)), Rand: rand.Reader,
+	deps := node.Deps{Log: slog.New(slog.NewTextHandler(c.t.Output(), nil)), Rand: testseed.Reader(c.t, "keys"),
 		Dial: c.network.Dialer("shop"), Now: func() time.Time { return c.now().Add(c.wrong) }}
 	c.must(node.Enrol(c.t.Context(), c.shop, deps, token))
 	n, err := node.New(c.shop, deps)
@@ -209,7 +209,7 @@ const (
 
 // The node gets its first token at every start, as from a service, unless a story gives a new one.
 func TestNodeReturnsToOtherCoordinators(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	replaceAll := func(c *centre) {
 		c.replace("c1", "c2", "127.0.0.2:1")
 		c.replace("c2", "c3", "127.0.0.1:1")
@@ -260,7 +260,6 @@ func TestNodeReturnsToOtherCoordinators(t *testing.T) {
 }
 
 func TestRunningNodeFollowsTheOnlyCoordinator(t *testing.T) {
-	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newCentre(t)
 		token := c.token("node")
@@ -274,7 +273,7 @@ func TestRunningNodeFollowsTheOnlyCoordinator(t *testing.T) {
 
 // Each node enrols with its wrong clock, and outlives its first certificates.
 func TestNodeWithAWrongClockStays(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for _, wrong := range []time.Duration{-30 * aYear, -2 * time.Hour, 2 * time.Hour, 70 * aYear} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCentre(t)

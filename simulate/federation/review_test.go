@@ -9,7 +9,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/review"
 	"choir.example/internal/protocol"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -17,6 +17,7 @@ import (
 // A job's second run compares its model with the served one on all nodes, whatever it learns.
 // withShops then recounts each sum from what the nodes held before they masked it.
 func TestEveryKindOfJobIsReviewed(t *testing.T) {
+	tier.Long.Require(t)
 	mlp := model.Architecture{Name: "mlp", Hidden: []int{4}}
 	trees := model.Architecture{Name: "trees", Depth: 1, Bins: 4}
 	items := model.Architecture{Name: "next-item"}
@@ -36,9 +37,6 @@ func TestEveryKindOfJobIsReviewed(t *testing.T) {
 	} {
 		for _, updates := range []string{"plain", "masked"} {
 			t.Run(name+", "+updates, func(t *testing.T) {
-				if !c.always {
-					slow.Proof(t)
-				}
 				withShops(t, 1, 1, 3, func(s *shops) {
 					s.wantReview(c.settings, updates == "masked")
 				}, c.rows)

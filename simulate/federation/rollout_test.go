@@ -20,7 +20,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/rpc"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/compress"
 	"choir.example/model/data"
@@ -103,6 +103,7 @@ func (f *servingFleet) release(t *testing.T, job string) uint64 {
 // An operator takes a release back: all nodes serve the earlier model again, under a new version,
 // and the audit log says who ordered it. Deleting the earlier release's files takes nothing away.
 func TestRollback(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	f, spec := startServing(t, 3, 3)
 	runJob(t, f.Federation, spec)
@@ -244,7 +245,7 @@ func (f *servingFleet) split(t *testing.T, canary uint64) (some, others []string
 // A job's second release goes to some nodes first. It is promoted only when the nodes' own figures
 // say that it does no worse than the first one.
 func TestCanary(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	f, spec := startServing(t, 3, 5)
 	spec.CanaryPercent = 10
@@ -342,6 +343,7 @@ func (f *servingFleet) released(t *testing.T, name string, version uint64) *mode
 // A job trains on from a release: here with steps so small that the model hardly changes. It has
 // the release's statistics, and no statistics round.
 func TestStartFromARelease(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	f, spec := startServing(t, 1, 2)
 	runJob(t, f.Federation, spec)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -34,7 +34,7 @@ func (s *shops) rotatedRounds() (rounds []uint64) {
 // The model has the size of the 2NN. Everything that a node sends in a round counts: keys, shares,
 // evaluations, envelopes, polls and TLS.
 func TestTenMaskedNodesSendAThirdOfFloat32(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	const width = 444
 	const float32Bytes = 4 * (width*width + 4*width + 1) // without the first layer's weights
 	withShops(t, 1, 1, 10, func(s *shops) {
@@ -68,6 +68,7 @@ func TestTenMaskedNodesSendAThirdOfFloat32(t *testing.T) {
 // A shop with a hundred times the rows joins in round 2. Its group's sum wraps, and the leader dies
 // just before it would find out. The other group's sum is right, and yet the round is void.
 func TestGuardAWrapVoidsOneRound(t *testing.T) {
+	tier.Long.Require(t)
 	var kill *LeaderKill
 	large := NodeName(6)
 	withShops(t, 1, 3, 7, func(s *shops) {
@@ -107,7 +108,7 @@ func TestGuardAWrapVoidsOneRound(t *testing.T) {
 
 // A wrong mask in a narrow ring passes for a wrap. The exact round after it finds the node.
 func TestWrongMasksDoNotHideBehindAWrap(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	var f fault
 	withShops(t, 1, 1, 4, func(s *shops) {
 		s.onStep(func(m moment) { f.repaired.Store(m.round < 2) })

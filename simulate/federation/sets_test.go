@@ -8,7 +8,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -29,6 +29,7 @@ func (s *shops) evaluated() string {
 // A node vanishes after it has dealt its shares. Its peers' updates count, but of the evaluations
 // only those of the other sets.
 func TestGuardADropOutCostsOnlyItsSetsEvaluation(t *testing.T) {
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 9, func(s *shops) {
 		s.stopAt(moment{far, "job", 2, "input"}, true)
 		s.submitMasked("job", 3, publishing)
@@ -44,6 +45,7 @@ func TestGuardADropOutCostsOnlyItsSetsEvaluation(t *testing.T) {
 // Four nodes are one set. Without one of them the job trains on, does not take the lack of figures
 // for a lack of gain, and waits with its release until a person regroups it.
 func TestGuardAJobNeverRegroupsItself(t *testing.T) {
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 4, func(s *shops) {
 		s.stopAt(moment{far, "job", 2, "input"}, false)
 		s.submitMasked("job", 5, stoppingEarly)
@@ -78,7 +80,7 @@ func TestGuardAJobNeverRegroupsItself(t *testing.T) {
 // Sampled cohorts are made of whole sets, so every round has figures, and all nodes get their turn.
 // A node misses a round with a chance of .57, so one of 15 misses all in one run of five million.
 func TestSampledCohortsEvaluate(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 15, func(s *shops) {
 		s.submitMasked("job", 30, func(_ *fedavg.Settings, spec *choirv1.JobSpec) {
 			spec.Publish, spec.Goal, spec.OverSelectionPercent = "", 6, 30
@@ -108,6 +110,7 @@ func stoppingEarly(_ *fedavg.Settings, spec *choirv1.JobSpec) {
 
 // One of five nodes has no validation rows, so no training round has an evaluation.
 func TestGuardASilencedSetEndsNoTraining(t *testing.T) {
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 5, func(s *shops) {
 		s.submitMasked("job", 5, stoppingEarly)
 		s.ended("job", "finished")
@@ -121,7 +124,7 @@ func TestGuardASilencedSetEndsNoTraining(t *testing.T) {
 
 // Among three equal nodes each is half of the sum. So a bound of 0.3 needs a set of five.
 func TestAShareBoundEnlargesItsSet(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 10, func(s *shops) {
 		s.nodes[far].config.Policy.MaxShare = .3
 		s.restart(far, false, 0)
@@ -136,7 +139,7 @@ func TestAShareBoundEnlargesItsSet(t *testing.T) {
 
 // Two of five nodes miss the statistics, and are too few for a set of their own.
 func TestStatusNamesNodesWithoutASet(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 5, func(s *shops) {
 		s.StopNode(NodeName(3))
 		s.StopNode(NodeName(4))

@@ -13,8 +13,8 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/protocol"
-	"choir.example/internal/testutil/slow"
 	"choir.example/internal/testutil/slowline"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -117,6 +117,7 @@ func (s *shops) files(pattern string) []string {
 const fifteenth = modelBytes / 15
 
 func TestNodesGetDifferences(t *testing.T) {
+	tier.Long.Require(t)
 	withShops(t, 1, 3, 3, func(s *shops) {
 		j := s.adaptive(wide, func(_ *fedavg.Settings, spec *choirv1.JobSpec) { noRelease(spec) })
 		j.wantDown("round 2", 1, fifteenth)
@@ -155,7 +156,7 @@ func TestNodesGetDifferences(t *testing.T) {
 
 // The chain of a small model soon outgrows it. Coordinators drop what lies before.
 func TestLongChainsAreDropped(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		const size = 4 * 60 * 65
 		j := s.adaptive(60, func(_ *fedavg.Settings, spec *choirv1.JobSpec) { spec.KeepModels = 1 })
@@ -179,6 +180,7 @@ func TestLongChainsAreDropped(t *testing.T) {
 // A node fetches the exact model once, as a candidate, and then serves it. It keeps nothing after
 // the job's end, and takes part when the job is continued.
 func TestReleaseIsExactAndFetchedOnce(t *testing.T) {
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
 		j := s.adaptive(wide/2, func(_ *fedavg.Settings, spec *choirv1.JobSpec) { spec.Rounds = 2 })
 		j.round(2)
@@ -214,7 +216,7 @@ func TestReleaseIsExactAndFetchedOnce(t *testing.T) {
 
 // A node fetches the shadow whole if a difference is lost. A restore loses none.
 func TestShadowAfterALossAndARestore(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		const size = modelBytes / 4
 		j := s.adaptive(wide/2, func(_ *fedavg.Settings, spec *choirv1.JobSpec) { noRelease(spec) })
@@ -241,7 +243,7 @@ func TestShadowAfterALossAndARestore(t *testing.T) {
 // Each day's rounds go on from the shadow, or from the served model if the last one was not released.
 // Nodes have both.
 func TestRecurringJobFetchesLittle(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
 		const size = modelBytes / 4
 		j := s.adaptive(wide/2, func(_ *fedavg.Settings, spec *choirv1.JobSpec) {
@@ -260,7 +262,7 @@ func TestRecurringJobFetchesLittle(t *testing.T) {
 
 // With masks, nodes agree on the shadow as their work.
 func TestMaskedNodesGetDifferences(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		j := s.adaptive(wide/2, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
 			var err error
@@ -275,7 +277,7 @@ func TestMaskedNodesGetDifferences(t *testing.T) {
 
 // A restart in the middle of a chain costs few bytes.
 func TestChainResumes(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		j := s.adaptive(wide, func(_ *fedavg.Settings, spec *choirv1.JobSpec) { noRelease(spec) })
 		j.miss(4)
@@ -296,6 +298,7 @@ func TestChainResumes(t *testing.T) {
 
 // Without the codec, too, a second attempt and a restart fetch nothing again.
 func TestSecondAttemptFetchesNothing(t *testing.T) {
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
 		const size = modelBytes / 4
 		other := s.lines[NodeName(1)]
@@ -316,7 +319,7 @@ func TestSecondAttemptFetchesNothing(t *testing.T) {
 // After the first, a round of a million parameters takes at most ten seconds at 256 kbit/s up and
 // 1 Mbit/s down. Time is virtual, so it is that of the transfers and round trips.
 func TestMillionParametersOnASlowLine(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		const size = 4 * 1000 * 1005
 		j := s.adaptive(1000, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
@@ -338,6 +341,7 @@ func TestMillionParametersOnASlowLine(t *testing.T) {
 
 // A node fetches the newest tree, so its download does not grow with the forest.
 func TestNodesGetOnlyTheNewTrees(t *testing.T) {
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		j := s.adaptive(0, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
 			a.Architecture = model.Architecture{Name: "trees", Trees: 50}

@@ -2,8 +2,6 @@ package federation
 
 import (
 	"bytes"
-	"crypto/rand"
-	"flag"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -14,18 +12,17 @@ import (
 
 	"choir.example/coordinator"
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
 	"choir.example/internal/testutil/slowline"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-var allSteps = flag.Bool("all-steps", false, "let masked tests strike in all five steps")
-
-// some returns the steps in which a test strikes.
-func some(usual ...string) []string {
-	if *allSteps {
+// stepsToTry returns the steps in which a test injects its fault: all, if the suite is enabled.
+func stepsToTry(exhaustive tier.Suite, usual ...string) []string {
+	if exhaustive.Enabled() {
 		return steps
 	}
 	return usual
@@ -77,7 +74,7 @@ func (s *shops) stopAt(at moment, killed bool) <-chan struct{} {
 // a threshold of 4 in 6 allows. The round closes at its first attempt and is charged once. At the
 // end its sum must be that of the survivors without masks, and the audit log must verify.
 func TestGuardLeaderKilledInEachStep(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	var kills []*LeaderKill
 	aim := func(_ *shops, cfg *FederationConfig) {
 		for _, step := range steps {
@@ -145,13 +142,13 @@ var narrow = slowline.Shape{Up: 64, Down: 64, RoundTrip: 600 * time.Millisecond}
 // A group of three needs every member. One that restarts costs an attempt at most, and nothing once
 // it has confirmed: its answer is on its disk.
 func TestMaskedNodeRestartsInEachStep(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	for name, c := range map[string]struct {
 		killed bool
 		line   slowline.Shape
 		steps  []string
 	}{
-		"stopped":               {steps: some("unmask")},
+		"stopped":               {steps: stepsToTry(tier.Soak, "unmask")},
 		"killed on a slow line": {true, narrow, steps},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -180,8 +177,8 @@ func TestMaskedNodeRestartsInEachStep(t *testing.T) {
 // On lines of 64 kbit/s the leader dies in a step of a round, and one line is cut again and
 // again. Every round counts every node.
 func TestLeaderKilledOnSlowLines(t *testing.T) {
-	slow.Proof(t)
-	for _, step := range some("confirm") {
+	tier.Long.Require(t)
+	for _, step := range stepsToTry(tier.Soak, "confirm") {
 		t.Run(step, func(t *testing.T) {
 			var k *LeaderKill
 			withShops(t, 1, 3, 4, func(s *shops) {
@@ -207,12 +204,12 @@ func TestLeaderKilledOnSlowLines(t *testing.T) {
 
 // Trees subtract sums, so they wait for a missing node, though the others are enough for a group.
 func TestMaskedTreesWaitForANode(t *testing.T) {
-	slow.Proof(t)
-	for _, step := range some("input") {
+	tier.Long.Require(t)
+	for _, step := range stepsToTry(tier.Soak, "input") {
 		t.Run(step, func(t *testing.T) {
 			withShops(t, 1, 1, 4, func(s *shops) {
 				if step == "confirm" || step == "unmask" {
-					s.t.Skip("the sum has the node's update, and the others unmask it")
+					tier.Unsupported(s.t, "the sum has the node's update, and the others unmask it")
 				}
 				stopped := s.stopAt(moment{far, "job", 2, step}, true)
 				s.submitMasked("job", 4, func(a *fedavg.Settings, _ *choirv1.JobSpec) {
@@ -259,7 +256,7 @@ func (s *shops) restore(backup []byte) {
 	cfg := coordinator.DefaultConfig()
 	cfg.Name, cfg.Dir, cfg.Address = "new", filepath.Join(s.cfg.Dir, "new"), lost.Address
 	deps := coordinator.Deps{Log: s.cfg.Log, Dial: s.cfg.Network.Dialer(cfg.Name), Now: time.Now,
-		Rand: rand.Reader}
+		Rand: testseed.Reader(s.t, "keys")}
 	_, err := coordinator.Restore(cfg, deps, s.authority, bytes.NewReader(backup), 0)
 	s.must(err)
 	deps.Listener, err = s.cfg.Network.Relisten(cfg.Name, cfg.Address)
@@ -272,7 +269,7 @@ func (s *shops) restore(backup []byte) {
 // such a round would reveal that node's update. Training skips those rounds. Statistics cannot be
 // skipped, so that job fails.
 func TestRestoreAfterUnmasking(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	for from, state := range map[uint64]string{0: "failed", 2: "finished"} {
 		t.Run(fmt.Sprint("round ", from), func(t *testing.T) {
 			withShops(t, 1, 1, 4, func(s *shops) {

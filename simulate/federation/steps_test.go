@@ -9,7 +9,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node"
 	"choir.example/privacy/audit"
@@ -55,7 +55,7 @@ func (s *shops) stepsAndModels() (rounds []string) {
 
 // A job makes the same steps and models, whatever befalls it after round 1.
 func TestStepsSurvive(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	var want []string
 	same := func(s *shops) {
 		s.ended("job", "finished")
@@ -108,7 +108,7 @@ func TestStepsSurvive(t *testing.T) {
 }
 
 func TestRecurringJobKeepsItsSteps(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
 		s.submitCoded(1, func(spec *choirv1.JobSpec) { spec.EveryMs, spec.EveryRounds = 120_000, 1 })
 		s.until("the second run has ended", 10*time.Minute, func() bool {

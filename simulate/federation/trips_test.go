@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/slowline"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node"
 	choirv1 "choir.example/proto/choir/v1"
@@ -46,6 +47,7 @@ func (d *departures) of(t *testing.T, job string, round uint64) departure {
 
 // On a line without a limit of bandwidth, a round's time is that of its round trips.
 func TestRoundTripsOfAPlainRound(t *testing.T) {
+	tier.Long.Require(t)
 	const trip = 2 * time.Second
 	for name, c := range map[string]struct {
 		width    int
@@ -94,6 +96,7 @@ func TestRoundTripsOfAPlainRound(t *testing.T) {
 
 // The poll that leaves with an update brings another job's task, although the round stays open.
 func TestCountedNodeTurnsToAnotherJob(t *testing.T) {
+	tier.Long.Require(t)
 	var left departures
 	withShops(t, 1, 1, 2, func(s *shops) {
 		const trip = 2 * time.Second

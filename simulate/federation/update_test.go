@@ -15,7 +15,7 @@ import (
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/review"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"
@@ -179,7 +179,7 @@ func (s *shops) reportsItsError(status *choirv1.JobStatus) {
 // The first schema leaves out the days with an offer, and its model loses because of them. Later
 // the offers grow beyond the last bin of the trees.
 func TestUpdateTakesAWiderLabel(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	mlp := func(d *job.Description) { d.Architecture.Name = "mlp" }
 	exact := func(d *job.Description) { withTrees(d); d.Architecture.Rate = 1 }
 	for name, c := range map[string]struct {
@@ -193,9 +193,6 @@ func TestUpdateTakesAWiderLabel(t *testing.T) {
 		"masked trees":   {3, true, []func(*job.Description){exact, withMasks}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if strings.HasPrefix(name, "masked") {
-				slow.Proof(t)
-			}
 			withShops(t, 1, 1, c.nodes, func(s *shops) {
 				s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(sales(350), c.changes...)})
 				first := s.rests()
@@ -250,7 +247,7 @@ func (s *shops) offersGrow() {
 
 // A worse architecture loses, and the job is not on hold. A further update brings a class.
 func TestUpdateMustBeatTheServedRelease(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
 		narrow := tiers(2)
 		narrow.Columns[0].Max = .9
@@ -295,7 +292,7 @@ func (s *shops) notesOldSchema(want bool) {
 
 // An update cures a job whose first run finds no nodes, and one that a release has put on hold.
 func TestUpdateCuresAJob(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 2, func(s *shops) {
 		narrow := visits(t)
 		narrow.Columns = narrow.Columns[1:]
@@ -324,7 +321,7 @@ func TestUpdateCuresAJob(t *testing.T) {
 
 // A recommender keeps what it has learnt about its items, and learns the new ones.
 func TestUpdateCarriesARecommenderOver(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	catalogue := func(items float64) *data.Schema {
 		return &data.Schema{Name: "baskets", Unit: "purchase", Label: "item", Columns: []data.Column{
 			{Name: "user", Kind: data.ID, Min: 1, Max: 50, Owner: true, Required: true},
@@ -384,7 +381,7 @@ func TestUpdateCarriesARecommenderOver(t *testing.T) {
 
 // A private job pays for its new statistics once, and keeps its calendar and its epsilon.
 func TestUpdateOfAPrivateJob(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	var id atomic.Int64
 	keyed := func(s *shops, cfg *FederationConfig) {
 		withTable(sales(1000), saleRow)(s, cfg)
@@ -440,7 +437,7 @@ func TestUpdateOfAPrivateJob(t *testing.T) {
 
 // One shop begins to write other amounts. A masked job renews its statistics, and names no column.
 func TestAMaskedJobNamesNoColumnThatMisfits(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(sales(1e5), func(d *job.Description) {
 			d.Privacy.Updates, d.Architecture.Name, d.Rounds = "masked", "logistic", 1

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/weight"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"
@@ -31,6 +32,7 @@ func asTrees(a *fedavg.Settings, _ *choirv1.JobSpec) {
 // A node of 513 rows loses 13, which takes it across a boundary of the rounding, and restarts.
 // Neither the log nor a refusal for too few rows shows that.
 func TestMaskedWeightsHideACustomer(t *testing.T) {
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		var file bytes.Buffer
 		s.must(data.WriteCSV(&file, s.cfg.Schema, noisyRows(s.rng, 13, false)))
@@ -73,6 +75,7 @@ func TestMaskedWeightsHideACustomer(t *testing.T) {
 // A shop of 500 rows masks with two of 20. Their weights are 512 and 32, and one of the two may
 // collude: 512 / 544 is 94.1 %. A cap of 48 makes it 48 / 80.
 func TestOwnerBoundsAHeavyNodesShare(t *testing.T) {
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		wantShare := func(job string, want float64) {
 			rounds := s.finishIn(job, "3/3 t3").Rounds
@@ -120,6 +123,7 @@ func TestOwnerBoundsAHeavyNodesShare(t *testing.T) {
 
 // In a group of nine the shop of 100 rows hides among four others, but in its set behind one.
 func TestSharesCoverSets(t *testing.T) {
+	tier.Long.Require(t)
 	withShops(t, 1, 1, 9, func(s *shops) {
 		s.submitMasked("job", 1, nil)
 		share := s.ended("job", "finished").Rounds[1].Masking.Groups[0].Share

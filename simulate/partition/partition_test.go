@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // balanced makes n examples whose classes take turns, with two columns: one of seven values, and
@@ -47,6 +47,7 @@ func divide(t *testing.T, s Settings, x Examples, seed uint64) [][]int32 {
 // Every kind deals each example exactly once and leaves no node without any. The same seed gives
 // the same partition.
 func TestEveryExampleIsDealtOnce(t *testing.T) {
+	tier.Long.Require(t)
 	if kinds := Kinds(); len(kinds) != 11 {
 		t.Fatalf("%d kinds, and this test knows 11", len(kinds))
 	}
@@ -236,7 +237,7 @@ func TestPowerLawByHand(t *testing.T) {
 // The logarithm of a node's examples beyond the minimum has a normal distribution. For 2000 nodes
 // its deviation is within 5 % of the setting.
 func TestLogNormalSizes(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	x := balanced(4_000_000, 2)
 	p := NewPicture(divide(t, Settings{Kind: "quantity-lognormal", Sigma: .8, Least: 1, Nodes: 2000},
 		x, 5), x)
@@ -332,6 +333,7 @@ func TestNoise(t *testing.T) {
 
 // Invalid partitions are refused, with an alternative.
 func TestInvalidPartitionsAreRefused(t *testing.T) {
+	tier.Long.Require(t)
 	x := balanced(300, 10)
 	plain := Examples{Labels: make([]int32, 300), Classes: 1}
 	for _, c := range []struct {
@@ -392,6 +394,7 @@ func TestInvalidPartitionsAreRefused(t *testing.T) {
 
 // The alternative that an error suggests is valid.
 func TestSuggestedValuesAreValid(t *testing.T) {
+	tier.Long.Require(t)
 	x := balanced(300, 10)
 	refused := func(s Settings, format string) (value int) {
 		p, err := s.Partitioner()

@@ -10,11 +10,13 @@ import (
 
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/internal/fixture"
+	"choir.example/internal/testutil/tier"
 )
 
 // A disk that did not take a blob is said until it takes as much again, whatever smaller ones fit
 // meanwhile and whether or not anybody comes with another.
 func TestRoomForBlobs(t *testing.T) {
+	tier.Disks.Require(t)
 	small := fixture.SmallDisk(t, 512)
 	synctest.Test(t, func(t *testing.T) { // its clock stands in for the waits between tries
 		s := &Store{Gate: &disk.Gate{}, Dir: filepath.Join(small, "blobs"), Box: fixture.NewBox(t),

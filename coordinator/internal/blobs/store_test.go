@@ -23,6 +23,7 @@ import (
 	"choir.example/coordinator/internal/tasks"
 	"choir.example/internal/canon/blob"
 	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc"
@@ -138,7 +139,7 @@ func body(seed uint64, n int) []byte {
 }
 
 func TestBlobsKeepEverySize(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	h := holders(t, "ada")[0]
 	for i, n := range []int{0, 1, blob.LeafBytes - 1, blob.LeafBytes, blob.LeafBytes + 1,
@@ -274,7 +275,7 @@ func TestLoneVoterIsItsOwnMajority(t *testing.T) {
 }
 
 func TestDamagedBlobIsFetchedAgain(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	want := body(1, 2*blob.LeafBytes+100)
 	part := blob.LeafBytes + 40 // a sealed leaf
@@ -387,7 +388,6 @@ func TestACohortFetchesABlobOnce(t *testing.T) {
 }
 
 func TestConcurrentPutsOfOneBlob(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	hs := holders(t, "ada", "bob", "cyd")
 	want := body(1, blob.LeafBytes+1)

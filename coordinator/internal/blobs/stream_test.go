@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"choir.example/internal/canon/blob"
+	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -42,6 +43,7 @@ func readAll(t *testing.T, h *holder, id [32]byte) ([]byte, error) {
 }
 
 func TestDraftsAreOrdinaryBlobs(t *testing.T) {
+	tier.Long.Require(t)
 	hs := holders(t, "ada", "bob")
 	all := body(1, draftBytes+77)
 	for _, c := range []struct{ about, n int }{{0, 0}, {0, 1000}, {0, len(all)}, {MaxBytes, 0},
@@ -68,6 +70,7 @@ func TestDraftsAreOrdinaryBlobs(t *testing.T) {
 }
 
 func TestReaderRepairsDamage(t *testing.T) {
+	tier.Long.Require(t)
 	want := body(1, 2*blob.LeafBytes+100)
 	for name, damage := range map[string]func([]byte) []byte{
 		"flipped bit in the last leaf": func(b []byte) []byte { b[len(b)-1] ^= 1; return b },
@@ -106,6 +109,7 @@ func TestOpenPassesOverALyingPeer(t *testing.T) {
 
 // Sixteen nodes in the middle of their downloads hold less than a tenth of one more model than two.
 func TestDownloadersShareMemory(t *testing.T) {
+	tier.Long.Require(t)
 	h := holders(t, "ada")[0]
 	want := bytes.Repeat(body(1, 1<<16+1), memoryBytes>>16)
 	id := drafted(t, h, len(want), want)

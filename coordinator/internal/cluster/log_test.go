@@ -16,7 +16,7 @@ import (
 
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/seal"
 
 	"github.com/hashicorp/raft"
@@ -306,7 +306,7 @@ func TestAnotherKeyOpensNothing(t *testing.T) {
 // TestDamagedFileNeverLies flips bytes of the file and cuts it short: it either refuses or holds
 // what was written.
 func TestDamagedFileNeverLies(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	dir, box := t.TempDir(), fixture.NewBox(t)
 	path := filepath.Join(dir, "raft.db")
 	s := openStore(t, path, box)
@@ -361,7 +361,7 @@ func TestDamagedFileNeverLies(t *testing.T) {
 }
 
 func TestOneDirectoryOneCoordinator(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	path, box := filepath.Join(t.TempDir(), "raft.db"), fixture.NewBox(t)
 	openStore(t, path, box)
 	_, err := openLog(path, box, &disk.Gate{})

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 
 	"github.com/hashicorp/memberlist"
 )
@@ -65,6 +65,7 @@ func agree(t *testing.T, all []*gossiper, want ...string) {
 }
 
 func TestMembersFindEachOther(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	s := newSite(t, "ada", "bob", "cyd")
 	all := []*gossiper{s.gossip(t, "ada"), s.gossip(t, "bob"), s.gossip(t, "cyd")}
@@ -92,7 +93,7 @@ func TestMembersFindEachOther(t *testing.T) {
 }
 
 func TestMemberLeavesAndComesBack(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := newSite(t, "ada", "bob", "cyd")
 	all := []*gossiper{s.gossip(t, "ada"), s.gossip(t, "bob"), s.gossip(t, "cyd")}
@@ -104,7 +105,7 @@ func TestMemberLeavesAndComesBack(t *testing.T) {
 }
 
 func TestKilledMemberIsMissed(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := newSite(t, "ada", "bob", "cyd")
 	all := []*gossiper{s.gossip(t, "ada"), s.gossip(t, "bob"), s.gossip(t, "cyd")}

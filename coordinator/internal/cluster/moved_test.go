@@ -7,13 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/coordinator/internal/fixture"
+	"choir.example/internal/testutil/freeport"
+	"choir.example/internal/testutil/tier"
+
 	"github.com/hashicorp/memberlist"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
-
-	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/testutil/freeport"
 )
 
 // again is a voter's wire on a machine that it moves to.
@@ -50,7 +51,7 @@ func TestGossipFollowsACoordinator(t *testing.T) {
 			if string(p.Buf) != "hello" {
 				t.Errorf("got %q", p.Buf)
 			}
-		case <-time.After(10 * time.Second):
+		case <-time.After(tier.Timeout):
 			t.Fatalf("nothing came to %s", bob.Address)
 		}
 	}
@@ -84,11 +85,11 @@ func TestHostNameIsLookedUpAgain(t *testing.T) {
 		go func() { _ = server.Serve(ada.ListenerFor(ProtoGRPC)) }()
 		fixture.Eventually(t, "an answer", func() bool {
 			// the first call may still meet the end of the old connection
-			_, err := healthpb.NewHealthClient(conn).Check(fixture.Within(t, 10*time.Second),
+			_, err := healthpb.NewHealthClient(conn).Check(fixture.Within(t, tier.Timeout),
 				&healthpb.HealthCheckRequest{}, grpc.WaitForReady(true))
 			return err == nil
 		})
-		raw, err := bob.dialTLS(t.Context(), ProtoRaft, name, 10*time.Second)
+		raw, err := bob.dialTLS(t.Context(), ProtoRaft, name, tier.Timeout)
 		if err != nil {
 			t.Fatal(err)
 		}

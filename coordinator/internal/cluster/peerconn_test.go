@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
@@ -24,7 +24,7 @@ func behind(w *Wire) *fixture.Blackhole {
 // A connection on which nobody answers is given up, and the next call to that coordinator makes
 // another.
 func TestDeadConnectionToAPeerIsLeft(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := newSite(t, "ada", "bob")
 	ada, bob := s.wire(t, "ada"), s.wire(t, "bob")
@@ -46,7 +46,7 @@ func TestDeadConnectionToAPeerIsLeft(t *testing.T) {
 			grpc.WaitForReady(true))
 		return err
 	}
-	if err := ask(10 * time.Second); err != nil {
+	if err := ask(tier.Timeout); err != nil {
 		t.Fatal(err)
 	}
 	hole.Swallow()

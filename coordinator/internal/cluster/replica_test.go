@@ -20,7 +20,7 @@ import (
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -162,7 +162,7 @@ func agreeAt(t *testing.T, index uint64, all ...*seat) {
 	t.Helper()
 	var want []byte
 	for _, x := range all {
-		s, err := x.Wait(fixture.Within(t, 20*time.Second),
+		s, err := x.Wait(fixture.Within(t, tier.Timeout),
 			func(s *state.State) bool { return s.Index >= index })
 		if err != nil {
 			t.Fatalf("%s has applied %d of %d entries: %v", x.name, x.State().Index, index, err)
@@ -180,9 +180,10 @@ func agreeAt(t *testing.T, index uint64, all ...*seat) {
 	}
 }
 
-func TestReplicasApplyTheSame(t *testing.T) {
-	slow.Test(t)
-	s := newSite(t, "ada", "bob", "cyd")
+func TestReplicasApplyTheSame(t *testing.T) { synctest.Test(t, testReplicasApplyTheSame) }
+
+func testReplicasApplyTheSame(t *testing.T) {
+	s := newSiteInMemory(t, "ada", "bob", "cyd")
 	all := s.seats(t, 3*fixture.SteadyHeartbeat) // the one who leads at first is told everything
 	first, others := leader(t, all)
 	propose(t, first, s.genesis(t))
@@ -206,6 +207,7 @@ func TestReplicasApplyTheSame(t *testing.T) {
 }
 
 func TestLargeCommandIsRefused(t *testing.T) {
+	tier.Long.Require(t)
 	s := newSite(t, "ada")
 	first, _ := leader(t, s.seats(t, fixture.SteadyHeartbeat))
 	propose(t, first, s.genesis(t))
@@ -255,38 +257,41 @@ func testLeaderKilled(t *testing.T) {
 }
 
 func TestReplicaCatchesUp(t *testing.T) {
-	slow.Test(t)
 	for _, way := range []string{"log", "snapshot"} {
 		t.Run(way, func(t *testing.T) {
-			s := newSite(t, "ada", "bob", "cyd")
-			all := s.seats(t, fixture.SteadyHeartbeat)
-			first, others := leader(t, all)
-			propose(t, first, s.genesis(t))
-			agreeAt(t, epochs(t, first, 1, 3), all...)
-			away := others[0]
-			away.stop(false)
-			first, _ = leader(t, []*seat{first, others[1]})
-			epochs(t, first, 4, 40)
-			if way == "snapshot" {
-				forget(t, first)
-			}
-			index := epochs(t, first, 41, 42)
-			s.open(t, away, fixture.SteadyHeartbeat)
-			agreeAt(t, index, first, others[1], away)
-			snaps, err := away.Snapshots.List()
-			if err != nil || (len(snaps) > 0) != (way == "snapshot") {
-				t.Errorf("caught up by %d snapshots, %v", len(snaps), err)
-			}
-			away.stop(false) // and it is durable there
-			s.open(t, away, fixture.SteadyHeartbeat)
-			agreeAt(t, index, first, away)
-			for _, x := range []*seat{first, away} {
-				if files := ownersFiles(t, x.dir); way == "snapshot" && files < 3 {
-					// the log, a snapshot of two
-					t.Errorf("%s has %d files", x.name, files)
-				}
-			}
+			synctest.Test(t, func(t *testing.T) { testReplicaCatchesUp(t, way) })
 		})
+	}
+}
+
+func testReplicaCatchesUp(t *testing.T, way string) {
+	s := newSiteInMemory(t, "ada", "bob", "cyd")
+	all := s.seats(t, fixture.SteadyHeartbeat)
+	first, others := leader(t, all)
+	propose(t, first, s.genesis(t))
+	agreeAt(t, epochs(t, first, 1, 3), all...)
+	away := others[0]
+	away.stop(false)
+	first, _ = leader(t, []*seat{first, others[1]})
+	epochs(t, first, 4, 40)
+	if way == "snapshot" {
+		forget(t, first)
+	}
+	index := epochs(t, first, 41, 42)
+	s.open(t, away, fixture.SteadyHeartbeat)
+	agreeAt(t, index, first, others[1], away)
+	snaps, err := away.Snapshots.List()
+	if err != nil || (len(snaps) > 0) != (way == "snapshot") {
+		t.Errorf("caught up by %d snapshots, %v", len(snaps), err)
+	}
+	away.stop(false) // and it is durable there
+	s.open(t, away, fixture.SteadyHeartbeat)
+	agreeAt(t, index, first, away)
+	for _, x := range []*seat{first, away} {
+		if files := ownersFiles(t, x.dir); way == "snapshot" && files < 3 {
+			// the log, a snapshot of two
+			t.Errorf("%s has %d files", x.name, files)
+		}
 	}
 }
 
@@ -314,7 +319,7 @@ func ownersFiles(t *testing.T, dir string) (n int) {
 // Snapshots that an earlier version left readable for others are so no more once the replica is
 // open.
 func TestOldSnapshotsBecomeTheOwners(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	s := newSite(t, "ada")
 	first, _ := leader(t, s.seats(t, fixture.SteadyHeartbeat))
 	propose(t, first, s.genesis(t))
@@ -350,9 +355,10 @@ func forget(t *testing.T, x *seat) {
 	}
 }
 
-func TestReplicasStartAgainFromDisk(t *testing.T) {
-	slow.Test(t)
-	s := newSite(t, "ada", "bob", "cyd")
+func TestReplicasStartAgainFromDisk(t *testing.T) { synctest.Test(t, testReplicasStartAgainFromDisk) }
+
+func testReplicasStartAgainFromDisk(t *testing.T) {
+	s := newSiteInMemory(t, "ada", "bob", "cyd")
 	all := s.seats(t, 2*fixture.SteadyHeartbeat)
 	first, _ := leader(t, all)
 	propose(t, first, s.genesis(t))
@@ -388,9 +394,10 @@ func testLeadershipIsHandedOn(t *testing.T) {
 	}
 }
 
-func TestLeadRunsOneReignAtATime(t *testing.T) {
-	slow.Test(t)
-	s := newSite(t, "ada", "bob", "cyd")
+func TestLeadRunsOneReignAtATime(t *testing.T) { synctest.Test(t, testLeadRunsOneReignAtATime) }
+
+func testLeadRunsOneReignAtATime(t *testing.T) {
+	s := newSiteInMemory(t, "ada", "bob", "cyd")
 	all := s.seats(t, fixture.SteadyHeartbeat)
 	type reign struct {
 		name string
@@ -434,7 +441,7 @@ func TestLeadRunsOneReignAtATime(t *testing.T) {
 }
 
 func TestDamagedSnapshotIsRefused(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for _, file := range []string{"state.bin", "meta.json"} {
 		t.Run(file, func(t *testing.T) {
 			s := newSite(t, "ada")
@@ -477,7 +484,6 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 }
 
 func TestKilledSnapshotsWriteNothing(t *testing.T) {
-	slow.Test(t)
 	s := newSite(t, "ada")
 	first, _ := leader(t, s.seats(t, fixture.SteadyHeartbeat))
 	propose(t, first, s.genesis(t))
@@ -556,7 +562,7 @@ func TestWaitEndsWithItsContext(t *testing.T) {
 // already, an older replica applies neither it nor anything after it, takes no snapshot, and says
 // so.
 func TestNewerCommandStopsAnOlderReplica(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	s := newSite(t, "ada")
 	r, _ := leader(t, s.seats(t, fixture.SteadyHeartbeat))
 	propose(t, r, s.genesis(t))
@@ -629,7 +635,7 @@ func TestNewerSnapshotStopsAnOlderReplica(t *testing.T) {
 // Where such a snapshot is on disk, the older version does not start, says why, and does not go
 // back to the snapshot before it, whose log is gone.
 func TestNewerSnapshotOnDisk(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	s := newSite(t, "ada")
 	r, _ := leader(t, s.seats(t, fixture.SteadyHeartbeat))
 	propose(t, r, s.genesis(t))
@@ -664,10 +670,10 @@ func TestNewerSnapshotOnDisk(t *testing.T) {
 
 // A leader answers for the log up to its last command, past what raft itself writes there, and only
 // when it has applied what the leaders before it committed.
-func TestCommittedCountsCommands(t *testing.T) {
-	slow.Test(t)
-	t.Parallel()
-	s := newSite(t, "ada", "bob", "cyd")
+func TestCommittedCountsCommands(t *testing.T) { synctest.Test(t, testCommittedCountsCommands) }
+
+func testCommittedCountsCommands(t *testing.T) {
+	s := newSiteInMemory(t, "ada", "bob", "cyd")
 	all := s.seats(t, 1500*time.Millisecond) // one leader for the whole test
 	first, others := leader(t, all)
 	index := propose(t, first, s.genesis(t))

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -59,7 +59,7 @@ func (x *seat) snapshots(t *testing.T) (whole, begun []string) {
 // A snapshot for which the disk has no room is said in the log and leaves nothing behind; the one
 // before and the log stay, the replica goes on, and with room the next one succeeds.
 func TestSnapshotOnAFullDisk(t *testing.T) {
-	slow.Test(t)
+	tier.Disks.Require(t)
 	for _, room := range []struct {
 		name string
 		kib  int64
@@ -117,7 +117,7 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 // A replica that needs a snapshot of another and has no room for it says so, is asked again, and
 // takes it when there is.
 func TestSnapshotFromAfarOnAFullDisk(t *testing.T) {
-	slow.Test(t)
+	tier.Disks.Require(t)
 	s := newSite(t, "ada", "bob", "cyd")
 	log := &fixture.LogBuffer{}
 	var all []*seat

@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/fixture"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 
 	"github.com/hashicorp/raft"
 )
 
 // A replica whose disk does not answer keeps nobody longer than the caller wants to wait.
 func TestCallsOfAStuckReplicaEnd(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	s := newSite(t, "ada")
 	x, _ := leader(t, s.seats(t, fixture.SteadyHeartbeat))
@@ -37,7 +37,7 @@ func TestCallsOfAStuckReplicaEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	propose(t, x, epoch(t, 2))
-	if _, err := x.ReadIndex(fixture.Within(t, 10*time.Second)); err != nil {
+	if _, err := x.ReadIndex(fixture.Within(t, tier.Timeout)); err != nil {
 		t.Error(err)
 	}
 }
@@ -45,7 +45,7 @@ func TestCallsOfAStuckReplicaEnd(t *testing.T) {
 // A snapshot that stops in the middle, as the machine of the leader is gone, keeps a follower from
 // votes for seconds only.
 func TestHalfASnapshot(t *testing.T) {
-	slow.Test(t)
+	tier.Limits.Require(t)
 	t.Parallel()
 	s := newSite(t, "ada", "bob", "cyd")
 	x := s.seat(t, "ada")

@@ -3,11 +3,11 @@ package cluster
 import (
 	"io"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 
 	"github.com/hashicorp/raft"
 )
@@ -19,10 +19,10 @@ func TestMessagesOfRaftAreBounded(t *testing.T) {
 	s := newSite(t, "ada", "bob")
 	ada, bob := s.wire(t, "ada"), s.wire(t, "bob")
 	bob.Start()
-	from := raftTransport{raft.NewNetworkTransport(ada.RaftStream(), 1, 10*time.Second, io.Discard),
+	from := raftTransport{raft.NewNetworkTransport(ada.RaftStream(), 1, tier.Timeout, io.Discard),
 		newAcks()}
 	defer from.Close()
-	to := raft.NewNetworkTransport(bob.RaftStream(), 1, 10*time.Second, io.Discard)
+	to := raft.NewNetworkTransport(bob.RaftStream(), 1, tier.Timeout, io.Discard)
 	defer to.Close()
 	pipeline, err := from.AppendEntriesPipeline("bob", raft.ServerAddress(s.address("bob")))
 	if err != nil {
@@ -58,9 +58,12 @@ func TestMessagesOfRaftAreBounded(t *testing.T) {
 
 // A follower that lacks many megabytes gets all of them.
 func TestCatchUpWithLargeEntries(t *testing.T) {
-	slow.Test(t)
-	t.Parallel()
-	s := newSite(t, "ada", "bob", "cyd")
+	tier.Long.Require(t)
+	synctest.Test(t, testCatchUpWithLargeEntries)
+}
+
+func testCatchUpWithLargeEntries(t *testing.T) {
+	s := newSiteInMemory(t, "ada", "bob", "cyd")
 	all := s.seats(t, fixture.SteadyHeartbeat)
 	first, others := leader(t, all)
 	agreeAt(t, propose(t, first, s.genesis(t)), all...)

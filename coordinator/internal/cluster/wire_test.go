@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/fixture"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/seal"
 
 	"google.golang.org/grpc"
@@ -53,7 +54,7 @@ func (s *site) call(t *testing.T, name, proto string, cred *seal.Credential) (*t
 	}
 	t.Cleanup(func() { _ = raw.Close() })
 	conn := tls.Client(raw, seal.ClientTLS(cred, s.root.Certificate(), time.Now, proto, nil))
-	return conn, conn.HandshakeContext(fixture.Within(t, 10*time.Second))
+	return conn, conn.HandshakeContext(fixture.Within(t, tier.Timeout))
 }
 
 func TestWireHandsEachProtocolToItsQueue(t *testing.T) {
@@ -62,7 +63,7 @@ func TestWireHandsEachProtocolToItsQueue(t *testing.T) {
 	ada, bob := s.wire(t, "ada"), s.wire(t, "bob")
 	ada.Start()
 	for _, proto := range []string{ProtoGRPC, ProtoRaft, ProtoGossip} {
-		out, err := bob.dialTLS(t.Context(), proto, s.address("ada"), 10*time.Second)
+		out, err := bob.dialTLS(t.Context(), proto, s.address("ada"), tier.Timeout)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -146,7 +147,7 @@ func TestClientRefusesAnotherFederation(t *testing.T) {
 	s, foreign := newSite(t, "ada"), newSite(t, "ada")
 	s.wire(t, "ada").Start()
 	w := foreign.wire(t, "ada")
-	if _, err := w.dialTLS(t.Context(), ProtoRaft, s.address("ada"), 10*time.Second); !errors.Is(err,
+	if _, err := w.dialTLS(t.Context(), ProtoRaft, s.address("ada"), tier.Timeout); !errors.Is(err,
 		seal.ErrForeign) {
 		t.Fatalf("dialled a foreign coordinator: %v", err)
 	}
@@ -167,7 +168,7 @@ func TestGRPCOverTheWire(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = healthpb.NewHealthClient(conn).Check(fixture.Within(t, 10*time.Second),
+		_, err = healthpb.NewHealthClient(conn).Check(fixture.Within(t, tier.Timeout),
 			&healthpb.HealthCheckRequest{})
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("as %s: %v, want %q", name, err, want)
@@ -184,7 +185,7 @@ func TestKillCutsBothWays(t *testing.T) {
 	ada, bob := s.wire(t, "ada"), s.wire(t, "bob")
 	ada.Start()
 	bob.Start()
-	toBob, err := ada.dialTLS(t.Context(), ProtoRaft, s.address("bob"), 10*time.Second)
+	toBob, err := ada.dialTLS(t.Context(), ProtoRaft, s.address("bob"), tier.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -192,7 +193,7 @@ func TestKillCutsBothWays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	toAda, err := bob.dialTLS(t.Context(), ProtoRaft, s.address("ada"), 10*time.Second)
+	toAda, err := bob.dialTLS(t.Context(), ProtoRaft, s.address("ada"), tier.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -204,7 +205,7 @@ func TestKillCutsBothWays(t *testing.T) {
 	ada.Kill()
 	for what, conn := range map[string]net.Conn{"from ada at ada": toBob, "from ada at bob": atBob,
 		"to ada at bob": toAda, "to ada at ada": atAda} {
-		if err := conn.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil &&
+		if err := conn.SetReadDeadline(time.Now().Add(tier.Timeout)); err != nil &&
 			!errors.Is(err, net.ErrClosed) {
 			t.Error(err)
 		}
@@ -221,7 +222,7 @@ func TestKillCutsBothWays(t *testing.T) {
 	if _, err := s.call(t, "ada", ProtoRaft, s.creds["bob"]); err == nil {
 		t.Error("the dead accepted")
 	}
-	if _, err := bob.dialTLS(t.Context(), ProtoRaft, s.address("bob"), 10*time.Second); err != nil {
+	if _, err := bob.dialTLS(t.Context(), ProtoRaft, s.address("bob"), tier.Timeout); err != nil {
 		t.Errorf("bob, who lives, cannot be reached: %v", err)
 	}
 }
@@ -292,7 +293,7 @@ func TestWireOutlivesFailedAccepts(t *testing.T) {
 	l.failures.Store(3)
 	ada.Listener = l
 	ada.Start()
-	conn, err := bob.dialTLS(t.Context(), ProtoGossip, s.address("ada"), 10*time.Second)
+	conn, err := bob.dialTLS(t.Context(), ProtoGossip, s.address("ada"), tier.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
+	"choir.example/internal/testutil/tier"
 	"choir.example/internal/textvalue"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -93,6 +94,7 @@ func TestPublicTextsAreEncodedOnce(t *testing.T) {
 }
 
 func TestRoundsWaitForNodesThatPrepare(t *testing.T) {
+	tier.Long.Require(t)
 	for last, invited := range map[time.Duration]string{time.Minute: "a b c d", time.Hour: "a b c"} {
 		t.Run(last.String(), func(t *testing.T) {
 			withLeader(t, "a b c d", func(t *testing.T, l *testLeader) {

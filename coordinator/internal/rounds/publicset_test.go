@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"choir.example/internal/imagefile"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
 // A few kilobytes of tiny files must not become gigabytes of rows.
 func TestPublicImagesAreCounted(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	s := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{1024, 1024},
 		Columns: []data.Column{{Name: "cat", Kind: data.Boolean}}}
 	s.Complete()

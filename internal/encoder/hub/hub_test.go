@@ -20,6 +20,7 @@ import (
 	"choir.example/internal/encoder"
 	"choir.example/internal/encoder/encodertest"
 	"choir.example/internal/encoder/hub"
+	"choir.example/internal/testutil/tier"
 )
 
 const (
@@ -236,7 +237,7 @@ func TestWrongBytesAreNotKept(t *testing.T) {
 	for _, file := range []string{weights, "1_Pooling/config.json"} {
 		path := filepath.Join(folder, file)
 		if _, err := os.Readlink(path); err != nil {
-			t.Skip("without links, no blob names a file's hash")
+			tier.Unsupported(t, "without links, no blob names a file's hash")
 		}
 		if err := os.WriteFile(path, []byte("rot"), 0o600); err != nil {
 			t.Fatal(err)

@@ -1,7 +1,7 @@
 """Writes images, and beside each NAME.want.png: what Pillow makes of it.
 
 python make.py DIR            the samples of this directory
-python make.py DIR PHOTO...   copies of photos, resized to 224 x 224; go test -samples DIR compares them
+python make.py DIR PHOTO...   copies of photos, resized to 224 x 224; CHOIR_TEST_SAMPLES=DIR go test compares them
 """
 
 import shutil

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // roundTrip checks everything that the package promises of one vector, and returns its encoding.
@@ -55,6 +57,7 @@ func mixed(r *rand.Rand) []int64 {
 }
 
 func TestVectorsComeBack(t *testing.T) {
+	tier.Long.Require(t)
 	roundTrip(t, []int32{math.MinInt32, math.MaxInt32, 0, -1, 1})
 	roundTrip(t, []int64{math.MinInt64, math.MaxInt64, 0, -1, 1})
 	roundTrip(t, []int64{1 << widest, 1 << widest, 1<<widest + 1})

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/codec"
 )
 
@@ -68,6 +69,7 @@ func codedShape(length int) fedavg.Shape {
 
 // The lengths span an octave, so that some meet the worst padding.
 func TestBitsOfCodedUpdates(t *testing.T) {
+	tier.Long.Require(t)
 	for _, c := range codedCases {
 		x, worst := delta(200_000, c.spread, c.unread), 0.0
 		for n := len(x) / 2; n <= len(x); n += 5000 {

@@ -14,7 +14,7 @@ import (
 	"choir.example/internal/job/protect"
 	"choir.example/internal/job/review"
 	"choir.example/internal/mechanism"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -58,7 +58,7 @@ func madeUp(s *data.Schema, n int) (rows []data.Row) {
 // five nodes, of which the last is lost after it has shared. group.sum compares each sum with the
 // one without masks. What is not rounded must also be what a plain job adds up.
 func TestEveryKindOfRoundAddsUpUnderMasks(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	mlp := model.Architecture{Name: "mlp", Hidden: []int{3}}
 	trees := model.Architecture{Name: "trees", Depth: 2, Trees: 4}
 	for name, c := range map[string]struct {

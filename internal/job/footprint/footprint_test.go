@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
@@ -28,6 +29,7 @@ func must[T any](v T, err error) T {
 // The estimates cover all that training and the server's step allocate, for each strategy, rule and
 // optimiser. TestLargeModel in live compares them with the peaks of whole processes.
 func TestEstimatesCoverAllocations(t *testing.T) {
+	tier.Long.Require(t)
 	var all []fedavg.Settings
 	for _, name := range []string{"fedavg", "fedsgd", "scaffold", "fednova", "fedavgm", "fedadam",
 		"feddyn"} {

@@ -5,6 +5,7 @@ import (
 	"crypto/aes"
 	"encoding/binary"
 	"fmt"
+	"io"
 	"math"
 	"slices"
 
@@ -23,14 +24,26 @@ type RandSource = Chance
 
 // Chance is RandSource. The struct keeps this name because a public field of node.Deps has it.
 type Chance struct {
-	node string // empty unless seeded
-	seed uint64
+	node   string // empty unless seeded
+	seed   uint64
+	stream io.Reader // nil except in tests
 }
 
 // Seeded returns a node's source in an experiment or a test. It protects nothing.
-func Seeded(seed uint64, node string) RandSource { return RandSource{node, seed} }
+func Seeded(seed uint64, node string) RandSource { return RandSource{node: node, seed: seed} }
+
+// FromStream returns a test's source. Like the zero value and unlike Seeded, it draws new noise when
+// a round is repeated. The stream must not fail. It protects nothing.
+func FromStream(stream io.Reader) RandSource { return RandSource{stream: stream} }
 
 func (c RandSource) source(purpose string, round uint64) *dp.Source {
+	if c.stream != nil {
+		var seed uint64
+		if err := binary.Read(c.stream, binary.LittleEndian, &seed); err != nil {
+			panic(err)
+		}
+		return dp.Seeded(seed)
+	}
 	if c.node == "" {
 		return dp.Secret()
 	}

@@ -9,7 +9,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/mechanism"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -59,7 +59,7 @@ func TestUserIsOneUnit(t *testing.T) {
 }
 
 func TestAnyNoiseGivesStatistics(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	s, rows, _, err := data.Shoppers()
 	if err != nil {
 		t.Fatal(err)

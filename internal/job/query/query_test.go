@@ -13,6 +13,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/encoding"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
@@ -229,6 +230,7 @@ func TestSumsAreExact(t *testing.T) {
 }
 
 func TestQuantilesHoldTheirRank(t *testing.T) {
+	tier.Long.Require(t)
 	r := rand.New(rand.NewPCG(3, 4))
 	oneOf := func(values ...float64) func() float64 {
 		return func() float64 { return values[r.IntN(len(values))] }

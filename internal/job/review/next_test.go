@@ -4,6 +4,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // world is a fleet's rows in the order of time, and a job that follows Next on them.
@@ -92,6 +94,7 @@ func (w *world) review(added int) *Review {
 }
 
 func TestASteadyYearCostsAboutOneTrainingADay(t *testing.T) {
+	tier.Long.Require(t)
 	for seed, rows := range []int{20, 100, 300, 600} {
 		w := newWorld(uint64(seed))
 		for range 365 {
@@ -105,6 +108,7 @@ func TestASteadyYearCostsAboutOneTrainingADay(t *testing.T) {
 }
 
 func TestAChangeOnDay180IsTriedWithinTwoRuns(t *testing.T) {
+	tier.Long.Require(t)
 	for seed := range uint64(10) {
 		w := newWorld(seed)
 		for range 180 {

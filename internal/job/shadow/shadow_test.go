@@ -12,6 +12,7 @@ import (
 
 	"choir.example/internal/intcodec/entropy"
 	"choir.example/internal/raw"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
@@ -48,6 +49,7 @@ func lag(file []byte, m *model.Model) (sum float64) {
 // Whatever the updates look like, a difference stays within its budget, the lag does not grow, and
 // a chain brings a node to the same bytes.
 func TestShadowFollows(t *testing.T) {
+	tier.Long.Require(t)
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, c := range []struct {
 		name   string

@@ -13,7 +13,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/testutil/python"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
@@ -83,7 +83,7 @@ save = dict(start=first) if "--save" in __import__("sys").argv else {}
 `
 
 func TestTrainersOfFlower(t *testing.T) {
-	slow.Proof(t)
+	tier.Flower.Require(t)
 	python.With(t, "flwr")
 	for _, c := range []struct {
 		serve    string
@@ -128,7 +128,7 @@ func TestTrainersOfFlower(t *testing.T) {
 
 // An app as Flower's quickstart writes it imports nothing from flwr.client or flwr.common.
 func TestTrainerOfFlowersQuickstart(t *testing.T) {
-	slow.Proof(t)
+	tier.Flower.Require(t)
 	t.Parallel()
 	command, start := python.Packaged(t, t.TempDir(), "flwr", `
 import os
@@ -180,7 +180,7 @@ func flowerRound(
 
 // The single file runs a client without get_parameters, and says what it cannot do alone.
 func TestSingleFileNamesTheCure(t *testing.T) {
-	slow.Test(t)
+	tier.Python.Require(t)
 	const script = `
 import choir, os
 class Client:

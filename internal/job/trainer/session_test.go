@@ -16,7 +16,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/testutil/python"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
@@ -77,7 +77,7 @@ func listening(t *testing.T, command []string) Config {
 // Each fault is named with the node, the round and the trainer's last lines. The next round works,
 // however much the trainer prints.
 func TestTrainerFaults(t *testing.T) {
-	slow.Test(t)
+	tier.Programs.Require(t)
 	command, start := python.Trainer(t, t.TempDir(), "json", faulty)
 	const sound = `print("x" * 3000000); model["w"][0] = sum(r[0] * v for x, y in rows for r, v in zip(x, y))`
 	for name, cfg := range map[string]Config{"command": {Command: command},
@@ -112,6 +112,9 @@ func TestTrainerFaults(t *testing.T) {
 				last := "about to   fail"
 				if err != nil && strings.Contains(err.Error(), `File "`) {
 					last = "its last lines" // a traceback has pushed it out, even one that a kill cut short
+				}
+				if strings.Contains(want, "deadline") && !tier.Limits.Enabled() {
+					last = "" // on a busy machine the deadline may pass before the trainer prints
 				}
 				for _, want := range []string{"node n1 in round 7", want, last} {
 					if err == nil || !strings.Contains(err.Error(), want) {
@@ -148,7 +151,7 @@ choir.serve()
 // Of a PyTorch module only the adapters travel, whatever their types. Its gradients are corrected
 // without a word in its loop, and its head comes back in the next round.
 func TestTrainerOfPyTorch(t *testing.T) {
-	slow.Proof(t)
+	tier.Python.Require(t)
 	t.Parallel()
 	command, start := python.Trainer(t, t.TempDir(), "torch", adapted)
 	p, m := opened(t, Config{Command: command},

@@ -10,7 +10,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/testutil/python"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
@@ -22,7 +22,7 @@ choir.serve(`
 
 // Estimators learn as they are, and choir's own layers then answer as they do.
 func TestTrainerOfScikitLearn(t *testing.T) {
-	slow.Proof(t)
+	tier.Python.Require(t)
 	python.With(t, "sklearn")
 	const mlp = "[8], learning_rate_init=.02, random_state=0"
 	const sgd = "SGDClassifier('log_loss', alpha=.01, random_state=0)"
@@ -102,7 +102,7 @@ func learnable(features, outputs int, loss string) (x, y []float32) {
 }
 
 func TestEstimatorsThatDoNotFitNameTheCure(t *testing.T) {
-	slow.Proof(t)
+	tier.Python.Require(t)
 	t.Parallel()
 	command, start := python.Packaged(t, t.TempDir(), "sklearn",
 		estimators+"eval(os.environ.get('ESTIMATOR', 'SGDClassifier()')))", "--features", "5")

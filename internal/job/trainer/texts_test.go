@@ -12,7 +12,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/testutil/python"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/internal/textvalue"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -79,7 +79,7 @@ func keptText(name string) data.Column {
 }
 
 func TestTrainerGetsTexts(t *testing.T) {
-	slow.Test(t)
+	tier.Programs.Require(t)
 	t.Parallel()
 	dir := t.TempDir()
 	command, start := python.Trainer(t, dir, "json", reading)
@@ -104,7 +104,7 @@ func TestTrainerGetsTexts(t *testing.T) {
 }
 
 func TestTrainerOfPyTorchGetsTexts(t *testing.T) {
-	slow.Proof(t)
+	tier.Python.Require(t)
 	t.Parallel()
 	command, start := python.Trainer(t, t.TempDir(), "torch",
 		"import torch"+strings.Replace(reading, `{"w": [1]}`, "torch.nn.Linear(1, 1)", 1))

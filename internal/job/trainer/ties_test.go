@@ -13,7 +13,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/testutil/python"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
@@ -49,7 +49,7 @@ choir.serve(net)
 `
 
 func TestTiedTensorsAndFrozenStatisticsStay(t *testing.T) {
-	slow.Proof(t)
+	tier.Python.Require(t)
 	t.Parallel()
 	command, start := python.Trainer(t, t.TempDir(), "torch", tied)
 	p, _ := opened(t, Config{Command: command}, model.Architecture{Model: start})
@@ -66,7 +66,7 @@ func TestTiedTensorsAndFrozenStatisticsStay(t *testing.T) {
 }
 
 func TestCopiesAndOtherTensorsAreRefused(t *testing.T) {
-	slow.Test(t)
+	tier.Programs.Require(t)
 	t.Parallel()
 	with := func(tensors string) ([]string, string) {
 		return python.Trainer(t, t.TempDir(), "json", strings.Replace(faulty, `"w": [1, 2]`, tensors, 1))
@@ -91,6 +91,7 @@ func TestCopiesAndOtherTensorsAreRefused(t *testing.T) {
 }
 
 func TestStartOutlastsARequest(t *testing.T) {
+	tier.Programs.Require(t)
 	t.Parallel()
 	dir := t.TempDir()
 	command, start := python.Trainer(t, dir, "json", faulty)
@@ -119,7 +120,7 @@ func TestStartOutlastsARequest(t *testing.T) {
 
 // Current PyTorch fails like this where the package onnx is missing.
 func TestSavingNeedsNoONNX(t *testing.T) {
-	slow.Proof(t)
+	tier.Python.Require(t)
 	t.Parallel()
 	_, start := python.Trainer(t, t.TempDir(), "torch", `
 import choir, torch

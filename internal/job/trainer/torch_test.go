@@ -15,7 +15,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/testutil/python"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
@@ -48,7 +48,7 @@ func startOf(t *testing.T, a model.Architecture) *model.Model {
 }
 
 func TestRequiresGradDecidesWhatTravels(t *testing.T) {
-	slow.Proof(t)
+	tier.Python.Require(t)
 	t.Parallel()
 	_, start := python.Trainer(t, t.TempDir(), "torch", variants+`
 net = Net()
@@ -75,7 +75,7 @@ save("gradientless", net.requires_grad_(False))`)
 
 // A graph is marked only if it answers as the trainer does. A first Linear saves the example.
 func TestGraphsAreMarked(t *testing.T) {
-	slow.Proof(t)
+	tier.Python.Require(t)
 	t.Parallel()
 	_, start := python.Trainer(t, t.TempDir(), "torch,onnx", variants+`
 save("example", Net(), x)
@@ -105,7 +105,7 @@ save("predictor-guessed", Net())`)
 }
 
 func TestDropLast(t *testing.T) {
-	slow.Test(t)
+	tier.Programs.Require(t)
 	command, start := python.Trainer(t, t.TempDir(), "json", faulty)
 	p, m := opened(t, Config{Command: command}, model.Architecture{Model: start})
 	const job = "rows.drop_last = True; model['w'] = [len(rows), sum(len(y) for x, y in rows)]"
@@ -149,7 +149,7 @@ choir.serve(net)
 // Only the adapter travels, and peft loads the export. peft's own file is a start, too, and so is
 // one with the module's names.
 func TestTrainerOfPeft(t *testing.T) {
-	slow.Proof(t)
+	tier.Python.Require(t)
 	t.Parallel()
 	dir := t.TempDir()
 	command, start := python.Trainer(t, dir, "peft", lora)
@@ -181,7 +181,7 @@ func TestTrainerOfPeft(t *testing.T) {
 }
 
 func TestTrainerOfKeras(t *testing.T) {
-	slow.Proof(t)
+	tier.Python.Require(t)
 	t.Parallel()
 	command, start := python.Trainer(t, t.TempDir(), "keras,torch", `
 import os

@@ -12,7 +12,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/testutil/python"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
@@ -53,7 +53,7 @@ choir.serve(net)
 
 // peft's usual classifier trains, and peft loads the export. The base is still checked.
 func TestTrainerOfPeftClassifier(t *testing.T) {
-	slow.Proof(t)
+	tier.Python.Require(t)
 	t.Parallel()
 	dir := t.TempDir()
 	command, start := python.Trainer(t, dir, "peft,transformers", classifier)

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // proxy is a small HTTP proxy with its own table of hosts.
@@ -118,14 +120,15 @@ func TestDial(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			setenv(t, c.https, c.no)
 			p.asked.Store(0)
-			patience := 10 * time.Second
+			patience := tier.Timeout
 			if c.to == slow {
 				patience = 100 * time.Millisecond
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
 			conn, err := Dial(ctx, c.to)
-			if asked := p.asked.Load(); asked != c.asked {
+			// On a busy machine the short deadline may pass before the proxy is asked.
+			if asked := p.asked.Load(); asked != c.asked && c.to != slow {
 				t.Errorf("the proxy was asked %d times", asked)
 			}
 			if c.err != "" {

@@ -36,7 +36,7 @@ const unanswered = "choir.example/coordinator/internal/cluster.await[...].func1"
 // left finds goroutines that still run. It gives those of memberlist time to end: they do so with
 // their current probe, within a second, or within several if many probes have failed.
 func left() (err error) {
-	for range 12 { // Find itself waits for about a second
+	for range 60 { // Find itself waits for about a second
 		if err = goleak.Find(goleak.IgnoreAnyFunction(unanswered)); err == nil {
 			return nil
 		}

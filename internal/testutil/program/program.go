@@ -1,6 +1,6 @@
 //go:build unix
 
-// Package program writes the scripts that tests start.
+// Package program supports tests that start other programs.
 package program
 
 import (

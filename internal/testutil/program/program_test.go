@@ -8,9 +8,12 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 func TestAScriptStartsWhileOthersFork(t *testing.T) {
+	tier.Long.Require(t)
 	dir := t.TempDir()
 	var wg sync.WaitGroup
 	for i := range 8 {

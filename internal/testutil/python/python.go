@@ -10,22 +10,15 @@ import (
 	"testing"
 )
 
-// .ci/run sets these variables.
-const (
-	chosen   = "CHOIR_PYTHON"          // names the only Python to use
-	required = "CHOIR_PYTHON_REQUIRED" // makes a missing package a failure
-)
-
-// With returns a Python that has some packages, named with commas, or skips the test. It prefers
-// the system's, for which Debian installs packages. "json" stands for the standard library.
-//
-// The stage python of .ci/run finds its tests by a call of With, Trainer or Packaged in their body.
+// With returns a Python that has some packages, named with commas, or fails the test. "json" stands
+// for the standard library. CHOIR_PYTHON names the only Python to try. Otherwise it prefers the
+// system's, for which Debian installs packages.
 func With(t testing.TB, names string) string {
 	t.Helper()
 	const has = "import importlib.util as u, sys; " +
 		"sys.exit(not all(map(u.find_spec, sys.argv[1].split(','))))"
 	pythons := []string{"/usr/bin/python3", "python3"}
-	if only := os.Getenv(chosen); only != "" {
+	if only := os.Getenv("CHOIR_PYTHON"); only != "" {
 		pythons = []string{only}
 	}
 	for _, python := range pythons {
@@ -33,10 +26,7 @@ func With(t testing.TB, names string) string {
 			return python
 		}
 	}
-	if os.Getenv(required) != "" {
-		t.Fatalf("none of %q has %s; see python_tests in .ci/lib/python.sh", pythons, names)
-	}
-	t.Skipf("there is no python3 with %s here; .ci/run python makes one", names)
+	t.Fatalf("none of %q has %s; set CHOIR_PYTHON, or use .ci/run python", pythons, names)
 	return ""
 }
 

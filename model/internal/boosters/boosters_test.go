@@ -1,9 +1,9 @@
 package boosters_test
 
 import (
+	"cmp"
 	"compress/gzip"
 	"encoding/json"
-	"flag"
 	"math"
 	"os"
 	"path/filepath"
@@ -11,12 +11,14 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/predict"
 )
 
-var dir = flag.String("dir", "testdata", "folder that testdata/make.py has written")
+// samplesDir is the folder that testdata/make.py has written.
+func samplesDir() string { return cmp.Or(tier.Setting("SAMPLES"), "testdata") }
 
 // sample is a library's own file, with rows and the library's answers for them.
 type sample struct {
@@ -29,7 +31,7 @@ type sample struct {
 
 func samples(t testing.TB) (all []sample) {
 	t.Helper()
-	file, err := os.Open(filepath.Join(*dir, "samples.json.gz"))
+	file, err := os.Open(filepath.Join(samplesDir(), "samples.json.gz"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,9 +142,9 @@ func TestWhatCannotBeReadIsNamed(t *testing.T) {
 
 // BenchmarkWholePrediction is run by bench/booster.py, which writes its file.
 func BenchmarkWholePrediction(b *testing.B) {
-	text, err := os.ReadFile(filepath.Join(*dir, "timed.json"))
+	text, err := os.ReadFile(filepath.Join(samplesDir(), "timed.json"))
 	if err != nil {
-		b.Skip("run bench/booster.py")
+		tier.Unsupported(b, "run bench/booster.py")
 	}
 	var s sample
 	if err := json.Unmarshal(text, &s); err != nil {

@@ -1,9 +1,7 @@
 package classic
 
 import (
-	"cmp"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -15,27 +13,23 @@ import (
 	"testing"
 
 	"choir.example/internal/family"
+	"choir.example/internal/testutil/python"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/onnxfile"
 )
 
-var (
-	python = flag.String("python", "", "Python that writes full-size graphs with testdata/make.py")
-	models = flag.String("models", "", "folder whose subfolder classic has or gets these graphs")
-)
-
-// fullSize returns the folder of the full-size graphs.
+// fullSize returns a folder with the full-size graphs. It exports them, unless CHOIR_TEST_MODELS
+// names a folder that has them in its subfolder classic.
 func fullSize(t testing.TB) string {
-	if *python == "" && *models == "" {
-		t.Skip("needs -python PATH")
+	if dir := tier.Setting("MODELS"); dir != "" {
+		return filepath.Join(dir, "classic")
 	}
-	dir := filepath.Join(cmp.Or(*models, t.TempDir()), "classic")
-	if *python != "" {
-		out, err := exec.CommandContext(t.Context(), *python, "testdata/make.py", dir, "--full").
-			CombinedOutput()
-		if err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
+	dir := t.TempDir()
+	out, err := exec.CommandContext(t.Context(), python.With(t, "skl2onnx,onnxmltools"),
+		"testdata/make.py", dir, "--full").CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
 	}
 	return dir
 }
@@ -142,8 +136,10 @@ func (s sample) like(out []float32) (answers []float64) {
 
 func TestAgreesWithOnnxruntime(t *testing.T) { agree(t, "testdata") }
 
-// go test ./model/internal/classic -run FullSize -v -python python3 [-models DIR]
-func TestFullSize(t *testing.T) { agree(t, fullSize(t)) }
+func TestFullSize(t *testing.T) {
+	tier.Graphs.Require(t)
+	agree(t, fullSize(t))
+}
 
 func agree(t *testing.T, dir string) {
 	for _, s := range samples(t, dir) {
@@ -278,6 +274,7 @@ func FuzzImport(f *testing.F) {
 }
 
 func TestDamagedFilesDoNotPanic(t *testing.T) {
+	tier.Long.Require(t)
 	rng := rand.New(rand.NewPCG(3, 4))
 	for _, s := range samples(t, "testdata") {
 		for range 200 {

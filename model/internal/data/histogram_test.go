@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // shapes are columns that a grid over the range does not resolve.
@@ -91,6 +93,7 @@ func drawn(n int, draw func(*rand.Rand) float64) (rows []Row) {
 }
 
 func TestBinsAreQuantiles(t *testing.T) {
+	tier.Long.Require(t)
 	for _, c := range shapes {
 		rows := drawn(20_000, c.draw)
 		slices.SortFunc(rows, slices.Compare)

@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // purchases returns the schema of a recommender of five items, with histories of one.
@@ -17,6 +19,7 @@ func purchases() *Schema {
 }
 
 func TestHashedOwnersStayApart(t *testing.T) {
+	tier.Long.Require(t)
 	s := purchases()
 	s.Columns[0].Hashed, s.Columns[0].Max = true, 0
 	s.Complete()

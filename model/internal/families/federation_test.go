@@ -10,7 +10,8 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/predict"
@@ -53,7 +54,7 @@ func meanJob(t *testing.T, change func(*fedavg.Settings)) *choirv1.JobSpec {
 // The family of mean_test.go trains on real nodes, is released, and is served. The nodes have 2 of
 // 10, 3 of 30 and 15 of 40 purchases, so the mean is 20 of 80.
 func TestANewFamilyIsServed(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	released := make(chan string, 3)
 	cfg := federation.FederationConfig{Dir: t.TempDir(), Cluster: "shops", Coordinators: 1,
 		Schema: visits(t), Serve: true, Log: slog.New(slog.DiscardHandler),
@@ -64,7 +65,7 @@ func TestANewFamilyIsServed(t *testing.T) {
 	for _, train := range [][]data.Row{rows(2, 10), rows(3, 30), rows(15, 40)} {
 		cfg.Parts = append(cfg.Parts, data.Parts{Train: train, Validation: rows(2, 8), Held: rows(1, 2)})
 	}
-	f := must[*federation.Federation](t)(federation.Start(t.Context(), cfg))
+	f := must[*federation.Federation](t)(federation.Start(testseed.Context(t), cfg))
 	defer f.Close()
 	must[*choirv1.SubmitJobReply](t)(f.Operator().SubmitJob(t.Context(),
 		&choirv1.SubmitJobRequest{Spec: meanJob(t, func(*fedavg.Settings) {})}))

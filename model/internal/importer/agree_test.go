@@ -3,7 +3,6 @@ package importer
 import (
 	"encoding/json"
 	"errors"
-	"flag"
 	"math"
 	"os"
 	"os/exec"
@@ -12,13 +11,10 @@ import (
 	"testing"
 
 	"choir.example/internal/raw"
+	"choir.example/internal/testutil/python"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/internal/nn"
 	"choir.example/model/internal/onnxfile"
-)
-
-var (
-	python = flag.String("python", "", "a Python with torch, torchvision, onnxscript and onnxruntime")
-	models = flag.String("models", "", "directory that keeps the full-size exports between runs")
 )
 
 // answers is the JSON file beside a graph.
@@ -141,29 +137,28 @@ func TestShopModelsAgreeWithPyTorch(t *testing.T) {
 	}
 }
 
-func TestFullSizeShops(t *testing.T) { agree(t, fullSize(t, "shops.py"), exports(shops...)...) }
+func TestFullSizeShops(t *testing.T) {
+	tier.Graphs.Require(t)
+	agree(t, fullSize(t, "shops.py"), exports(shops...)...)
+}
 
-// fullSize runs a script of testdata, which exports the models that are not yet in the directory
-// that it returns. With -models alone, they must all be there.
-func fullSize(t testing.TB, script string) (dir string) {
-	if *python == "" && *models == "" {
-		t.Skip("needs -python PATH")
+// fullSize returns a folder with the full-size models of a script in testdata. It runs the script,
+// unless CHOIR_TEST_MODELS names a folder that has them.
+func fullSize(t testing.TB, script string) string {
+	if dir := tier.Setting("MODELS"); dir != "" {
+		return dir
 	}
-	if dir = *models; dir == "" {
-		dir = t.TempDir()
-	}
-	if *python != "" {
-		out, err := exec.CommandContext(t.Context(), *python, filepath.Join("testdata", script),
-			"--full", dir).CombinedOutput()
-		if err != nil {
-			t.Fatalf("%s: %v\n%s", script, err, out)
-		}
+	dir := t.TempDir()
+	out, err := exec.CommandContext(t.Context(), python.With(t, "torchvision,onnxscript,onnxruntime"),
+		filepath.Join("testdata", script), "--full", dir).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", script, err, out)
 	}
 	return dir
 }
 
-// go test ./model/internal/importer -run FullSize -v -timeout 30m -python python3 [-models DIR]
 func TestFullSizeNetworks(t *testing.T) {
+	tier.Graphs.Require(t)
 	agree(t, fullSize(t, "networks.py"), exports("perceptron", "cnn", "recommender", "resnet18",
 		"mobilenet_v2", "mobilenet_v3_small", "mobilenet_v3_large", "shufflenet_v2")...)
 }
@@ -171,6 +166,7 @@ func TestFullSizeNetworks(t *testing.T) {
 // Random chains of operators mix rows, transpose images and broadcast. Each must be refused, or
 // give onnxruntime's answers.
 func TestFullSizeRandomGraphsAreNeverMisread(t *testing.T) {
+	tier.Graphs.Require(t)
 	paths, _ := filepath.Glob(filepath.Join(fullSize(t, "operators.py"), "random", "*.onnx"))
 	imported := 0
 	for _, path := range paths {

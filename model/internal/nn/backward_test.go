@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // TestSparseConvBackward compares the backward pass with plain loops, for a batch in which the
@@ -67,6 +69,7 @@ func expectScaled(t *testing.T, what string, got, want []float32, factor float32
 
 // TestLongSequenceGradient has enough steps and units for panels and deep products.
 func TestLongSequenceGradient(t *testing.T) {
+	tier.Long.Require(t)
 	for _, kind := range []string{"lstm", "gru", "rnn"} {
 		for _, examples := range []int{1, 2} {
 			t.Run(fmt.Sprint(kind, examples), func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"choir.example/internal/protocol"
+	"choir.example/internal/testutil/tier"
 )
 
 // mixed skips, reverses and repeats values of the layer below.
@@ -13,6 +14,7 @@ var mixed = LayerSpec{Name: "mixed", Kind: "gather", Shape: []int{5, 2, 6},
 	Runs: [][]int{{0, 30, 6}, {179, 20, -1}, {7, 10, 0}}}
 
 func TestFormulaGradients(t *testing.T) {
+	tier.Long.Require(t)
 	of := func(kind string, from ...string) LayerSpec { return LayerSpec{Kind: kind, From: from} }
 	act := func(name string) LayerSpec { return LayerSpec{Kind: "activation", Activation: name} }
 	for name, layers := range map[string][]LayerSpec{

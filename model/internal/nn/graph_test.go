@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/internal/flat"
 )
 
@@ -55,7 +55,7 @@ func graph(rng *rand.Rand) Spec {
 // TestGraphGradient checks that each layer gets the gradient from all layers that read it, exactly
 // once, however they branch and join.
 func TestGraphGradient(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for seed := range uint64(40) {
 		s := graph(rand.New(rand.NewPCG(seed, 9)))
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/internal/flat"
 )
 
@@ -29,7 +29,7 @@ func checkOver(t *testing.T, layers ...LayerSpec) {
 }
 
 func TestConvGradient(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for _, c := range []LayerSpec{
 		{Filters: 4, Kernel: 3},
 		{Filters: 4, Kernel: 3, Padding: 1, Activation: "tanh"},
@@ -106,7 +106,7 @@ func TestNormGradient(t *testing.T) {
 // TestBranchGradient checks that a layer with several readers gets the sum of their gradients,
 // however each reader writes its own.
 func TestBranchGradient(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for _, c := range []LayerSpec{
 		{Kind: "conv", Filters: 6, Kernel: 3, Padding: 1},
 		{Kind: "conv", Filters: 6, Kernel: 3, Padding: 1, Groups: 6},

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/internal/flat"
 )
 
@@ -87,7 +87,7 @@ func both(t *testing.T, n *Network, params []float32) map[string]*Predictor {
 // Every architecture can memorise twenty examples. Its float32 predictor then gives the same
 // answers as the forward pass of training, and its int8 predictor nearly the same.
 func TestArchitecturesTrainAndPredict(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	const examples = 20
 	eachArchitecture(t, examples, func(t *testing.T, n *Network, x, y []float32) {
 		trainer, params := newTrainer(t, n, examples), n.Initial(1)
@@ -129,7 +129,7 @@ func sumSquares(x []float32) (sum float64) {
 // After the first time, training allocates nothing, with any optimiser, and neither does
 // prediction, even if the garbage collector ran in between.
 func TestArchitecturesDoNotAllocate(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	eachArchitecture(t, 20, func(t *testing.T, n *Network, x, y []float32) {
 		trainer, params := newTrainer(t, n, 8), n.Initial(1)
 		for _, cfg := range []TrainConfig{{}, {Clip: 1}, {Optimiser: Optimiser{Kind: "adam"}},
@@ -158,7 +158,6 @@ func TestArchitecturesDoNotAllocate(t *testing.T) {
 
 // Callers that predict at the same time each get their own answers.
 func TestArchitecturesAreShared(t *testing.T) {
-	slow.Test(t)
 	eachArchitecture(t, 6, func(t *testing.T, n *Network, x, _ []float32) {
 		for name, p := range both(t, n, n.Initial(1)) {
 			width, outputs := n.Inputs(), n.Outputs()
@@ -187,7 +186,7 @@ func TestArchitecturesAreShared(t *testing.T) {
 // other rows. An optimiser that updates only the rows it has seen gives the same as one that
 // updates all, if the others have no gradient, decay or memory.
 func TestArchitecturesAreDeterministic(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	eachArchitecture(t, 20, func(t *testing.T, n *Network, x, y []float32) {
 		for _, kind := range []string{"sgd", "momentum", "adam"} {
 			cfg := TrainConfig{Epochs: 2, Rate: .005, Seed: 7, Optimiser: Optimiser{Kind: kind}}
@@ -209,7 +208,7 @@ func TestArchitecturesAreDeterministic(t *testing.T) {
 // Plain SGD without a separate gradient gives the same steps as with one, also if rows appear twice
 // in a batch.
 func TestFusedStepsAsWritten(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	eachArchitecture(t, 20, func(t *testing.T, n *Network, x, y []float32) {
 		cfg := TrainConfig{Epochs: 2, Rate: .01, Seed: 3}
 		fused := train(t, newTrainer(t, n, 8), n.Initial(1), x, y, cfg)
@@ -253,7 +252,7 @@ func TestDeepInt8(t *testing.T) {
 // layers it would reach, and no result that it affected is kept. Ids are checked against their
 // tables first.
 func TestArchitecturesRefuseWhatIsNotFinite(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	const examples = 6
 	eachArchitecture(t, examples, func(t *testing.T, n *Network, x, y []float32) {
 		trainer, start := newTrainer(t, n, 4), n.Initial(1)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
 )
@@ -127,7 +127,7 @@ func TestPredictorsPassNaN(t *testing.T) {
 // answers are nearly the same: rounding a layer's input to 127 steps changes its output by about
 // one per cent.
 func TestInt8OfEveryArchitecture(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	specs := map[string]Spec{
 		"grouped": over(LayerSpec{Kind: "conv", Filters: 8, Kernel: 3, Groups: 2, Stride: 2, Padding: 1,
 			Activation: "tanh"}),

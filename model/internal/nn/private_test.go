@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/internal/flat"
 	"choir.example/model/kernel"
 )
@@ -105,7 +105,7 @@ func checkNear(t *testing.T, got, want []float32, share float64) {
 }
 
 func TestPrivateSumIsTheNaiveOne(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	const examples = carryEvery + 13
 	all := everyUnit(examples)
 	users := [][]int32{{7, 2}, {}, {1}, all[100:], all[10:45], all[45:50], all[50:98], {4, 3, 9}}

@@ -5,12 +5,14 @@ import (
 	"math"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/internal/flat"
 )
 
 // The gradient is right for every cell, with one layer or two, with the last output or all, with
 // one step or several, and for one example or several.
 func TestRecurrentGradient(t *testing.T) {
+	tier.Long.Require(t)
 	for _, kind := range []string{"rnn", "gru", "lstm"} {
 		for _, shape := range [][]int{{3}, {1, 3}, {5, 3}} {
 			for _, depth := range []int{1, 2} {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/internal/metrics"
 )
 
@@ -39,7 +39,7 @@ func train(t *testing.T, trainer *Trainer, params, x, y []float32, cfg TrainConf
 // float32 with sums of up to 200 terms, so a coordinate may be off by 1e-5, and by 1e-4 of the
 // largest. A wrong term would cause a much larger error.
 func TestPerceptronGradient(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	const h = 1e-5
 	for _, c := range []struct {
 		spec       perceptron

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"choir.example/internal/testutil/tier"
+
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
@@ -177,7 +179,7 @@ func TestExternalDataMustLieInTheFolder(t *testing.T) {
 		refused(t, fileOf(5, outside("w", location, 1)), root.FS(), "outside the model's folder")
 	}
 	if err := os.Symlink("../other", filepath.Join(folder, "link")); err != nil {
-		t.Skip(err)
+		tier.Unsupported(t, "%v", err)
 	}
 	refused(t, fileOf(5, outside("w", "link", 1)), root.FS(), "escapes")
 }

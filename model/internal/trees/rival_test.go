@@ -3,7 +3,6 @@
 package trees_test
 
 import (
-	"flag"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -17,16 +16,14 @@ import (
 
 	"choir.example/internal/raw"
 	"choir.example/internal/testutil/python"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 )
 
-var (
-	rivalRows  = flag.Int("rows", 1_000_000, "training rows of BenchmarkBesideXGBoost")
-	rivalTrees = flag.Int("trees", 100, "its trees")
-	rivalDepth = flag.Int("depth", 6, "their depth")
-	rivalBins  = flag.Int("bins", 32, "their bins")
-)
+const rivalRows, rivalTrees, rivalDepth = 1_000_000, 100, 6
+
+func rivalBins() int { return tier.Size(32) }
 
 const (
 	rivalColumns = 28
@@ -42,7 +39,7 @@ type timing struct{ training, predicting, loss float64 }
 func BenchmarkBesideXGBoost(b *testing.B) {
 	program := python.With(b, "xgboost")
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	schema, rows := madeUp(*rivalRows + rivalHeld)
+	schema, rows := madeUp(rivalRows + rivalHeld)
 	for b.Loop() {
 		own, rival := timeChoir(b, schema, rows), timeXGBoost(b, program, rows)
 		for name, t := range map[string]timing{"choir": own, "XGBoost": rival} {
@@ -86,8 +83,8 @@ func timeChoir(b *testing.B, schema *data.Schema, rows []data.Row) (t timing) {
 	train, held := rows[:len(rows)-rivalHeld], rows[len(rows)-rivalHeld:]
 	runtime.GC()
 	start := cpuSeconds()
-	m := trained(b, schema, train, model.Head{}, model.Architecture{Trees: *rivalTrees,
-		Depth: *rivalDepth, Bins: *rivalBins, Rate: rivalRate}, *rivalTrees)
+	m := trained(b, schema, train, model.Head{}, model.Architecture{Trees: rivalTrees,
+		Depth: rivalDepth, Bins: rivalBins(), Rate: rivalRate}, rivalTrees)
 	t = timing{training: cpuSeconds() - start, predicting: math.Inf(1)}
 	runtime.GC()
 	for range 3 {
@@ -111,7 +108,7 @@ func timeXGBoost(b *testing.B, program string, rows []data.Row) (t timing) {
 	if err := os.WriteFile(file, raw.Bytes(values), 0o600); err != nil {
 		b.Fatal(err)
 	}
-	settings := fmt.Sprint(rivalColumns, rivalHeld, *rivalTrees, *rivalDepth, *rivalBins, rivalRate)
+	settings := fmt.Sprint(rivalColumns, rivalHeld, rivalTrees, rivalDepth, rivalBins(), rivalRate)
 	cmd := exec.Command(program,
 		append([]string{"testdata/rival.py", file}, strings.Fields(settings)...)...)
 	cmd.Env, cmd.Stderr = append(os.Environ(), "OMP_NUM_THREADS=1"), os.Stderr

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // table is made-up examples.
@@ -329,7 +329,7 @@ func (r *run) sameInBatches(all table) {
 }
 
 func TestBatchesAndSingleRowsAgree(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for _, depth := range []int{1, MaxDepth} {
 		for o, label := range objectives {
 			start(t, o, depth, 20).train(depth+3, draw(1, 200, label)).sameInBatches(draw(2, 131, label))

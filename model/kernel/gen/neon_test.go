@@ -1,20 +1,14 @@
 package main
 
 import (
-	"flag"
 	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
 )
 
-var assembler = flag.String("llvm-mc", "", "the llvm-mc program that checks arm64 words")
-
 // Each word that we encode is the instruction in its comment, and a Cortex-A53 has it.
 func TestWords(t *testing.T) {
-	if *assembler == "" {
-		t.Skip("needs -llvm-mc")
-	}
 	var a neon
 	for _, fill := range neonFiles {
 		fill(&a)
@@ -27,7 +21,7 @@ func TestWords(t *testing.T) {
 	for _, w := range words {
 		source.WriteString(w[2] + "\n")
 	}
-	command := exec.Command(*assembler, "-triple=aarch64", "-mcpu=cortex-a53", "-show-encoding")
+	command := exec.Command("llvm-mc", "-triple=aarch64", "-mcpu=cortex-a53", "-show-encoding")
 	command.Stdin, command.Stderr = strings.NewReader(source.String()), &complaints
 	out, err := command.Output()
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"choir.example/internal/job/review"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node/inference"
 	"choir.example/node/internal/compare"
@@ -101,6 +102,7 @@ func (s *shop) want(after time.Duration, text string) {
 }
 
 func TestAModelFollowsItsRows(t *testing.T) {
+	tier.Long.Require(t)
 	withShop(t, Config{}, func(s *shop) {
 		s.serve(compare.Basis{})
 		s.want(time.Second, "no training rows")
@@ -129,6 +131,7 @@ func TestAModelFollowsItsRows(t *testing.T) {
 }
 
 func TestAModelLearnsFromTheRowsOfItsRelease(t *testing.T) {
+	tier.Long.Require(t)
 	withShop(t, Config{Personalise: new(true)}, func(s *shop) {
 		s.add(300)
 		time.Sleep(10 * day)
@@ -147,6 +150,7 @@ func TestAModelLearnsFromTheRowsOfItsRelease(t *testing.T) {
 }
 
 func TestExpiryOnlySchedulesATraining(t *testing.T) {
+	tier.Long.Require(t)
 	withShop(t, Config{}, func(s *shop) {
 		keep := store.Keep{All: day, Now: time.Now, Machine: time.Now}
 		if err := s.Evaluator.Tables.SetKeep(keep); err != nil {

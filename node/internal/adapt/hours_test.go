@@ -5,11 +5,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/compare"
 	"choir.example/node/internal/fedtest"
 )
 
 func TestTheEndOfTheHoursStopsATraining(t *testing.T) {
+	tier.Long.Require(t)
 	withShop(t, Config{}, func(s *shop) {
 		s.add(400)
 		time.Sleep(time.Until(time.Now().Truncate(day).Add(day + 2*time.Hour + 59*time.Minute)))

@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/canon/blob"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/shadow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/transport"
@@ -149,6 +150,7 @@ func TestWhatANodeKeeps(t *testing.T) {
 
 // A disk of 4 MiB holds the model, but then has too little room for an update.
 func TestNodeKeepsNoModelOnATightDisk(t *testing.T) {
+	tier.Disks.Require(t)
 	f, s := withShelf(t, nodetest.SmallDisk(t, 4<<20))
 	task := &choirv1.Task{Model: s.put(make([]byte, 1900<<10))}
 	s.want(t, f, task, task.Model, "whole")

@@ -8,6 +8,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/policy"
@@ -60,6 +61,7 @@ func TestLedgerPaysOnceForAnEntryAndStopsAtTheBudget(t *testing.T) {
 }
 
 func TestLedgerStaysSmallOverYears(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	l, job, a := openTestLedger(t, t.TempDir()), privateJob("job", 2, true), JobAccount{}
 	job.Spec.Algorithm = fedtest.Must(jobspec.Encode(&fedavg.Settings{Privacy: job.Privacy}))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"choir.example/internal/job/review"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/fedtest"
 )
@@ -124,6 +125,7 @@ func awkward(copies int) (w world) {
 // Statistics last all year, so what matters is how many are drawn, and with how many rows they are
 // compared.
 func TestASteadyWorldFits(t *testing.T) {
+	tier.Long.Require(t)
 	r := rand.New(rand.NewPCG(1, 1))
 	for _, tt := range []struct{ copies, past, draws, checked, nodes int }{
 		{1, 300, 10, 4000, 2}, {1, 300, 3, 100, 50}, {20, 300, 1, 2000, 3}, {1, 40, 10, 2000, 1},
@@ -143,6 +145,7 @@ func TestASteadyWorldFits(t *testing.T) {
 }
 
 func TestChangesMisfit(t *testing.T) {
+	tier.Long.Require(t)
 	missing, cut := oneOf(math.NaN()), allInputs[1:]
 	x := func(draw func(*rand.Rand) float64) source { return number("x", 0, 1000, draw) }
 	for _, tt := range []struct {

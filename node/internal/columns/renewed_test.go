@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"choir.example/internal/doubt"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/fedtest"
 )
@@ -64,6 +65,7 @@ func (ch *chain) day(shops ...shop) (odd []int) {
 }
 
 func TestNewStatisticsKeepTheOddShopNamed(t *testing.T) {
+	tier.Long.Require(t)
 	tail := number("tail", 0, 1e7, logNormal(40, .7))
 	tail.LongTail = true
 	for _, c := range []source{tail, number("narrow", 0, 2e4, uniform(8, 80))} {

@@ -16,6 +16,7 @@ import (
 
 	"choir.example/internal/doubt"
 	"choir.example/internal/present/fit"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
@@ -59,6 +60,7 @@ func named(r *rand.Rand, c source, inputs string, shops []shop) (odd []int) {
 }
 
 func TestWhoIsNamed(t *testing.T) {
+	tier.Long.Require(t)
 	tail := number("tail", 0, 1e7, logNormal(40, 1))
 	tail.LongTail = true
 	sound := slices.Repeat([]shop{{200, 1}}, 7)

@@ -11,7 +11,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/task"
 	"choir.example/node/internal/examples"
@@ -52,7 +52,7 @@ func refuses(now, before measured) bool {
 
 // A loss counts if chance hardly explains it and a user would notice it.
 func TestClearlyWorse(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	const trials = 100
 	for name, c := range map[string]struct {
 		rows          int
@@ -94,6 +94,7 @@ func TestClearlyWorse(t *testing.T) {
 // Of a thousand nodes only a few refuse an equal release, and nearly all a grossly worse one,
 // however few rows they have. Both models miss a row's noise, and each has errors of its own.
 func TestRatesOfRefusal(t *testing.T) {
+	tier.Long.Require(t)
 	const nodes = 2000
 	for _, rows := range []int{5, 10, 20, 40, 67, 300} {
 		for _, tail := range []float64{0, 1} { // with 1, rows differ in scale like prices

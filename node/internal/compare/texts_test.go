@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/backlog"
 	"choir.example/node/internal/examples"
@@ -50,6 +51,7 @@ func TestReleasesOfOtherEncodersAreCompared(t *testing.T) {
 
 // The check of a release leaves a large backlog to the background, which keeps to the hours.
 func TestComparisonEncodesFewTexts(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	e, tables := texttest.NewEncoders(t), storetest.Tables(t, t.TempDir())
 	table := texttest.Table(t, tables)

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
@@ -59,6 +60,7 @@ func compare(r *Reference, rows []data.Row, odd ...float64) []Column {
 }
 
 func TestSeasonsAndSalesAreNoDrift(t *testing.T) {
+	tier.Long.Require(t)
 	rng := rand.New(rand.NewPCG(1, 1))
 	var past []data.Row
 	for day := range 300 {

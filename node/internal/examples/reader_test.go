@@ -12,7 +12,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -211,7 +211,7 @@ func pass(t *testing.T, s model.Source, width int, rng *rand.Rand) (first []floa
 
 // A table sorted by label, eight times as large as a window, trains as well as in memory.
 func TestStreamOfASortedTable(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	settings := network("fedavg")
 	settings.Inputs, settings.Local.Epochs = "", 1
 	l := lessonOf(t, sales(t, 48_000, 1000), settings)

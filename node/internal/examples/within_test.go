@@ -11,6 +11,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/review"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -225,6 +226,7 @@ func TestAWindowHasRowsOfBothParts(t *testing.T) {
 
 // The table has more rows than a sample holds, in no order. Later rounds read none to choose again.
 func TestTheLimitTakesTheNewestOfManyRows(t *testing.T) {
+	tier.Long.Require(t)
 	inYear2027(t, func(t *testing.T) {
 		const n = 100_000
 		d := newDiary(t, timeColumn)

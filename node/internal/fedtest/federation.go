@@ -5,7 +5,6 @@ package fedtest
 import (
 	"context"
 	"crypto/ed25519"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"choir.example/internal/rpc"
+	"choir.example/internal/testutil/testseed"
 	"choir.example/node/internal/identity"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -39,7 +39,7 @@ type Federation struct {
 // New returns a federation without coordinators.
 func New(t testing.TB, cluster string) *Federation {
 	t.Helper()
-	root, err := seal.NewRoot(cluster, time.Now(), rand.Reader)
+	root, err := seal.NewRoot(cluster, time.Now(), testseed.Reader(t, "root"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func New(t testing.TB, cluster string) *Federation {
 // Key returns a new private key.
 func (p *Federation) Key() ed25519.PrivateKey {
 	p.T.Helper()
-	key, err := seal.NewKey(rand.Reader)
+	key, err := seal.NewKey(testseed.Reader(p.T, "keys"))
 	if err != nil {
 		p.T.Fatal(err)
 	}
@@ -141,7 +141,7 @@ func (p *Federation) Coordinator(name string, s *Service) *seal.Credential {
 // Rotate replaces the federation's root.
 func (p *Federation) Rotate() {
 	p.T.Helper()
-	next, err := seal.NewRoot("test", time.Now(), rand.Reader)
+	next, err := seal.NewRoot("test", time.Now(), testseed.Reader(p.T, "root"))
 	if err != nil {
 		p.T.Fatal(err)
 	}
@@ -164,7 +164,7 @@ func (p *Federation) Rotate() {
 func (p *Federation) Token(addresses ...string) *seal.Token {
 	p.T.Helper()
 	token, err := seal.NewToken(seal.RoleNode, p.Root.Fingerprint(), addresses, nil,
-		time.Now().Add(time.Hour), rand.Reader)
+		time.Now().Add(time.Hour), testseed.Reader(p.T, "keys"))
 	if err != nil {
 		p.T.Fatal(err)
 	}

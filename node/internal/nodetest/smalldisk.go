@@ -2,6 +2,8 @@ package nodetest
 
 import (
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // SmallDisk returns a directory on a disk of size bytes.
@@ -9,7 +11,7 @@ func SmallDisk(t *testing.T, size int) string {
 	t.Helper()
 	dir := t.TempDir()
 	if err := mountTmpfs(dir, size); err != nil {
-		t.Skipf("a small disk cannot be mounted here (%v); as root it can", err)
+		tier.Unsupported(t, "a small disk cannot be mounted here (%v); as root it can", err)
 	}
 	t.Cleanup(func() {
 		if err := unmount(dir); err != nil {

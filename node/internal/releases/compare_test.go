@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/compare"
@@ -232,6 +233,7 @@ func TestAKilledNodeMeasuresAgain(t *testing.T) {
 
 // The node trains a model alone once for the same rows, keeps its figure, and stops with ctx.
 func TestReleasesAreComparedWithAModelTrainedAlone(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	outside "choir.example/internal/job/trainer"
 	"choir.example/internal/testutil/python"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
@@ -17,7 +17,7 @@ import (
 )
 
 func TestAReleaseNeedsAnAnswerOfItsOwnTrainer(t *testing.T) {
-	slow.Test(t)
+	tier.Programs.Require(t)
 	t.Parallel()
 	const script = `
 import choir

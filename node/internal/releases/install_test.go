@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node/inference"
 	"choir.example/node/internal/fedtest"
@@ -169,7 +169,7 @@ func TestALackingVariantIsReplaced(t *testing.T) {
 // A bad release never replaces the one in use, in memory or on disk. The node does not ask again
 // for a release that cannot work, but does for one that may come later.
 func TestBadReleasesLeaveTheOldOne(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	good := nodetest.Model(t, "toy", 2)
 	for name, c := range map[string]struct {
@@ -267,7 +267,7 @@ func TestBadReleasesLeaveTheOldOne(t *testing.T) {
 // If one of three coordinators lies about a release, the node reports it once and keeps the old
 // release until it reaches an honest coordinator.
 func TestALyingCoordinatorReleasesNothing(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		// the proof with it

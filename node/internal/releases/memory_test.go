@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/fedtest"
@@ -64,6 +65,7 @@ func cure(t *testing.T, n *testNode, begins string) string {
 }
 
 func TestAReleaseThatDoesNotFitLeavesTheOldOne(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		first, large := nodetest.Model(t, "toy", 1), wide(t, "toy", 1300)
@@ -99,6 +101,7 @@ func TestAReleaseThatDoesNotFitLeavesTheOldOne(t *testing.T) {
 
 // The float32 variant would fit once, but leave no room for the next release.
 func TestANodeTakesTheLargestVariantThatFits(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newShop(t, 0, nodetest.Model(t, "toy", 1))
@@ -135,6 +138,7 @@ func TestANodeTakesTheLargestVariantThatFits(t *testing.T) {
 }
 
 func TestModelsShareTheMemory(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	small, a, b := nodetest.Model(t, "toy", 1), wide(t, "toy", 900), wide(t, "other", 900)
 	for name, free := range map[string]func(*testing.T, *shop, *testNode){
@@ -167,6 +171,7 @@ func TestModelsShareTheMemory(t *testing.T) {
 // Rows make one node keep a small release, while another takes the large one. Nothing that follows
 // from their memory may tell them apart.
 func TestMemoryHidesProtectedRows(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	good, _ := fedtest.GoodAndBadModel(t)
 	large, other := wide(t, "toy", 900), wide(t, "other", 900)

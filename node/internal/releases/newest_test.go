@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/node/internal/compare"
 	"choir.example/node/internal/fedtest"
@@ -78,6 +79,7 @@ func TestAReleaseIsJudgedOnItsWindow(t *testing.T) {
 
 // The status follows new rows without a new release, also after a restart.
 func TestFiguresAreOfTheNewestRows(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	before, after := fedtest.GoodAndBadModel(t)
 	synctest.Test(t, func(t *testing.T) {

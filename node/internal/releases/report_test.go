@@ -4,6 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/fedtest"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -13,6 +14,7 @@ import (
 // A node says that it kept an older release, unless its rows are protected. Then its report and its
 // readiness are those of a node without rows, also after a restart.
 func TestReportHidesProtectedRows(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	good, bad := fedtest.GoodAndBadModel(t)
 	hidden := &choirv1.ModelReport{Model: "toy", Version: 2, VerifiedOnly: true}

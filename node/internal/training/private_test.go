@@ -15,7 +15,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/budget"
@@ -89,7 +89,7 @@ func (b *privateTrainer) refuses(t *choirv1.Task, text string) {
 // With the same noise, one row more moves each number that leaves by at most its sensitivity. And
 // each has as much noise as the ledger assumes.
 func TestOneRowMore(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	const seeds = 30
 	less, more := newPrivateTrainer(t, 300, 1), newPrivateTrainer(t, 301, 1)

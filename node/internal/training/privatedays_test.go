@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/internal/job/protect"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/policy"
 	"choir.example/node/internal/storetest"
@@ -61,6 +62,7 @@ func (b *dailyTrainer) next(days int64) *choirv1.Task {
 }
 
 func TestRoundsReadAndPayOnlyTheirWindow(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newDailyTrainer(t)
@@ -90,6 +92,7 @@ func TestRoundsReadAndPayOnlyTheirWindow(t *testing.T) {
 
 // Charges and refusals are the same with and without rows.
 func TestEmptyDaysPayAlike(t *testing.T) {
+	tier.Long.Require(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var stories []string

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/backlog"
 	"choir.example/node/internal/budget"
@@ -45,6 +46,7 @@ func wantPublic(t *testing.T, err error, public string) {
 
 // A text takes 30 ms, and a round 20 s.
 func TestABacklogIsEncodedOrTold(t *testing.T) {
+	tier.Long.Require(t)
 	const large = backlog.Small + 400
 	for name, c := range map[string]struct {
 		rows             int

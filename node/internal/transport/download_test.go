@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/canon/blob"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	choirv1 "choir.example/proto/choir/v1"
@@ -18,7 +18,7 @@ import (
 // The node fetches a blob from any coordinator that has it. It refuses wrong, long, short and
 // stalled ones.
 func TestFetchTakesTheBlobOnly(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	body := bytes.Repeat([]byte("model"), 100_000)
 	id := blob.ID(body)

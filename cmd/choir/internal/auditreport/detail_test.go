@@ -7,6 +7,7 @@ import (
 
 	"choir.example/cmd/choir/internal/longlog"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 )
 
@@ -24,6 +25,7 @@ func longReport(t testing.TB, c longlog.Config) *Report {
 
 // In full, each of these pages would have more than 1 MB.
 func TestLongPagesAreShortened(t *testing.T) {
+	tier.Long.Require(t)
 	r := longReport(t, longlog.Config{Nodes: 100, Jobs: 1, Rounds: 599, Daily: 3, Window: 30})
 	page := wantOnPage(t, r, "<td>594 to 599<td>", "6 closed<td>100<td>", "shop-0099 (600)",
 		`<td>shop-0099<td class="word">`+oversight.Epsilon(r.Nodes[99].Epsilon))

@@ -17,8 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/internal/testutil/freeport"
-	"choir.example/internal/testutil/slow"
-	"choir.example/internal/testutil/stopwatch"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -129,7 +128,7 @@ func withProxyHeader(t *testing.T, to string) string {
 // A silent coordinator is given up within two seconds, once for all calls of a command, and no call
 // is made twice.
 func TestSilentCoordinator(t *testing.T) {
-	slow.Test(t)
+	tier.Limits.Require(t)
 	t.Parallel()
 	shop := newTestRoot(t)
 	// the kernel accepts connections for it, as for a stopped process
@@ -157,7 +156,7 @@ func TestSilentCoordinator(t *testing.T) {
 			t.Fatal(reply, err)
 		}
 	}
-	stopwatch.Limit(t, "calling three times", time.Since(start), 2*awakeTimeout)
+	tier.Limits.Within(t, "calling three times", time.Since(start), 2*awakeTimeout)
 	if asked.Load() != 3 {
 		t.Errorf("%d calls, want 3", asked.Load())
 	}

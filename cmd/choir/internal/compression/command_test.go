@@ -11,6 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/internal/testutil/tier"
 )
 
 type shown struct {
@@ -120,6 +121,7 @@ func stripes(n int, seed uint64) (rows, outputs []string) {
 }
 
 func TestImages(t *testing.T) {
+	tier.Long.Require(t)
 	rows, outputs := stripes(300, 1)
 	schema := write(t, "s.yaml", "{name: s, unit: image, label: y, image: [6, 6], "+
 		"columns: [{name: y, kind: category, categories: [across, down]}]}")

@@ -12,6 +12,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/encoder/encodertest"
+	"choir.example/internal/testutil/tier"
 	"choir.example/simulate"
 )
 
@@ -41,6 +42,7 @@ func writeQuestions(t *testing.T, dir string) {
 }
 
 func TestHeadsLearnWithoutSettings(t *testing.T) {
+	tier.Long.Require(t)
 	dir := t.TempDir()
 	for _, name := range []string{"HOME", "XDG_CACHE_HOME", "LocalAppData"} {
 		t.Setenv(name, dir)

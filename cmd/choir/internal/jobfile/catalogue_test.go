@@ -9,12 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // A job may list as many ids as a schema, and leaves room for its sets in one message.
 func TestLargestCatalogue(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for width, want := range map[int]string{44: "<nil>", 46: "list fewer or shorter ids"} {
 		schema := []byte("name: s\nunit: sale\nlabel: back\ncolumns:\n" +
 			"- {name: back, kind: boolean}\n- {name: sum, kind: numeric, max: 9}\n" +

@@ -8,9 +8,11 @@ import (
 
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
+	"choir.example/internal/testutil/tier"
 )
 
 func TestCalibratedClippingDoesNotKeepOlderMembersOut(t *testing.T) {
+	tier.Long.Require(t)
 	const private = "privacy: {protect: example, epsilon: 3"
 	const named = ", clipping: calibrated}"
 	for _, c := range []struct {

@@ -12,6 +12,8 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/python"
+	"choir.example/internal/testutil/tier"
+
 	"google.golang.org/protobuf/proto"
 )
 
@@ -168,6 +170,7 @@ func TestAnUpdateToEarlierDefaultsKeepsTheCodec(t *testing.T) {
 }
 
 func TestTheDefaultCodecSparesRunningStatistics(t *testing.T) {
+	tier.Programs.Require(t)
 	_, start := python.Trainer(t, t.TempDir(), "json", `import choir
 choir.serve({"w": [1], "n.running_var": [1, 1]})`)
 	named := fmt.Sprintf("publish: none\narchitecture: {name: external, model: %q}\n", start)

@@ -3,7 +3,6 @@ package jobfile
 import (
 	"encoding/binary"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -14,10 +13,8 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/capability"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
-
-var rewriteTable = flag.Bool("rewrite", false, "write docs/reference/combinations.md")
 
 const private = "privacy: {protect: example, epsilon: 3, user: customer}"
 
@@ -79,7 +76,7 @@ Some settings also rule each other out, whatever the model:
 
 // TestCombinations submits each pair, and holds docs/reference/combinations.md to the answers.
 func TestCombinations(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	dir, table, missing := filesOfJobs(t), "| setting |", []string{}
 	for _, kind := range kindsOfJobs {
 		table += " " + kind[0] + " |"
@@ -108,7 +105,7 @@ func TestCombinations(t *testing.T) {
 	}
 	const path = "../../../../docs/reference/combinations.md"
 	page := tableHead + table + tableFoot
-	if *rewriteTable {
+	if tier.Rewrite() {
 		write(t, path, page)
 	}
 	if have, err := os.ReadFile(path); err != nil || string(have) != page {

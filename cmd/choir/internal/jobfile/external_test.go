@@ -13,10 +13,12 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/python"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )
 
 func TestSharedStatisticsNeedAPlainMean(t *testing.T) {
+	tier.Programs.Require(t)
 	_, start := python.Trainer(t, t.TempDir(), "json", `import choir
 choir.serve({"a": [1], "n.running_mean": [0, 0], "n.running_var": [1, 1], "w": [1],
              "x/moving_variance:0": [1]})`)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"choir.example/internal/imagefile"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -58,6 +59,7 @@ func TestImageSetsFitTheirRoom(t *testing.T) {
 
 // Noise does not shrink, so these images are more than the first message of a push holds.
 func TestAPushKeepsThePixelsOfManyImages(t *testing.T) {
+	tier.Long.Require(t)
 	s := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{224, 224, 3},
 		Columns: []data.Column{{Name: "cat", Kind: data.Boolean}}}
 	s.Complete()

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 )
 
@@ -19,6 +20,7 @@ func verify(t testing.TB, file []byte, root string) audit.Report {
 // Copying a table of all jobs for each round would show in the bytes that are allocated.
 // TestLedgerSumsNoJobTwice in privacy/audit has the sums.
 func TestVerifyAllocatesInProportionToJobs(t *testing.T) {
+	tier.Long.Require(t)
 	perJob := func(jobs int) uint64 {
 		b, root := Make(t, Config{Nodes: 2, Jobs: jobs, Rounds: 2})
 		file := b.Encode()

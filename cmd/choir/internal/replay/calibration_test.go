@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
@@ -52,6 +54,7 @@ func tableAndPage(t *testing.T, r *Result) []string {
 }
 
 func TestAPrivateJobShowsItsCalibration(t *testing.T) {
+	tier.Long.Require(t)
 	var rows strings.Builder
 	for i, line := range strings.Split(strings.TrimSpace(visits(3, "yes", "no")), "\n") {
 		id := fmt.Sprint(i)
@@ -71,7 +74,7 @@ func TestAPrivateJobShowsItsCalibration(t *testing.T) {
 			f, err := Read(Source{File: strings.NewReader(rows.String()), Schema: schema, Time: "day",
 				From: "2", Nodes: 2})
 			must(t, err)
-			r, err := Run(t.Context(), f, Config{Job: job})
+			r, err := Run(testseed.Context(t), f, Config{Job: job})
 			must(t, err)
 			text, err := json.Marshal(r)
 			must(t, err)

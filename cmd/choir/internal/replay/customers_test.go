@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 )
 
 const purchasesSchema = `{name: purchases, unit: purchase, label: item, ignore: [day], columns: [
@@ -22,7 +25,7 @@ func replayPurchases(t *testing.T, rows, from, keys string, feedback bool) *Resu
 	f, err := Read(Source{File: strings.NewReader("day,customer,at,item\n" + rows), Schema: schema,
 		Time: "day", From: from, Nodes: 2})
 	must(t, err)
-	r, err := Run(t.Context(), f, Config{Job: job, Feedback: feedback})
+	r, err := Run(testseed.Context(t), f, Config{Job: job, Feedback: feedback})
 	must(t, err)
 	return r
 }
@@ -30,6 +33,7 @@ func replayPurchases(t *testing.T, rows, from, keys string, feedback bool) *Resu
 // Each item of a basket lies 1 to 8 places after the one before it, and from day 6 on before it.
 // Counts of all rows would go on offering the old taste, and have the lower cross entropy.
 func TestARecommenderFollowsATasteThatSwitches(t *testing.T) {
+	tier.Long.Require(t)
 	const switches, baskets, size = 6, 60, 6
 	rng, rows := rand.New(rand.NewPCG(1, 1)), &strings.Builder{}
 	for basket := range (switches + 3) * baskets {
@@ -58,6 +62,7 @@ func TestARecommenderFollowsATasteThatSwitches(t *testing.T) {
 // Everybody buys items 1 to 20 in order. On day 1, a new customer does so too, and then buys item 1
 // again. By then it has left the history, and the node does not know of it.
 func TestWhatACustomerHasIsOfferedOnlyWithRepeats(t *testing.T) {
+	tier.Long.Require(t)
 	rows := &strings.Builder{}
 	for i := range 21 * 20 {
 		fmt.Fprintf(rows, "%d,c%d,%d,%d\n", i/400, i/20, 900_000_000+i, 1+i%20)

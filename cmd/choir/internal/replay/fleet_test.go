@@ -7,13 +7,17 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 )
 
 // The leader is lost in the first night. Then the coordinator that the replay follows is lost in
 // the second, whether it leads or not.
 func TestThreeCoordinatorsReplayLikeOneThoughLeadersChange(t *testing.T) {
+	tier.Long.Require(t)
 	play := func(t *testing.T, coordinators int) (periods []Period) {
-		ctx := t.Context()
+		ctx := testseed.Context(t)
 		schema, job := readJob(t, visitsSchema("kind: boolean"),
 			"rounds: 2\narchitecture: {name: logistic}\nlocal: {learning_rate: 0.1}")
 		f, err := Read(Source{File: strings.NewReader(visits(3, "yes", "no")), Schema: schema,

@@ -11,7 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 )
 
 // visits has 120 rows a day. The label tells whether x is above one half, and from day 3 on below.
@@ -39,7 +40,7 @@ func replayVisits(t *testing.T, rows, label, keys string, feedback bool) *Result
 	f, err := Read(Source{Name: "visits.csv", File: strings.NewReader(rows), Schema: schema,
 		Time: "day", From: "2", Nodes: 2})
 	must(t, err)
-	r, err := Run(t.Context(), f, Config{Job: job, Feedback: feedback})
+	r, err := Run(testseed.Context(t), f, Config{Job: job, Feedback: feedback})
 	must(t, err)
 	return r
 }
@@ -78,7 +79,7 @@ func TestEachPeriodIsScoredBeforeItsRowsArrive(t *testing.T) {
 
 // Certificates of nodes last a week, and those of other federations in this process a month.
 func TestRowsArriveForLongerThanCertificatesLast(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	synctest.Test(t, func(t *testing.T) {
 		r := replayVisits(t, visits(36, "yes", "no"), "kind: boolean",
 			"rounds: 1\narchitecture: {name: logistic}", true)
@@ -95,7 +96,7 @@ func TestRowsArriveForLongerThanCertificatesLast(t *testing.T) {
 
 func TestInterruptedReplayLeavesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(t.Context())
+		ctx, cancel := context.WithCancel(testseed.Context(t))
 		defer cancel()
 		schema, job := readJob(t, visitsSchema("kind: boolean"), "rounds: 1")
 		p, err := newPlayer(ctx, newTable(schema), []string{"a", "b"},
@@ -119,7 +120,7 @@ func TestAJobThatLacksNodesSaysSo(t *testing.T) {
 		f, err := Read(Source{File: strings.NewReader(visits(2, "yes", "no")), Schema: schema,
 			Time: "day", Nodes: 2})
 		must(t, err)
-		if _, err := Run(t.Context(), f, Config{Job: job}); !errors.Is(err, ErrNoRelease) ||
+		if _, err := Run(testseed.Context(t), f, Config{Job: job}); !errors.Is(err, ErrNoRelease) ||
 			!strings.Contains(err.Error(), "3") {
 			t.Errorf("the replay ends with %v", err)
 		}
@@ -128,6 +129,7 @@ func TestAJobThatLacksNodesSaysSo(t *testing.T) {
 
 // Two shops follow opposite rules, so only their personal models can be right.
 func TestPersonalAnswersAreScored(t *testing.T) {
+	tier.Long.Require(t)
 	rng, text := rand.New(rand.NewPCG(1, 1)), "day,shop,x,y\n"
 	for i := range 1200 {
 		x := rng.Float64()
@@ -139,7 +141,7 @@ func TestPersonalAnswersAreScored(t *testing.T) {
 		f, err := Read(Source{File: strings.NewReader(text), Schema: schema, Time: "day", From: "2",
 			NodesBy: "shop"})
 		must(t, err)
-		r, err := Run(t.Context(), f, Config{Job: job})
+		r, err := Run(testseed.Context(t), f, Config{Job: job})
 		must(t, err)
 		for _, p := range r.Periods {
 			if p.Served["auc"] < .95 || p.First["auc"] > .65 {

@@ -6,13 +6,15 @@ import (
 	"math/rand/v2"
 	"testing"
 	"testing/synctest"
+
+	"choir.example/internal/testutil/testseed"
 )
 
 // Sums of errors are in units of the label's deviation, which is small for the year's trips. So a
 // second job prices seats and whole charters, which differ by ten thousand times a fare's noise.
 func pricesCharters(t *testing.T) {
 	const charter = 10000
-	rng := rand.New(rand.NewPCG(*yearSeed, 1))
+	rng := rand.New(rand.NewPCG(1+testseed.Of(t), 1))
 	draw := func() (all [][]trip) {
 		all = make([][]trip, shops)
 		for i := range 300 * shops {
@@ -28,11 +30,11 @@ func pricesCharters(t *testing.T) {
 		schema, job := readJob(t, yearSchema("car, bus"),
 			"rounds: 2\narchitecture: {name: linear}\nlocal: {epochs: 20, learning_rate: 0.05}\n"+
 				"compression: {codec: none}") // the codec needs more rounds for such precision
-		p, err := newPlayer(t.Context(), newTable(schema), yearNodes[:shops], Config{Job: job})
+		p, err := newPlayer(testseed.Context(t), newTable(schema), yearNodes[:shops], Config{Job: job})
 		must(t, err)
 		defer func() { must(t, p.close()) }()
 		y := &year{player: p}
-		must(t, y.begin(t.Context(), []period{y.periodOf(0, draw())}))
+		must(t, y.begin(testseed.Context(t), []period{y.periodOf(0, draw())}))
 		reported, trips := y.report(t).rmse, draw()
 		scored, err := y.play(t.Context(), y.periodOf(1, trips), false)
 		must(t, err)

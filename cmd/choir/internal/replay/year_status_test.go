@@ -2,7 +2,6 @@ package replay
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"runtime/debug"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"choir.example/internal/present/overview"
+	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/seal"
 )
 
@@ -92,18 +92,14 @@ func (y *year) statusIsQuiet(t *testing.T) {
 	}
 }
 
-var steadyDays = flag.Int("steady.days", 0, "run TestASteadyYear for so many days")
-
 // Fifty shops sell from 5 to 150 trips a day, at fares of their own. Every other one is off over
 // the weekend, and every tenth imports once a week. The job runs each night.
 func TestASteadyYear(t *testing.T) {
-	if *steadyDays == 0 {
-		t.Skip("a year takes some twenty minutes of a processor; set -steady.days 365")
-	}
+	tier.Quality.Require(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	tell(t, 50, yearSchema("car, van"), "personalise: false", func(s *story) {
 		alarms, before := 0, map[string]bool{}
-		for day := range *steadyDays {
+		for day := range tier.Size(daysInYear) {
 			for at, m := range s.nodes {
 				s.switchTo(m, at%2 == 1 && isWeekend(day))
 			}

@@ -16,6 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/commands/jobcmd"
 	"choir.example/cmd/choir/internal/commands/modelcmd"
 	"choir.example/cmd/choir/internal/commands/statuscmd"
+	"choir.example/internal/testutil/testseed"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 
@@ -45,10 +46,10 @@ func tell(t *testing.T, nodes int, schema, keys string, plot func(*story)) {
 			names = append(names, fmt.Sprint("shop-", i+1))
 		}
 		parsed, job := readJob(t, schema, linearJob+keys)
-		f, err := startFleet(t.Context(), newTable(parsed), names, yearConfig(t, job))
+		f, err := startFleet(testseed.Context(t), newTable(parsed), names, yearConfig(t, job))
 		must(t, err)
 		defer func() { must(t, f.close()) }()
-		s := &story{f, t, rand.New(rand.NewPCG(*yearSeed, 2)), map[seal.Role]string{}}
+		s := &story{f, t, rand.New(rand.NewPCG(1+testseed.Of(t), 2)), map[seal.Role]string{}}
 		s.admit(seal.RoleOperator)
 		s.admit(seal.RoleOfficer)
 		s.sell("car", 22)

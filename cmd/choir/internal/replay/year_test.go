@@ -1,7 +1,6 @@
 package replay
 
 import (
-	"flag"
 	"fmt"
 	"io"
 	"log/slog"
@@ -20,7 +19,8 @@ import (
 
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node"
@@ -28,20 +28,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-var (
-	yearSeed = flag.Uint64("year.seed", 1, "seed of the year's trips")
-	yearDays = flag.Int("year.days", daysInYear, "end the year after so many days")
-	yearLogs = flag.Bool("year.logs", false, "print the logs of nodes and coordinator")
-	// Each run lasts at least its patience, so the default one would double the test's time. The
-	// year's promises are about the shared model.
-	yearKeys = flag.String("year.job", "stop_early: {patience: 2}; personalise: false",
-		"keys of the year's job, with ; between them")
-)
+// yearKeys are the settings of the year's job. Each run lasts at least its patience, so the default
+// one would double the test's time. The year's checks are about the federated model.
+const yearKeys = "stop_early: {patience: 2}\npersonalise: false"
 
 // A job runs unattended through the year of year_world_test.go. People do two things: they update
 // the job's schema, and correct the shop that choir names. Each promise has a subtest.
 func TestAYear(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small, and rounds make garbage
 	y := &year{}
 	defer y.checkPromises(t) // also if the job dies
@@ -84,7 +78,7 @@ func (y *year) checkPromises(t *testing.T) {
 	} {
 		t.Run(promise.name, func(t *testing.T) {
 			if len(y.days) <= promise.needs {
-				t.Skipf("the year has ended before day %d", promise.needs)
+				tier.Unsupported(t, "the year has ended before day %d", promise.needs)
 			}
 			promise.check(t)
 		})
@@ -121,7 +115,7 @@ const lineDelay = 15 * time.Second
 
 func (y *year) live(t *testing.T) {
 	beginYear()
-	ctx, rng := t.Context(), rand.New(rand.NewPCG(*yearSeed, 0))
+	ctx, rng := testseed.Context(t), rand.New(rand.NewPCG(1+testseed.Of(t), 0))
 	schema, job := yearJob(t, "car, van")
 	c := yearConfig(t, job)
 	c.sending = func(string) {
@@ -141,7 +135,7 @@ func (y *year) live(t *testing.T) {
 	}
 	must(t, y.begin(ctx, opening))
 	y.days = make([]yearDay, firstDays)
-	for day := firstDays; day < *yearDays; day++ {
+	for day := firstDays; day < tier.Size(daysInYear); day++ {
 		y.days = append(y.days, y.liveDay(t, day, tripsOf(day, rng)))
 	}
 }
@@ -151,7 +145,7 @@ func beginYear() { time.Sleep(time.Until(time.Date(2027, 1, 4, 0, 0, 0, 0, time.
 
 func yearConfig(t *testing.T, job *choirv1.SubmitJobRequest) Config {
 	c := Config{Job: job}
-	if *yearLogs {
+	if os.Getenv("CHOIR_DEBUG") != "" {
 		c.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
 	}
 	return c
@@ -277,7 +271,7 @@ func (y *year) report(t *testing.T) (out report) {
 
 func yearJob(t *testing.T, vehicles string) (*data.Schema, *choirv1.SubmitJobRequest) {
 	return readJob(t, yearSchema(vehicles),
-		"duration: 10s\n"+strings.ReplaceAll(*yearKeys, "; ", "\n"))
+		"duration: 10s\n"+yearKeys)
 }
 
 // readJob reads a schema and a job's keys as the command does.

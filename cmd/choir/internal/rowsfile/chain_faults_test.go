@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
@@ -32,6 +33,7 @@ func aloneAndBeside(t *testing.T, sound, file string, check func(d drafted, read
 }
 
 func TestAStrayCellKeepsItsColumn(t *testing.T) {
+	tier.Long.Require(t)
 	prices := func(i int) string { return fmt.Sprintf("%d.5", i*7%45) }
 	days := func(i int) string { return fmt.Sprintf("%02d/03/2026", 28-i%28) }
 	for _, c := range []struct {
@@ -133,6 +135,7 @@ func TestATypoIsNoClass(t *testing.T) {
 }
 
 func TestAKeyIsNotUniqueByChance(t *testing.T) {
+	tier.Long.Require(t)
 	moment := func(i int) string {
 		return fmt.Sprintf("2026-03-%02d %02d:%02d", 1+i/24, i%24, i*i%59)
 	}

@@ -3,13 +3,13 @@ package sweep
 import (
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/simulate"
 	"choir.example/simulate/dataset"
 )
 
 func TestProgressHasAnAccuracyOnlyForClasses(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	for name, want := range map[string]string{
 		"quick": "accuracy 0.5000, loss 0.2500", "delivery-by-zone": "figures at the end",
 	} {

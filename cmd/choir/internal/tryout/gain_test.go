@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/model/task"
 )
@@ -60,7 +60,7 @@ func TestNoRowIsRankedAgainstAnotherNodes(t *testing.T) {
 // Two answers are equally good: each is the label with its own noise, one value for each owner. So
 // 5 % of the intervals should miss 0. If the rows of an owner counted singly, half would.
 func TestIntervalsHoldTheTruth(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for _, c := range []struct{ nodes, rows, ofOwner int }{{2, 1000, 1}, {40, 50, 1}, {2, 1000, 40}} {
 		rows := make([]int, c.nodes)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 const salesSchema = `{name: s, unit: row, label: sales, ignore: [code], columns: [
@@ -54,7 +54,7 @@ func TestSeriesAreFoundInTheRows(t *testing.T) {
 // Every series rises by 1 a day, which no column shows. Its last 7 days have the mean of the fourth
 // last, so the 10 test days are 4 to 13 above it.
 func TestTheRecentMeanIsTheTrivialAnswerOfASeries(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	row := func(shop, i int) string {
 		return fmt.Sprintf("%s,%v,i%d,%d", day(i/6), i%5 == 0, i%6, 100*shop+10*(i%6)+i/6)

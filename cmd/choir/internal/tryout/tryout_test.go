@@ -17,7 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/job"
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 // config writes a file of rows and its schema.
@@ -61,7 +61,7 @@ func run(t *testing.T, c Config) *Result {
 // The shops' tariffs are 5 apart, and no column tells them apart. So a shared model is off by
 // √(50/3) = 4.1, and a shop alone by nearly nothing. A shop's mean misses the weight: √(100/12).
 func TestShopsThatDifferAreJudgedByTheirPersonalModels(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	r := run(t, parcels(t, 1200, func(kg float64, shop int) float64 { return kg + 5*float64(shop) }))
 	near := func(f Figures, want float64) bool { return math.Abs(f.first()-want) < .5 }
@@ -120,7 +120,7 @@ func TestRepeatsAreOfferedIfCustomersBuyAgain(t *testing.T) {
 
 // A node sees few of the steps from item to item, and all nodes together see all.
 func TestCustomersStayOnOneNodeAndJoiningPays(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	c := purchases(t, 8)
 	f, err := deal(c)
@@ -145,7 +145,7 @@ func TestCustomersStayOnOneNodeAndJoiningPays(t *testing.T) {
 }
 
 func TestALabelWithoutCauseBeatsNothing(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	r := run(t, parcels(t, 60, func(float64, int) float64 { return 3 }))
 	if err := r.Print(io.Discard); err != nil || !strings.HasPrefix(r.Verdict(), "No model beats") {

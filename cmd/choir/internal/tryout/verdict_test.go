@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/testutil/slow"
+	"choir.example/internal/testutil/tier"
 )
 
 func TestOutcomes(t *testing.T) {
@@ -52,7 +52,7 @@ func orders(t *testing.T, seed uint64, rows int, kind string,
 }
 
 func TestAColumnThatGivesTheLabelAwayIsNamed(t *testing.T) {
-	slow.Test(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	for kind, label := range map[string]func(float64) any{
 		"kind: boolean":                      func(x float64) any { return x > .7 },
@@ -74,7 +74,6 @@ func TestAColumnThatGivesTheLabelAwayIsNamed(t *testing.T) {
 }
 
 func TestAnHonestColumnMattersMostAndAllFiguresAgree(t *testing.T) {
-	slow.Test(t)
 	t.Parallel()
 	r := run(t, orders(t, 1, 300, "kind: boolean",
 		func(rng *rand.Rand, amount, _ float64) any { return rng.Float64() < amount }))
@@ -97,7 +96,7 @@ func TestAnHonestColumnMattersMostAndAllFiguresAgree(t *testing.T) {
 }
 
 func TestACoinSeldomPays(t *testing.T) {
-	slow.Proof(t)
+	tier.Long.Require(t)
 	t.Parallel()
 	outcomes := map[Outcome]int{}
 	for seed := range uint64(100) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"choir.example/internal/testutil/tier"
 )
 
 func TestDecode(t *testing.T) {
@@ -57,7 +59,7 @@ func TestLargeConfigurationIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := os.Truncate(path, 1<<30); err != nil {
-		t.Skipf("no sparse files here: %v", err)
+		tier.Unsupported(t, "no sparse files here: %v", err)
 	}
 	if err := Read(path, &struct{}{}); err == nil ||
 		!strings.Contains(err.Error(), "this is not a configuration file") {

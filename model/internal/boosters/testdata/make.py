@@ -1,7 +1,7 @@
 """Trains random models with XGBoost and LightGBM, and writes each with its schema and answers.
 
     python make.py . 24          the ones that `go test` reads
-    python make.py DIR 500 100   more, from seed 100: go test . -args -dir DIR
+    python make.py DIR 500 100   more, from seed 100: CHOIR_TEST_SAMPLES=DIR go test
 
 Needs pandas, scikit-learn, xgboost and lightgbm.
 """

@@ -10,10 +10,12 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/testutil/tier"
 )
 
 // Ctrl-C ends a training before its next step and leaves no file.
 func TestInterruptedTraining(t *testing.T) {
+	tier.Long.Require(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	c := &Command{Data: "shoppers", Model: "logistic", Epochs: 1, Batch: 32,

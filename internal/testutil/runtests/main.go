@@ -1,0 +1,77 @@
+// Runtests runs the tests of some suites for .ci/run, and reports the results. Start it in the root
+// of a module:
+//
+//	runtests [-p N] [-log FILE] SUITE[,SUITE...] [GO TEST FLAG...] [./PACKAGE...]
+//	runtests [-log FILE] unit|ci [GO TEST ARGUMENT...]
+//	runtests list
+//
+// The report lists skipped tests with their reasons, and ends with each failing test's name, output
+// and command. "unit" and "ci" call go test once, with that tier. "list" prints the tests that
+// name a suite. Package tier describes the suites.
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+)
+
+func main() {
+	if err := run(os.Args[1:], os.Stdout); err != nil {
+		if !errors.Is(err, errFailed) {
+			fmt.Fprintln(os.Stderr, "runtests: error:", err)
+		}
+		os.Exit(1)
+	}
+}
+
+var errFailed = errors.New("tests failed")
+
+func run(args []string, out io.Writer) error {
+	flags := flag.NewFlagSet("runtests", flag.ExitOnError)
+	width := flags.Int("p", 2, "number of packages of a suite that run at a time")
+	logPath := flags.String("log", os.DevNull, "`file` to append the events of go test -json to")
+	_ = flags.Parse(args) // it exits on an error
+	if flags.NArg() == 0 || *width < 1 {
+		return errors.New("usage: runtests [-p N] [-log FILE] unit|ci|list|SUITE,... [GO TEST ARGUMENT...]")
+	}
+	if flags.Arg(0) == "list" {
+		return list(out)
+	}
+	commands, err := plan(flags.Arg(0), flags.Args()[1:])
+	if err != nil {
+		return err
+	}
+	log, err := os.OpenFile(*logPath, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+
+	r := &report{out: out}
+	var group errgroup.Group
+	group.SetLimit(*width)
+	for _, c := range commands {
+		group.Go(func() error { return c.run(r, log) })
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	return r.finish()
+}
+
+// list prints a line for each test and each suite that it names.
+func list(out io.Writer) error {
+	tests, err := scan(os.DirFS("."))
+	for _, t := range tests {
+		for _, s := range t.suites {
+			fmt.Fprintln(out, strings.Join([]string{s.Tier().String(), string(s), t.pkg, t.name}, "\t"))
+		}
+	}
+	return err
+}

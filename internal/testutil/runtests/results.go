@@ -1,0 +1,122 @@
+package main
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"choir.example/internal/testutil/tier"
+)
+
+// An event is a line of go test -json.
+type event struct {
+	Action      string
+	Package     string  `json:",omitempty"`
+	Test        string  `json:",omitempty"`
+	Output      string  `json:",omitempty"`
+	Elapsed     float64 `json:",omitempty"` // seconds
+	ImportPath  string  `json:",omitempty"` // of a build
+	FailedBuild string  `json:",omitempty"`
+}
+
+// results turns the events of one command into entries of the report.
+type results struct {
+	command  *command
+	report   *report
+	packages map[string]outcomes
+	builds   map[string]string // the compiler's output, by import path
+	failed   bool
+}
+
+// outcomes has the tests and subtests of a package by name. The package itself has the name "".
+type outcomes map[string]*outcome
+
+type outcome struct {
+	action string // the last one other than output
+	output strings.Builder
+}
+
+func newResults(c *command, r *report) *results {
+	return &results{command: c, report: r, packages: map[string]outcomes{}, builds: map[string]string{}}
+}
+
+func (r *results) add(e event) {
+	if e.Package == "" {
+		r.builds[e.ImportPath] += e.Output
+		return
+	}
+	tests := r.packages[e.Package]
+	if tests == nil {
+		tests = outcomes{}
+		r.packages[e.Package] = tests
+	}
+	if tests[e.Test] == nil {
+		tests[e.Test] = &outcome{}
+	}
+	o := tests[e.Test]
+	if !strings.HasPrefix(e.Output, "=== ") && !strings.HasPrefix(e.Output, "--- ") {
+		o.output.WriteString(r.builds[e.FailedBuild] + e.Output)
+	}
+	if e.Action != "output" && o.action != "fail" { // with -count, one failure decides
+		o.action = e.Action
+	}
+	if e.Test == "" && (e.Action == "pass" || e.Action == "fail") {
+		r.finishPackage(e.Package, tests)
+		delete(r.packages, e.Package)
+	}
+}
+
+func (r *results) finishPackage(pkg string, tests outcomes) {
+	own, explained := tests[""], false
+	fail := func(name, output string) {
+		r.failed, explained = true, true
+		r.report.fail(strings.TrimSpace(pkg+" "+name), output, r.command.repeat(name, pkg))
+	}
+	r.report.progress(lastLine(own.output.String()))
+	for _, name := range slices.Sorted(maps.Keys(tests))[1:] {
+		output := tests[name].output.String()
+		switch tests[name].action {
+		case "pass":
+			r.report.pass()
+		case "skip":
+			if !strings.Contains(output, tier.SkipPrefix) {
+				r.report.skip(pkg+" "+name, lastLine(output))
+			} else if slices.Contains(r.command.tests, name) {
+				fail(name, "it names a suite of this tier, but requires a later tier\n")
+			}
+		case "fail":
+			if output != "" || !tests.failsBelow(name) {
+				fail(name, output)
+			}
+		case "run", "cont": // benchmarks also end without an event
+			if own.action == "fail" {
+				fail(name, "it was running when the test binary ended\n"+output+own.output.String())
+			} else {
+				r.report.pass()
+			}
+		}
+	}
+	if own.action == "fail" && !explained {
+		fail("", own.output.String())
+	}
+	for _, name := range r.command.tests {
+		if own.action == "pass" && tests[name] == nil {
+			fail(name, "it was selected, but did not run\n")
+		}
+	}
+}
+
+// failsBelow reports whether a subtest of a test has failed.
+func (tests outcomes) failsBelow(parent string) bool {
+	for name, o := range tests {
+		if o.action == "fail" && strings.HasPrefix(name, parent+"/") {
+			return true
+		}
+	}
+	return false
+}
+
+func lastLine(text string) string {
+	text = strings.TrimSpace(text)
+	return strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:])
+}

@@ -1,0 +1,140 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"go/ast"
+	"go/build"
+	"go/parser"
+	"go/token"
+	"io"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"choir.example/internal/testutil/tier"
+)
+
+// A test is a top-level test or fuzz target that names at least one suite.
+type test struct {
+	pkg, name string // such as ./node/store and TestRepair
+	suites    []tier.Suite
+}
+
+var (
+	testName = regexp.MustCompile(`^(Test|Fuzz)($|[^a-z])`)
+	// bypass matches calls that could keep a test from running in any tier.
+	bypass = regexp.MustCompile(`^(testing\.Short|(t|b|f|tb|T)\.Skip|\w*\.Skip(f|Now)|` +
+		`flag\.(Bool|Duration|Float|Func|Int|Lookup|String|Text|Uint|Var)\w*)$`)
+)
+
+// scan finds the tests that name a suite. It fails for code that could leave a test out of every
+// tier: a test flag, a direct skip, a build constraint that CI does not meet, or a suite that is
+// named outside of a test.
+func scan(tree fs.FS) ([]test, error) {
+	s := scanner{tree: tree, files: token.NewFileSet()}
+	err := fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && ignored(name):
+			return fs.SkipDir
+		case strings.HasSuffix(name, ".go"):
+			return s.file(name)
+		}
+		return nil
+	})
+	return s.tests, errors.Join(append(s.violations, err)...)
+}
+
+// ignored reports whether a directory has no sources to scan. The two packages that implement the
+// tiers are exempt from their rules.
+func ignored(dir string) bool {
+	base := path.Base(dir)
+	return dir != "." && base[0] == '.' || base == "testdata" || base == "node_modules" ||
+		slices.Contains([]string{"build", "dist", "internal/testutil/tier",
+			"internal/testutil/runtests"}, dir)
+}
+
+type scanner struct {
+	tree       fs.FS
+	files      *token.FileSet
+	tests      []test
+	violations []error
+}
+
+func (s *scanner) file(name string) error {
+	text, err := fs.ReadFile(s.tree, name)
+	if err != nil || !strings.HasSuffix(name, "_test.go") && !strings.Contains(string(text), `"testing"`) {
+		return err
+	}
+	file, err := parser.ParseFile(s.files, name, text, parser.SkipObjectResolution)
+	if err != nil {
+		return err
+	}
+	built, err := s.builtInCI(name)
+	if err != nil {
+		return err
+	}
+	for _, decl := range file.Decls {
+		suites := s.inspect(decl)
+		f, ok := decl.(*ast.FuncDecl)
+		isTest := ok && f.Recv == nil && f.Name.Name != "TestMain" && testName.MatchString(f.Name.Name)
+		switch {
+		case isTest && !built:
+			s.violate(decl, "no tier builds %s on linux/amd64; require a suite instead", f.Name)
+		case isTest && len(suites) > 0:
+			s.tests = append(s.tests, test{"./" + path.Dir(name), f.Name.Name, suites})
+		case len(suites) > 0:
+			s.violate(decl, "the suite %s is named outside of a test; move it into the test", suites[0])
+		}
+	}
+	return nil
+}
+
+func (s *scanner) builtInCI(name string) (bool, error) {
+	ci := build.Default
+	ci.GOOS, ci.GOARCH, ci.CgoEnabled, ci.JoinPath = "linux", "amd64", false, path.Join
+	ci.OpenFile = func(name string) (io.ReadCloser, error) { return s.tree.Open(name) }
+	return ci.MatchFile(path.Split(name))
+}
+
+// inspect returns the suites that a declaration names, and records its calls that bypass the tiers.
+func (s *scanner) inspect(decl ast.Decl) (suites []tier.Suite) {
+	ast.Inspect(decl, func(n ast.Node) bool {
+		if call, ok := n.(*ast.CallExpr); ok && bypass.MatchString(selector(call.Fun)) {
+			s.violate(n, "%s bypasses the tiers; require a suite, or use tier.Unsupported or tier.Size",
+				selector(call.Fun))
+		}
+		name, ok := strings.CutPrefix(selector(n), "tier.")
+		suite := tier.Suite(strings.ToLower(name))
+		if ok && slices.Contains(tier.Suites(), suite) && !slices.Contains(suites, suite) {
+			suites = append(suites, suite)
+		}
+		return true
+	})
+	return suites
+}
+
+// selector returns the last two names of a selector, such as "t.Skip" for s.t.Skip, or "".
+func selector(n ast.Node) string {
+	sel, ok := n.(*ast.SelectorExpr)
+	if !ok {
+		return ""
+	}
+	owner := ""
+	switch x := sel.X.(type) {
+	case *ast.Ident:
+		owner = x.Name
+	case *ast.SelectorExpr:
+		owner = x.Sel.Name
+	}
+	return owner + "." + sel.Sel.Name
+}
+
+func (s *scanner) violate(n ast.Node, format string, args ...any) {
+	s.violations = append(s.violations,
+		fmt.Errorf("%s: %s", s.files.Position(n.Pos()), fmt.Sprintf(format, args...)))
+}

@@ -1,0 +1,86 @@
+// Package testseed gives tests repeatable randomness: the keys, masks and noise of their
+// federations, and the seeds of their data. The seed is 0 unless CHOIR_TEST_SEED sets another, and
+// a test that uses it logs it.
+//
+// The seed does not fix the order of goroutines, the randomness inside TLS, age, raft and
+// memberlist, or anything in a child process.
+package testseed
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"choir.example/internal/platform/entropy"
+	"choir.example/internal/testutil/tier"
+)
+
+// running maps the name of a running test to its *state.
+var running sync.Map
+
+type state struct {
+	seed    uint64
+	streams sync.Map // from a name to the *atomic.Uint64 that counts its streams
+}
+
+func stateOf(t testing.TB) *state {
+	t.Helper()
+	seed, err := strconv.ParseUint(cmp.Or(tier.Setting("SEED"), "0"), 10, 64)
+	if err != nil {
+		t.Fatalf("CHOIR_TEST_SEED: %v", err)
+	}
+	s, known := running.LoadOrStore(t.Name(), &state{seed: seed})
+	if !known {
+		t.Cleanup(func() { running.Delete(t.Name()) })
+		if _, benchmark := t.(*testing.B); !benchmark {
+			t.Logf("CHOIR_TEST_SEED=%d", seed)
+		}
+	}
+	return s.(*state)
+}
+
+// Of returns the test's seed.
+func Of(t testing.TB) uint64 {
+	t.Helper()
+	return stateOf(t).seed
+}
+
+// Reader returns a stream that replaces crypto/rand.Reader. It depends on the seed, the test, the
+// name and the number of earlier streams with that name. So members do not affect each other, and
+// a restarted member repeats no key or nonce.
+func Reader(t testing.TB, name string) io.Reader {
+	t.Helper()
+	return stateOf(t).stream(t.Name(), name)
+}
+
+// Context returns the test's context. Federations that start with it draw from Reader.
+func Context(t testing.TB) context.Context {
+	t.Helper()
+	s := stateOf(t)
+	return entropy.WithSource(t.Context(),
+		func(name string) io.Reader { return s.stream(t.Name(), name) })
+}
+
+func (s *state) stream(test, name string) io.Reader {
+	count, _ := s.streams.LoadOrStore(name, new(atomic.Uint64))
+	key := fmt.Appendf(nil, "%d %q %q %d", s.seed, test, name, count.(*atomic.Uint64).Add(1))
+	return &lockedReader{r: rand.NewChaCha8(sha256.Sum256(key))}
+}
+
+type lockedReader struct {
+	mu sync.Mutex // guards r
+	r  io.Reader
+}
+
+func (l *lockedReader) Read(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.r.Read(b)
+}

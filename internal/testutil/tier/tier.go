@@ -1,0 +1,145 @@
+// Package tier assigns tests to three tiers, which the variable CHOIR_TIER selects:
+//
+//	unit (default)  go test ./...   needs only Go, and passes on a slow or busy machine
+//	ci              .ci/run         adds long-running tests and those that need other programs
+//	full            .ci/run full    adds the rest
+//
+// A test belongs to the unit tier unless it requires a suite:
+//
+//	func TestAYear(t *testing.T) {
+//		tier.Long.Require(t)
+//
+// A stage of .ci/run runs all tests whose own body names its suite, so helpers must not name one.
+// See runtests, which selects the tests and checks these rules.
+//
+// The functions read the environment on every call. Go's test cache only notices variables that
+// are read while tests run, so do not call them to initialise package variables.
+package tier
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+	"time"
+)
+
+// A Tier includes all tiers before it.
+type Tier int
+
+// The tiers, in order.
+const (
+	Unit Tier = iota
+	CI
+	Full
+)
+
+var names = []string{Unit: "unit", CI: "ci", Full: "full"}
+
+func (t Tier) String() string { return names[t] }
+
+// current returns the selected tier. It panics on a typo, which must not skip tests silently.
+func current() Tier {
+	name := cmp.Or(os.Getenv("CHOIR_TIER"), Unit.String())
+	i := slices.Index(names, name)
+	if i < 0 {
+		panic(fmt.Sprintf("CHOIR_TIER is %q, want one of %q", name, names))
+	}
+	return Tier(i)
+}
+
+// A Suite is a group of tests with the same needs. Its value is its name in lower case.
+type Suite string
+
+// The suites of the tier CI.
+const (
+	Long     Suite = "long"     // takes a second or more, and needs only Go
+	Programs Suite = "programs" // needs bash, curl, git, Chromium, Node.js or a plain Python
+	Python   Suite = "python"   // needs the libraries of .ci/requirements.txt
+	Flower   Suite = "flower"   // needs Flower
+	MLflow   Suite = "mlflow"   // needs MLflow
+	Upgrade  Suite = "upgrade"  // needs the binary of an earlier release
+)
+
+// The suites of the tier Full.
+const (
+	Soak            Suite = "soak"            // waits in real time, or tries many more cases
+	Limits          Suite = "limits"          // limits real time or memory; needs an idle machine
+	Scale           Suite = "scale"           // large files, models and fleets
+	Network         Suite = "network"         // slow or idle connections in real time
+	Quality         Suite = "quality"         // trains for minutes to check a model's metrics
+	Datasets        Suite = "datasets"        // needs the public data sets in CHOIR_DATA
+	Disks           Suite = "disks"           // mounts small file systems
+	Deploy          Suite = "deploy"          // needs root, systemd and buildah
+	Processors      Suite = "processors"      // needs ARM binaries and qemu
+	Library         Suite = "library"         // needs libchoir and gcc
+	Packages        Suite = "packages"        // needs the files of a release
+	Microcontroller Suite = "microcontroller" // needs a compiler and an emulator for Cortex-M
+	Web             Suite = "web"             // needs the npm package and the demos' models
+	Encoders        Suite = "encoders"        // needs published text encoders
+	Graphs          Suite = "graphs"          // exports full-size models with Python's libraries
+)
+
+var (
+	ciSuites   = []Suite{Long, Programs, Python, Flower, MLflow, Upgrade}
+	fullSuites = []Suite{Soak, Limits, Scale, Network, Quality, Datasets, Disks, Deploy, Processors,
+		Library, Packages, Microcontroller, Web, Encoders, Graphs}
+)
+
+// Suites returns all suites.
+func Suites() []Suite { return slices.Concat(ciSuites, fullSuites) }
+
+// Tier returns the first tier that runs the suite.
+func (s Suite) Tier() Tier {
+	switch {
+	case slices.Contains(ciSuites, s):
+		return CI
+	case slices.Contains(fullSuites, s):
+		return Full
+	}
+	panic(fmt.Sprintf("the suite %s is in no tier", s))
+}
+
+// Enabled reports whether the selected tier includes the suite.
+func (s Suite) Enabled() bool { return s.Tier() <= current() }
+
+// SkipPrefix starts the message of a test that belongs to a later tier.
+const SkipPrefix = "runs with CHOIR_TIER="
+
+// Require skips the test or subtest unless the suite is enabled.
+func (s Suite) Require(t testing.TB) {
+	t.Helper()
+	if !s.Enabled() {
+		t.Skipf("%s%s (suite %s)", SkipPrefix, s.Tier(), s)
+	}
+}
+
+// Size is the function Size for a test that does more when the suite is enabled.
+func (s Suite) Size(disabled, enabled int) int {
+	if s.Enabled() {
+		return Size(enabled)
+	}
+	return Size(disabled)
+}
+
+// Within logs a duration. If the suite is enabled, a duration above the limit fails the test.
+func (s Suite) Within(t testing.TB, what string, took, limit time.Duration) {
+	t.Helper()
+	report := t.Logf
+	if took > limit && s.Enabled() {
+		report = t.Errorf
+	}
+	report("%s took %v; the limit is %v", what, took.Round(time.Millisecond), limit)
+}
+
+// Unsupported skips a test that cannot run on this machine or with these inputs, such as one that
+// needs root. .ci/run lists it with the reason.
+func Unsupported(t testing.TB, format string, args ...any) {
+	t.Helper()
+	t.Skipf(format, args...)
+}
+
+// Timeout is how long a test waits in real time for something that must happen. It only turns a
+// hang into a failure, so it is far longer than a slow or busy machine needs.
+const Timeout = 3 * time.Minute

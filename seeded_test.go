@@ -1,0 +1,24 @@
+package choir_test
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Only test code may attach a seeded source to a context, and no program links test code.
+func TestProgramsCannotSeedTheirSecrets(t *testing.T) {
+	for name, text := range textFiles(t, os.DirFS(".")) {
+		product := strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") &&
+			!under(name, "internal/testutil")
+		if product && strings.Contains(text, ".WithSource") {
+			t.Errorf("%s uses entropy.WithSource", name)
+		}
+	}
+	for _, p := range listPackages(t) {
+		if !strings.Contains(p.ImportPath, "/internal/") && slices.Contains(p.Deps, "testing") {
+			t.Errorf("%s links test code", p.ImportPath)
+		}
+	}
+}
